@@ -137,7 +137,7 @@ impl Member {
             let Ok((client, from)) = accepted else { continue };
             match TcpStream::connect(self.wire.listens_on).await {
                 Ok(server) => {
-                    let sender = self.look_up(from.port());
+                    let sender = self.look_up(from);
                     connections.spawn(relay::relay(client, server, self.log.clone(), sender, self.index));
                 }
                 Err(_) => {
@@ -151,9 +151,9 @@ impl Member {
     }
 
     /// Looks up the sender in parallel to the first request, so that the request is not delayed.
-    fn look_up(&self, from: u16) -> Arc<OnceLock<Sender>> {
+    fn look_up(&self, from: SocketAddr) -> Arc<OnceLock<Sender>> {
         let sender = Arc::new(OnceLock::new());
-        let (found, to, members) = (sender.clone(), self.wire.known_as.port(), self.pids.lock().clone());
+        let (found, to, members) = (sender.clone(), self.wire.known_as, self.pids.lock().clone());
         tokio::task::spawn_blocking(move || {
             let own = std::process::id();
             let pids: Vec<u32> = members.iter().copied().flatten().chain([own]).collect();
