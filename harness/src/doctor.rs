@@ -335,7 +335,8 @@ fn check_client(sdk: Sdk) -> Row {
         Sdk::Go => "Go client",
         Sdk::Python => "Python client",
         Sdk::Node => "Node client",
-        Sdk::Java3 => "Java client, gRPC",
+        Sdk::Java2 => "Java client 2.x",
+        Sdk::Java3 => "Java client 3.x",
         Sdk::Go2 => "Go client, gRPC",
         Sdk::Python3 => "Python client, gRPC",
     };

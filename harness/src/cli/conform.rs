@@ -46,7 +46,7 @@ pub(super) struct Conform {
     #[arg(long, value_enum, default_value_t = Shape::Standalone)]
     topology: Shape,
     /// Run programs on official clients instead, all or those named, at targets of any shape: --clients=java,go.
-    /// java, go, python and node speak HTTP; java3, go2 and python3 speak gRPC
+    /// java, go, python and node speak HTTP; java2, java3, go2 and python3 speak gRPC
     #[arg(
         long,
         value_enum,
@@ -54,7 +54,7 @@ pub(super) struct Conform {
         value_delimiter = ',',
         num_args = 0..=1,
         require_equals = true,
-        default_missing_value = "java,go,python,node,java3,go2,python3",
+        default_missing_value = "java,go,python,node,java2,java3,go2,python3",
         conflicts_with_all = ["topology", "areas", "recordings_only", "version"]
     )]
     clients: Vec<Sdk>,

@@ -70,7 +70,7 @@ fn fingerprint(sdk: Sdk, runtime: &str) -> String {
 
 fn installed(sdk: Sdk, dir: &Path, runtime: String) -> Installed {
     let (program, args, env) = match sdk {
-        Sdk::Java | Sdk::Java3 => {
+        Sdk::Java | Sdk::Java2 | Sdk::Java3 => {
             let path = format!("{0}/classes:{0}/lib/*", dir.display());
             // The client writes into the user's home directory by default.
             let args = ["-Xmx128m", "-XX:TieredStopAtLevel=1", "-Duser.home=.", "-cp", &path, "Client"];
@@ -92,7 +92,7 @@ fn installed(sdk: Sdk, dir: &Path, runtime: String) -> Installed {
 
 fn build(sdk: Sdk, dir: &Path, guard: &Guard) -> Result<()> {
     match sdk {
-        Sdk::Java | Sdk::Java3 => {
+        Sdk::Java | Sdk::Java2 | Sdk::Java3 => {
             let fetch = ["-B", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"];
             run(dir, guard, "mvn", &fetch, &[])?;
             let sources = sdk.sources();

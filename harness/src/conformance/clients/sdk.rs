@@ -17,7 +17,9 @@ named! {
         Python = "python",
         /// The Node SDK
         Node = "node",
-        /// The Java client that speaks gRPC
+        /// The Java client 2.x, which speaks gRPC
+        Java2 = "java2",
+        /// The Java client 3.x, which speaks gRPC
         Java3 = "java3",
         /// The Go SDK that speaks gRPC
         Go2 = "go2",
@@ -40,6 +42,7 @@ impl Sdk {
             Self::Go => "github.com/nacos-group/nacos-sdk-go v1.1.6",
             Self::Python => "nacos-sdk-python 1.0.0",
             Self::Node => "nacos 2.6.3",
+            Self::Java2 => "com.alibaba.nacos:nacos-client 2.5.1",
             Self::Java3 => "com.alibaba.nacos:nacos-client 3.1.1",
             Self::Go2 => "github.com/nacos-group/nacos-sdk-go/v2 v2.3.5",
             Self::Python3 => "nacos-sdk-python 3.2.0",
@@ -48,7 +51,7 @@ impl Sdk {
 
     /// Whether the client speaks gRPC, which nodes before 2.0 do not understand.
     pub fn speaks_grpc(self) -> bool {
-        matches!(self, Self::Java3 | Self::Go2 | Self::Python3)
+        matches!(self, Self::Java2 | Self::Java3 | Self::Go2 | Self::Python3)
     }
 
     /// Why the client listens for no UDP pushes. `None` if it does.
@@ -64,6 +67,7 @@ impl Sdk {
     pub(super) fn sources(self) -> Vec<(&'static str, Cow<'static, str>)> {
         match self {
             Self::Java => sources!("java": "Client.java", "pom.xml", "jars.sha256"),
+            Self::Java2 => sources!("java": "Client.java"; "java2": "pom.xml", "jars.sha256"),
             Self::Java3 => sources!("java": "Client.java"; "java3": "pom.xml", "jars.sha256"),
             Self::Go => sources!("go": "main.go", "go.mod", "go.sum"),
             Self::Go2 => {

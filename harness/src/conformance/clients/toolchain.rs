@@ -28,7 +28,7 @@ impl Tool {
 
 fn tools(sdk: Sdk) -> Vec<Tool> {
     match sdk {
-        Sdk::Java | Sdk::Java3 => vec![
+        Sdk::Java | Sdk::Java2 | Sdk::Java3 => vec![
             Tool::new(java::tool("java"), &["-version"], "java", "install a JDK, for example openjdk-17-jdk-headless"),
             Tool::new(
                 java::tool("javac"),
