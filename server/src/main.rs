@@ -23,6 +23,7 @@ use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
 use tandem_server::cli_probe;
 use tandem_server::grpc::server as grpc;
+use tandem_server::grpc::tls::Tls;
 use tandem_server::http::server;
 use tandem_server::node::Node;
 use tokio::net::TcpListener;
@@ -126,6 +127,7 @@ fn raise_open_files() {
 }
 
 async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
+    let tls = settings.tls.as_ref().map(Tls::load).transpose()?;
     let listener = listen(settings.listen, settings.port, "server.port")?;
     let grpc_port = settings.grpc_port();
     let grpc_listener = grpc_port.map(|port| {
@@ -148,7 +150,7 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     // The status keeps clients out until then.
     let serving = tokio::spawn(server::serve(listener, Arc::clone(&node), stopping.clone().cancelled_owned()));
     let serving_grpc = grpc_listener
-        .map(|listener| tokio::spawn(grpc::serve(listener, Arc::clone(&node), stopping.cancelled_owned())));
+        .map(|listener| tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), stopping.cancelled_owned())));
     node.start().await?;
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),

@@ -3,6 +3,7 @@
 //!
 //! # Layout
 //! - [`server`]: the port; each TCP connection is one client
+//! - [`tls`]: TLS beside plain text on that port
 //! - `client`: the state of a connected client, and what ends with it
 //! - `payload`: the envelope of every message
 //! - `requests`: what clients ask, one file per subject
@@ -18,6 +19,7 @@ mod payload;
 mod requests;
 pub mod server;
 mod silence;
+pub mod tls;
 
 /// Reads these bytes as an envelope, and as the JSON of every request.
 #[cfg(any(test, fuzzing))]

@@ -3,7 +3,6 @@
 //! The limits are those of the HTTP port, whose budgets this port shares.
 
 use std::convert::Infallible;
-use std::io::{self, Cursor};
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -21,7 +20,6 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tandem_common::listener;
 use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -31,13 +29,12 @@ use super::client::Client;
 use super::conversation::Conversation;
 use super::instances::Instances;
 use super::silence::Clients;
+use super::tls::{self, Stream, Tls};
 use super::{payload, requests};
 use crate::node::Node;
 
 const REQUEST: &str = "/Request/request";
 const STREAM: &str = "/BiRequestStream/requestBiStream";
-/// How a client of HTTP/2 begins.
-const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Maximum number of simultaneous requests of a client.
 const STREAMS_MAX: u32 = 256;
 /// Bytes that a client may send ahead. The standard value.
@@ -53,6 +50,7 @@ const DRAIN_MAX: Duration = Duration::from_secs(5);
 /// State that all connections share.
 struct Server {
     node: Arc<Node>,
+    tls: Option<Tls>,
     instances: Arc<Instances>,
     clients: Arc<Clients>,
 }
@@ -62,13 +60,19 @@ struct Server {
 /// The future is boxed for the same reason as that of [`crate::http::server::serve`].
 pub fn serve(
     listener: TcpListener,
+    tls: Option<Tls>,
     node: Arc<Node>,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> BoxFuture<'static, ()> {
-    serve_until(listener, node, Box::pin(shutdown))
+    serve_until(listener, tls, node, Box::pin(shutdown))
 }
 
-fn serve_until(listener: TcpListener, node: Arc<Node>, shutdown: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+fn serve_until(
+    listener: TcpListener,
+    tls: Option<Tls>,
+    node: Arc<Node>,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (instances, clients) = (Instances::new(Arc::clone(&node)), Arc::new(Clients::default()));
         node.tasks.keep("instances of connected clients", Arc::clone(&instances).run());
@@ -78,7 +82,7 @@ fn serve_until(listener: TcpListener, node: Arc<Node>, shutdown: BoxFuture<'stat
         });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
-        let server = Arc::new(Server { node, instances, clients });
+        let server = Arc::new(Server { node, tls, instances, clients });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("connections of clients still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -94,9 +98,9 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         return;
     };
     let stream = tokio::select! {
-        begun = timeout(limits.idle, greeted(stream)) => match begun {
+        begun = timeout(limits.idle, tls::accept(stream, server.tls.as_ref())) => match begun {
             Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return debug!(%peer, %error, "no client from 2.0 on"),
+            Ok(Err(error)) => return debug!(%peer, %error, "connection refused"),
             Err(_) => return debug!(%peer, "no greeting in time"),
         },
         () = stop.cancelled() => return,
@@ -108,20 +112,8 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     client.end(stop.is_cancelled()).await;
 }
 
-/// Reads the greeting of the client, which no other protocol has, and puts it back.
-async fn greeted(stream: TcpStream) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin> {
-    let (mut read, write) = stream.into_split();
-    let mut greeting = [0; PREFACE.len()];
-    read.read_exact(&mut greeting).await?;
-    if greeting != *PREFACE {
-        let what = if greeting.starts_with(&[0x16, 3]) { "TLS is not offered" } else { "it does not speak HTTP/2" };
-        return Err(io::Error::other(what));
-    }
-    Ok(tokio::io::join(Cursor::new(greeting).chain(read), write))
-}
-
 /// Answers a client until its connection ends.
-async fn exchange(stream: impl AsyncRead + AsyncWrite + Send + Unpin, client: &Arc<Client>, stop: &CancellationToken) {
+async fn exchange(stream: Stream, client: &Arc<Client>, stop: &CancellationToken) {
     let service = service_fn(|request: http::Request<Incoming>| {
         let client = Arc::clone(client);
         async move { Ok::<_, Infallible>(respond(client, request).await) }

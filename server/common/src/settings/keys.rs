@@ -11,6 +11,8 @@ pub enum Use {
 
 use Use::{Honoured, Ignored};
 
+use super::layers::is_same_key;
+
 const CONFIG: &str = "the configuration service of this node needs no such setting";
 const CONSENSUS: &str = "the consensus of this node needs no such setting";
 const AGENT: &str = "no User-Agent opens this node";
@@ -98,6 +100,24 @@ pub const KEYS: &[(&str, Use)] = &[
         Honoured("timeout of a persistent write at the leader, ms [5000]"),
     ),
     ("tandem.grpc", Honoured("serve clients from 2.0 on at server.port + 1000 [true]")),
+    ("nacos.remote.server.rpc.tls.enableTls", Honoured("offer TLS to clients from 2.0 on [false]")),
+    (
+        "nacos.remote.server.rpc.tls.certChainFile",
+        Honoured("PEM file with the certificate of this node and its issuers"),
+    ),
+    (
+        "nacos.remote.server.rpc.tls.certPrivateKey",
+        Honoured("PEM file with the key of that certificate, without a password"),
+    ),
+    ("nacos.remote.server.rpc.tls.compatibility", Honoured("also serve clients without TLS [true]")),
+    ("nacos.remote.server.rpc.tls.mutualAuthEnable", Honoured("require a certificate of clients that use TLS [false]")),
+    (
+        "nacos.remote.server.rpc.tls.trustCollectionCertFile",
+        Honoured("PEM file with the issuers of client certificates"),
+    ),
+    ("nacos.remote.server.rpc.tls.trustAll", Honoured("do not check client certificates [false]")),
+    ("nacos.remote.server.rpc.tls.protocols", Honoured("allowed versions, comma-separated [TLSv1.2,TLSv1.3]")),
+    ("nacos.remote.server.rpc.tls.ciphers", Honoured("allowed cipher suites by Java's names, comma-separated [all]")),
     (
         "tandem.peer.stream",
         Honoured("send only changes, and forward writes in batches, between Tandem nodes; false: plain Distro [true]"),
@@ -134,6 +154,9 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.config.", Ignored(CONFIG)),
     ("db.pool.config.", Ignored("the connections to the database need no such setting")),
     ("embeddedStorage", Ignored("the embedded database is used wherever no server is named")),
+    ("nacos.remote.server.rpc.tls.sslProvider", Ignored(JVM)),
+    ("nacos.remote.server.rpc.tls.sslContextRefresher", Ignored("certificates are read at the start")),
+    ("nacos.remote.server.rpc.tls.certPrivateKeyPassword", Ignored("only keys without a password are read")),
     ("nacos.cmdb.", Ignored(MODULE)),
     ("nacos.istio.", Ignored(ISTIO)),
     ("nacos.console.", Ignored(MODULE)),
@@ -150,7 +173,7 @@ pub const KEYS: &[(&str, Use)] = &[
 
 /// The effect of a key. `None` for an unknown key.
 pub fn usage(key: &str) -> Option<Use> {
-    let exact = KEYS.iter().find(|(name, _)| *name == key);
+    let exact = KEYS.iter().find(|(name, _)| is_same_key(name, key));
     let family = || KEYS.iter().filter(|(name, _)| name.ends_with(['.', '['])).find(|(name, _)| key.starts_with(name));
     exact.or_else(family).map(|(_, usage)| *usage)
 }

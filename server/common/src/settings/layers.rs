@@ -192,11 +192,11 @@ fn switch(text: &str) -> Option<bool> {
     }
 }
 
-/// The canonical spelling of a key. Spring ignores case and dashes in `server.*` and `management.*`, so `contextPath`
-/// is `context-path`. Nacos' own keys are exact.
+/// The canonical spelling of a key. Spring ignores case, dashes and underscores in the keys that it binds to a class, so
+/// `contextPath` is `context-path`. Other keys are exact.
 fn canonical(key: &str) -> String {
-    if key.starts_with("server.") || key.starts_with("management.") {
-        key.replace('-', "").to_ascii_lowercase()
+    if ["server.", "management.", super::tls::PREFIX].iter().any(|prefix| key.starts_with(prefix)) {
+        key.replace(['-', '_'], "").to_ascii_lowercase()
     } else {
         key.to_owned()
     }

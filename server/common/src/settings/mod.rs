@@ -11,7 +11,7 @@
 //! - [`layers`]: values from several sources, placeholders, origins
 //! - [`keys`], [`environment`], [`flags`]: the tables of what is honoured and what is accepted without effect
 //! - `read`: values become [`Settings`], or a sentence that says what is wrong
-//! - [`auth`]: logins; [`storage`]: where configurations are kept
+//! - [`auth`]: logins; [`storage`]: where configurations are kept; [`tls`]: certificates
 //! - [`trusted`]: callers that count as members
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
@@ -27,6 +27,7 @@ pub mod properties;
 mod read;
 mod self_ip;
 pub mod storage;
+pub mod tls;
 pub mod trusted;
 
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ use auth::AuthSettings;
 use flags::Flags;
 use layers::{Layers, Origin, SettingsError};
 use storage::StorageSettings;
+use tls::TlsSettings;
 use trusted::Trusted;
 
 use crate::limits::Limits;
@@ -61,6 +63,8 @@ pub struct Settings {
     pub listen: Option<IpAddr>,
     /// `tandem.grpc`: whether clients from 2.0 on are served.
     pub grpc: bool,
+    /// TLS for those clients. `None` if it is off.
+    pub tls: Option<TlsSettings>,
     /// `server.servlet.contextPath`, normally `/nacos`. Empty for the root. It never ends with `/`.
     pub context_path: String,
     /// `nacos.standalone`.
@@ -265,6 +269,7 @@ impl Settings {
             port,
             listen: Some(IpAddr::from([127, 0, 0, 1])),
             grpc: true,
+            tls: None,
             context_path: "/nacos".to_owned(),
             standalone: true,
             function_mode: None,

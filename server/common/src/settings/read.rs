@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::flags::Flags;
-use super::layers::{Found, Layers, Origin, SettingsError, is_same_key};
+use super::layers::{Found, Layers, Origin, SettingsError};
 use super::trusted::Trusted;
 use super::{
     AddressServer, DistroSettings, Endpoint, HISTORY_RETENTION, LogSettings, LookupKind, MemberSettings,
-    NamingSettings, Note, RaftSettings, Settings, auth, environment, keys, properties, self_ip, storage,
+    NamingSettings, Note, RaftSettings, Settings, auth, environment, keys, properties, self_ip, storage, tls,
 };
 use crate::limits::Limits;
 
@@ -26,6 +26,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         port,
         listen,
         grpc: layers.switch("tandem.grpc", true)?,
+        tls: tls::read(layers)?,
         context_path,
         standalone,
         function_mode: function_mode(layers)?,
@@ -279,9 +280,7 @@ fn notes(layers: &Layers) -> Vec<Note> {
             Some(Note::Unknown(key.to_owned(), origin.clone()))
         }
         // Keys of Spring and of other programs are ignored, unless they resemble an honoured one.
-        None => keys::nearest_honoured(key)
-            .filter(|right| !is_same_key(key, right))
-            .map(|_| Note::Unknown(key.to_owned(), origin.clone())),
+        None => keys::nearest_honoured(key).map(|_| Note::Unknown(key.to_owned(), origin.clone())),
     });
     let ignored = environment::ignored(layers).into_iter().map(|(name, why)| Note::Ignored(name.to_owned(), why));
     let misspelt = environment::misspelt(layers).into_iter().map(|(name, right)| Note::Misspelt(name, right));

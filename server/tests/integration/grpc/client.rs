@@ -71,9 +71,13 @@ fn message(payload: Payload) -> Message {
 impl Client {
     /// Opens a connection, without a word.
     pub(crate) async fn connect(port: u16) -> Client {
-        let channel = Endpoint::try_from(format!("http://127.0.0.1:{port}")).unwrap().connect().await.unwrap();
+        Client::try_connect(port).await.unwrap()
+    }
+
+    pub(crate) async fn try_connect(port: u16) -> Result<Client, tonic::transport::Error> {
+        let channel = Endpoint::try_from(format!("http://127.0.0.1:{port}"))?.connect().await?;
         let (_, from_stream) = mpsc::unbounded_channel();
-        Client { channel, headers: HashMap::new(), to_stream: None, from_stream, reading: None }
+        Ok(Client { channel, headers: HashMap::new(), to_stream: None, from_stream, reading: None })
     }
 
     /// A connection that is set up as official clients do it.

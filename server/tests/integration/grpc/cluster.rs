@@ -26,7 +26,7 @@ async fn cluster() -> (Vec<Arc<Node>>, Vec<tempfile::TempDir>) {
         let node = Node::new(settings);
         let for_grpc = tokio::net::TcpListener::bind(("127.0.0.1", node.settings.grpc_port().unwrap())).await.unwrap();
         tokio::spawn(http::server::serve(listener, Arc::clone(&node), std::future::pending()));
-        tokio::spawn(grpc::server::serve(for_grpc, Arc::clone(&node), std::future::pending()));
+        tokio::spawn(grpc::server::serve(for_grpc, None, Arc::clone(&node), std::future::pending()));
         nodes.push(node);
         homes.push(home);
     }

@@ -4,17 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 use tandem_common::budget::Shares;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::client::Client;
-use super::{port, registration, server, service};
-
-/// Reads until the server closes the connection.
-async fn is_closed(mut stream: TcpStream) -> bool {
-    let mut rest = Vec::new();
-    tokio::time::timeout(Duration::from_secs(10), stream.read_to_end(&mut rest)).await.is_ok()
-}
+use super::{is_closed, port, registration, server, service};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn strangers_to_the_protocol_are_turned_away() {

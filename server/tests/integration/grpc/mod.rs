@@ -5,10 +5,15 @@ mod cluster;
 mod life;
 mod limits;
 mod recorded;
+mod tls;
+
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tandem_common::settings::Settings;
 use tandem_server::grpc;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
 
 use crate::wire::Server;
 
@@ -17,12 +22,19 @@ async fn server(change: impl FnOnce(&mut Settings)) -> Server {
     let server = Server::with(change).await;
     let port = server.node.settings.grpc_port().unwrap();
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", port)).await.unwrap();
-    tokio::spawn(grpc::server::serve(listener, std::sync::Arc::clone(&server.node), std::future::pending()));
+    let tls = server.node.settings.tls.as_ref().map(|settings| grpc::tls::Tls::load(settings).unwrap());
+    tokio::spawn(grpc::server::serve(listener, tls, std::sync::Arc::clone(&server.node), std::future::pending()));
     server
 }
 
 fn port(server: &Server) -> u16 {
     server.node.settings.grpc_port().unwrap()
+}
+
+/// Reads until the server closes the connection.
+async fn is_closed(mut stream: TcpStream) -> bool {
+    let mut rest = Vec::new();
+    tokio::time::timeout(Duration::from_secs(10), stream.read_to_end(&mut rest)).await.is_ok()
 }
 
 fn service(name: &str) -> Value {
