@@ -10,8 +10,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -39,9 +38,10 @@ const EXIT_FAILED: u8 = 1;
 /// Exit code of `--health` for a node that does not serve. Docker reserves all codes except 0 and 1.
 const EXIT_UNHEALTHY: u8 = 1;
 
-/// Setting of glibc's allocator: memory blocks of at least this many bytes return to the system once they are freed.
-/// Otherwise glibc keeps up to 200 MiB after large lists.
-const MALLOC_SETTING: (&str, &str) = ("MALLOC_MMAP_THRESHOLD_", "1048576");
+/// Chosen by measurement (CONTRIBUTING.md). It keeps blocks of one size together, so the unused part of a connection's
+/// buffers takes no memory.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let flags = match Flags::try_parse() {
@@ -90,7 +90,6 @@ fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::R
 }
 
 fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
-    apply_malloc_setting();
     let settings = Settings::load(flags, environment)?;
     logs::start(&settings.log);
     logs::notes(&settings.notes);
@@ -100,18 +99,6 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
     runtime.block_on(run(settings))
-}
-
-/// Executes this program again in the same process with [`MALLOC_SETTING`], which glibc reads only then.
-fn apply_malloc_setting() {
-    let (name, value) = MALLOC_SETTING;
-    if cfg!(target_env = "gnu")
-        && std::env::var_os(name).is_none()
-        && let Ok(program) = std::env::current_exe()
-    {
-        // This returns only if it fails. The node can do without.
-        let _ = Command::new(program).args(std::env::args_os().skip(1)).env(name, value).exec();
-    }
 }
 
 /// Raises the limit of open files as far as the system allows, as a JVM does. The usual limit of 1024 is too small for

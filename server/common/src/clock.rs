@@ -44,9 +44,13 @@ pub fn next_ms() -> i64 {
 /// Waits until the clock shows the next whole number of periods. Periodic work that waits this way wakes an idle node once
 /// for everything that is due, also for what other nodes send it, and not once for each task.
 pub async fn next_tick(period: Duration) {
+    tokio::time::sleep(period.saturating_sub(since_tick(period))).await;
+}
+
+/// The time since the clock last showed a whole number of periods.
+pub fn since_tick(period: Duration) -> Duration {
     let period_ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX).max(1);
-    let left_ms = period_ms - now_ms().unsigned_abs() % period_ms;
-    tokio::time::sleep(Duration::from_millis(left_ms)).await;
+    Duration::from_millis(now_ms().unsigned_abs() % period_ms)
 }
 
 /// Missing beats count from this time on, ms since the epoch: earlier beats were stamped before the clock jumped. 0 if

@@ -95,9 +95,7 @@ impl Instances {
                 () = clock::next_tick(TICK) => self.due(),
             };
             for (id, instance) in due {
-                // Most instances of a node alone are its own, and need no request.
-                let is_own = self.node.distro.responsible(&id.name);
-                if is_own && beat::refresh(&self.node.registry, &id, &instance.key(), now_ms()).is_some() {
+                if self.beat_without_request(&id, &instance) {
                     continue;
                 }
                 let instances = Arc::clone(&self);
@@ -167,6 +165,21 @@ impl Instances {
         if let Err(error) = self.call(Method::DELETE, INSTANCE, registration(id, instance)).await {
             debug!(service = %id.name, %error, "an instance cannot be deregistered, and will expire");
         }
+    }
+
+    /// Notes a beat if this node owns the service, or may answer in place of its owner. Returns false otherwise.
+    fn beat_without_request(&self, id: &ServiceId, instance: &Instance) -> bool {
+        let Node { distro, members, registry, .. } = &*self.node;
+        if distro.responsible(&id.name) {
+            return beat::refresh(registry, id, &instance.key(), now_ms()).is_some();
+        }
+        let Some(owner) = members.owner(&id.name).filter(|owner| distro.takes_batches(owner)) else { return false };
+        let is_answered = distro.answer_beat(&owner, id.clone(), instance.key()).is_some();
+        if !is_answered {
+            // The request that follows must reach the owner.
+            distro.doubt(id.clone(), instance.key());
+        }
+        is_answered
     }
 
     async fn beat(&self, id: &ServiceId, instance: Arc<Instance>) {

@@ -123,6 +123,9 @@ impl Outbox {
         {
             self.count.acknowledged(sent.at.elapsed());
         }
+        if messages.unacknowledged.is_empty() {
+            messages.unacknowledged = HashMap::new();
+        }
     }
 
     /// Subjects to tell the client once more, because it did not acknowledge the last message about them.
@@ -156,6 +159,8 @@ impl Outbox {
             if messages.is_closed {
                 return Poll::Ready(None);
             }
+            // Idle connections keep no room for messages.
+            messages.waiting = IndexMap::new();
             messages.reader = Some(context.waker().clone());
             return Poll::Pending;
         };

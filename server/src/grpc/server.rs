@@ -2,22 +2,16 @@
 //!
 //! The limits are those of the HTTP port, whose budgets this port shares.
 
-use std::convert::Infallible;
+use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
-use http::HeaderValue;
-use http::header::CONTENT_TYPE;
-use http_body_util::BodyExt as _;
-use hyper::body::{Body, Frame, Incoming};
-use hyper::server::conn::http2;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use h2::RecvStream;
+use h2::server::{Connection, SendResponse};
 use tandem_common::listener;
 use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
 use tokio::net::{TcpListener, TcpStream};
@@ -26,22 +20,20 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use super::client::Client;
-use super::conversation::Conversation;
 use super::instances::Instances;
 use super::silence::Clients;
 use super::tls::{self, Stream, Tls};
-use super::{payload, requests};
+use super::{conversation, payload, requests};
 use crate::node::Node;
 
 const REQUEST: &str = "/Request/request";
 const STREAM: &str = "/BiRequestStream/requestBiStream";
 /// Maximum number of simultaneous requests of a client.
 const STREAMS_MAX: u32 = 256;
-/// Bytes that a client may send ahead. The standard value.
-const WINDOW_BYTES: u32 = 65_535;
-/// Interval and timeout of pings, which detect dead connections.
-const KEEP_ALIVE: Duration = Duration::from_secs(30);
-const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum size of the HTTP/2 headers of a request, bytes. Tokens travel in the message instead.
+const HEADER_BYTES_MAX: u32 = 16 * 1024;
+/// Bytes of pushed messages that may wait for the socket of a client.
+const UNSENT_BYTES_MAX: usize = 64 * 1024;
 /// How long clients may take to move to another node when this one stops.
 const MOVE_MAX: Duration = Duration::from_secs(2);
 /// How long connections may take to close then.
@@ -97,123 +89,118 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         debug!(%peer, "connection refused: too many connections");
         return;
     };
-    let stream = tokio::select! {
-        begun = timeout(limits.idle, tls::accept(stream, server.tls.as_ref())) => match begun {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return debug!(%peer, %error, "connection refused"),
-            Err(_) => return debug!(%peer, "no greeting in time"),
-        },
-        () = stop.cancelled() => return,
-    };
+    // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
+    let Some(mut connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
     let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.instances), peer);
     server.clients.insert(&client);
-    exchange(stream, &client, &stop).await;
-    server.clients.remove(&client);
-    client.end(stop.is_cancelled()).await;
-}
-
-/// Answers a client until its connection ends.
-async fn exchange(stream: Stream, client: &Arc<Client>, stop: &CancellationToken) {
-    let service = service_fn(|request: http::Request<Incoming>| {
-        let client = Arc::clone(client);
-        async move { Ok::<_, Infallible>(respond(client, request).await) }
-    });
-    let connection = http2::Builder::new(TokioExecutor::new())
-        .timer(TokioTimer::new())
-        .max_concurrent_streams(STREAMS_MAX)
-        .initial_stream_window_size(WINDOW_BYTES)
-        .initial_connection_window_size(WINDOW_BYTES)
-        // Each connection would remember thousands of bytes of former dates to compress the next one.
-        .auto_date_header(false)
-        .keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-        .serve_connection(TokioIo::new(stream), service);
-    // On the heap it takes memory once; as a part of this future it would be kept in several places.
-    let mut connection = Box::pin(connection);
-    let ended = tokio::select! {
-        ended = &mut connection => ended,
-        () = client.hung_up() => return,
+    tokio::select! {
+        () = exchange(&mut connection, &server, &client) => {}
+        () = client.hung_up() => {}
         () = stop.cancelled() => {
             client.reset();
-            match timeout(MOVE_MAX, &mut connection).await {
-                Ok(ended) => ended,
-                Err(_) => return,
+            let _ = Box::pin(timeout(MOVE_MAX, exchange(&mut connection, &server, &client))).await;
+        }
+    }
+    drop(connection);
+    server.clients.remove(&client);
+    Box::pin(client.end(stop.is_cancelled())).await;
+}
+
+/// Completes the handshakes of TLS and HTTP/2. `None` if one fails or takes too long, or if the node stops.
+async fn begin(
+    stream: TcpStream,
+    peer: SocketAddr,
+    server: &Server,
+    stop: &CancellationToken,
+) -> Option<Box<Connection<Stream, Bytes>>> {
+    let handshakes = async {
+        let stream = tls::accept(stream, server.tls.as_ref()).await?;
+        let mut http2 = h2::server::Builder::new();
+        http2.max_concurrent_streams(STREAMS_MAX);
+        http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
+        anyhow::Ok(Box::new(http2.handshake(stream).await?))
+    };
+    let begun = stop.run_until_cancelled(timeout(server.node.settings.limits.idle, handshakes)).await?;
+    begun.unwrap_or_else(|late| Err(late.into())).inspect_err(|error| debug!(%peer, %error, "handshake failed")).ok()
+}
+
+/// Starts a task for each call of a client until its connection ends.
+async fn exchange(connection: &mut Connection<Stream, Bytes>, server: &Server, client: &Arc<Client>) {
+    while let Some(call) = connection.accept().await {
+        let (request, mut respond) = match call {
+            Ok(call) => call,
+            Err(error) => return debug!(client = client.id, %error, "connection ended"),
+        };
+        let client = Arc::clone(client);
+        match request.uri().path() {
+            REQUEST => drop(tokio::spawn(unary(client, Arc::clone(&server.clients), request.into_body(), respond))),
+            STREAM => drop(tokio::spawn(conversation::run(client, request.into_body(), respond))),
+            other => {
+                let unknown = format!("Method not found: {}", other.trim_start_matches('/'));
+                let _ = fail(&mut respond, &Failure(Code::Unimplemented, unknown));
             }
         }
+    }
+}
+
+/// Serves a call with one message and one answer.
+async fn unary(
+    client: Arc<Client>,
+    clients: Arc<Clients>,
+    body: RecvStream,
+    mut respond: SendResponse<Bytes>,
+) -> Result<(), h2::Error> {
+    let answered = tokio::select! {
+        biased;
+        // A cancelled call no longer counts against `STREAMS_MAX`, so its work must end.
+        _ = poll_fn(|context| respond.poll_reset(context)) => return Ok(()),
+        answered = answer(&client, &clients, body) => answered,
     };
-    if let Err(error) = ended {
-        debug!(client = client.id, %error, "connection ended");
+    match answered {
+        Ok(message) => {
+            let mut outgoing = respond.send_response(frame::head(), false)?;
+            outgoing.send_data(message, false)?;
+            outgoing.send_trailers(frame::success())
+        }
+        Err(failure) => fail(&mut respond, &failure),
     }
 }
 
-/// The body of an answer.
-enum AnswerBody {
-    One(frame::Answer),
-    Stream(Conversation),
+fn fail(respond: &mut SendResponse<Bytes>, failure: &Failure) -> Result<(), h2::Error> {
+    respond.send_response(frame::failure(failure).map(drop), true).map(drop)
 }
 
-impl Body for AnswerBody {
-    type Data = Bytes;
-    type Error = Infallible;
-
-    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        match self.get_mut() {
-            AnswerBody::One(answer) => Pin::new(answer).poll_frame(context),
-            AnswerBody::Stream(stream) => Pin::new(stream).poll_frame(context),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            AnswerBody::One(answer) => answer.is_end_stream(),
-            AnswerBody::Stream(_) => false,
-        }
-    }
-}
-
-async fn respond(client: Arc<Client>, request: http::Request<Incoming>) -> http::Response<AnswerBody> {
-    let answered = match request.uri().path() {
-        // Boxed, so that streams do not keep room for the work on a request.
-        REQUEST => Box::pin(answer(&client, request.into_body())).await,
-        STREAM => {
-            let conversation = Conversation::new(client, request.into_body());
-            let mut response = http::Response::new(AnswerBody::Stream(conversation));
-            response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-            return response;
-        }
-        other => Err(Failure(Code::Unimplemented, format!("Method not found: {}", other.trim_start_matches('/')))),
-    };
-    answered.unwrap_or_else(|failure| frame::failure(&failure)).map(AnswerBody::One)
-}
-
-/// Answers one request.
-async fn answer(client: &Arc<Client>, body: Incoming) -> Result<http::Response<frame::Answer>, Failure> {
+/// Reads a request and returns the framed answer.
+async fn answer(client: &Arc<Client>, clients: &Clients, body: RecvStream) -> Result<Bytes, Failure> {
     let message = read(client, body).await?;
     let received = payload::read(message).ok_or_else(|| Failure(Code::Internal, "not a payload".to_owned()))?;
+    if received.kind == requests::HEALTH_CHECK {
+        clients.wait_for_round(client).await;
+    }
     let work = pin!(requests::answer(client, &received));
     let (kind, json) = client.node.large_requests.handle(received.json.len(), client.asker.is_member, work).await;
     let message = payload::write(kind, json);
     let budgets = &client.node.budgets;
     let large = message.len().saturating_sub(client.node.settings.limits.small_bytes);
     match budgets.answers.take(client.asker, large) {
-        Some(share) => Ok(frame::complete(share.hold(message))),
+        Some(share) => Ok(share.hold(message)),
         None => Err(Failure(Code::ResourceExhausted, "too many answers wait for their clients".to_owned())),
     }
 }
 
 /// Reads the message of a request, within the memory for bodies and the time for its size.
-async fn read(client: &Client, mut body: Incoming) -> Result<Bytes, Failure> {
+async fn read(client: &Client, mut body: RecvStream) -> Result<Bytes, Failure> {
     let limits = &client.node.settings.limits;
     let exhausted = |what: &str| Failure(Code::ResourceExhausted, what.to_owned());
+    let broken = |error: h2::Error| Failure(Code::Internal, error.to_string());
     let began = Instant::now();
     let mut share = client.node.budgets.bodies.open(client.asker);
     let mut bytes = BytesMut::new();
     loop {
-        let frame = timeout_at(began + limits.pace.time_for(bytes.len()), body.frame());
-        let frame = frame.await.map_err(|_| exhausted("the message took too long"))?;
-        let Some(frame) = frame else { break };
-        let frame = frame.map_err(|error| Failure(Code::Internal, error.to_string()))?;
-        let Ok(data) = frame.into_data() else { continue };
+        let data = timeout_at(began + limits.pace.time_for(bytes.len()), body.data());
+        let Some(data) = data.await.map_err(|_| exhausted("the message took too long"))? else { break };
+        let data = data.map_err(broken)?;
+        body.flow_control().release_capacity(data.len()).map_err(broken)?;
         let length = bytes.len() + data.len();
         if length > limits.message_bytes + PREFIX_BYTES {
             return Err(exhausted("the message is too large"));

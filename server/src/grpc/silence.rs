@@ -19,6 +19,10 @@ use super::requests;
 
 /// Time between two looks at all clients.
 const PERIOD: Duration = Duration::from_secs(1);
+/// Time between two rounds of health checks. Official clients wait 3 s for the answer.
+const ROUND: Duration = Duration::from_millis(200);
+/// A check that arrives this soon after the start of a round belongs to it.
+const ROUND_LASTS: Duration = Duration::from_millis(20);
 
 /// All connected clients, by id.
 #[derive(Debug, Default)]
@@ -31,6 +35,17 @@ impl Clients {
 
     pub(super) fn remove(&self, client: &Client) {
         self.0.lock().remove(&client.id);
+    }
+
+    /// Delays a health check until the next round, if the node has many clients (compat/DIFFERENCES.md, G9).
+    ///
+    /// Waking the node costs more than a check. Clients send their next check 5 s after the answer, so checks that are
+    /// answered together also arrive together the next time.
+    pub(super) async fn wait_for_round(&self, client: &Client) {
+        let has_many = self.0.lock().len() > client.node.settings.limits.clients_checked_at_once;
+        if has_many && clock::since_tick(ROUND) > ROUND_LASTS {
+            clock::next_tick(ROUND).await;
+        }
     }
 
     /// Looks at all clients again and again, for ever.

@@ -84,7 +84,12 @@ impl Body for Answer {
 }
 
 fn response(frames: impl IntoIterator<Item = Frame<Bytes>>) -> Response<Answer> {
-    let mut response = Response::new(Answer { frames: frames.into_iter().collect() });
+    head().map(|()| Answer { frames: frames.into_iter().collect() })
+}
+
+/// The status and headers with which every answer begins.
+pub fn head() -> Response<()> {
+    let mut response = Response::new(());
     response.headers_mut().insert(http::header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
 }
@@ -117,7 +122,7 @@ fn prefixed(length: usize) -> BytesMut {
 }
 
 /// The answer with a framed message.
-pub fn complete(message: Bytes) -> Response<Answer> {
+fn complete(message: Bytes) -> Response<Answer> {
     response([Frame::data(message), Frame::trailers(success())])
 }
 

@@ -35,10 +35,13 @@ const INVALID_SERVER_STATUS: u16 = 300;
 const UN_REGISTER: u16 = 301;
 const NO_HANDLER: u16 = 302;
 
+/// The request by which an idle client tests its connection.
+pub(super) const HEALTH_CHECK: &str = "HealthCheckRequest";
+
 /// Every request with the type of its answer.
 const ANSWERS: [(&str, &str); 12] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
-    ("HealthCheckRequest", "HealthCheckResponse"),
+    (HEALTH_CHECK, "HealthCheckResponse"),
     ("InstanceRequest", "InstanceResponse"),
     ("BatchInstanceRequest", "BatchInstanceResponse"),
     ("PersistentInstanceRequest", "InstanceResponse"),
@@ -217,7 +220,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     let request = Request { client, about: &about, headers: &received.headers, json: &received.json };
     // Boxed, because the largest work takes 16 KiB, and signs of life need none of it.
     let work: BoxFuture<'_, Answer> = match kind {
-        "HealthCheckRequest" => return Ok(success()),
+        HEALTH_CHECK => return Ok(success()),
         "InstanceRequest" => Box::pin(naming::instance(request)),
         "BatchInstanceRequest" => Box::pin(naming::batch(request)),
         "PersistentInstanceRequest" => Box::pin(naming::persistent(request)),

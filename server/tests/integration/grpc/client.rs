@@ -63,6 +63,11 @@ fn payload(kind: &str, json: &Value, headers: &HashMap<String, String>) -> Paylo
     Payload { metadata: Some(metadata), body: Some(Any { value: json.to_string().into() }) }
 }
 
+/// A message as it travels in a stream of HTTP/2.
+pub(crate) fn framed(kind: &str, json: &Value) -> Bytes {
+    tandem_raft::transport::frame::framed(&payload(kind, json, &HashMap::new()))
+}
+
 fn message(payload: Payload) -> Message {
     let json = serde_json::from_slice(&payload.body.unwrap().value).unwrap();
     (payload.metadata.unwrap().kind, json)

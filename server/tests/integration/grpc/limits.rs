@@ -1,14 +1,16 @@
 //! No client of this port stops or starves a node, and none gets around its permissions.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use serde_json::json;
 use tandem_common::budget::Shares;
+use tandem_common::clock;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 
-use super::client::Client;
-use super::{is_closed, port, registration, server, service};
+use super::client::{Client, framed};
+use super::{is_closed, port, registration, server, service, subscription};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn strangers_to_the_protocol_are_turned_away() {
@@ -75,4 +77,59 @@ async fn tokens_open_what_they_open_over_http() {
     client.done("InstanceRequest", registration("shop", 1)).await;
     client.headers.insert("accessToken".to_owned(), "forged".to_owned());
     assert_eq!(client.ask("ServiceQueryRequest", service("shop")).await.1["errorCode"], 403);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn health_checks_of_many_clients_are_answered_in_rounds() {
+    const ROUND: Duration = Duration::from_millis(200);
+    /// Sends ten requests, and counts those that are sent and answered between two rounds.
+    async fn answered_at_once(client: &Client, kind: &str) -> usize {
+        let mut count = 0;
+        for _ in 0..10 {
+            tokio::time::sleep(ROUND / 4).await;
+            let (sent, passed) = (Instant::now(), clock::since_tick(ROUND));
+            client.done(kind, json!({})).await;
+            count += usize::from(passed > ROUND / 5 && passed + sent.elapsed() < ROUND * 9 / 10);
+        }
+        count
+    }
+    let server = server(|settings| settings.limits.clients_checked_at_once = 1).await;
+    let client = Client::start(port(&server)).await;
+    assert!(answered_at_once(&client, "HealthCheckRequest").await > 0);
+    let _second = Client::start(port(&server)).await;
+    assert_eq!(answered_at_once(&client, "HealthCheckRequest").await, 0);
+    assert!(answered_at_once(&client, "ServerCheckRequest").await > 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_reads_late_skips_outdated_lists() {
+    const CHANGES: u16 = 20;
+    let server = server(|_| {}).await;
+    let stream = TcpStream::connect(("127.0.0.1", port(&server))).await.unwrap();
+    let (mut calls, connection) = h2::client::Builder::new().initial_window_size(100).handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    let mut call = async |path: &str, message: Bytes, is_last| {
+        let request = http::Request::post(format!("http://nacos{path}")).body(()).unwrap();
+        std::future::poll_fn(|context| calls.poll_ready(context)).await.unwrap();
+        let (answer, mut outgoing) = calls.send_request(request, false).unwrap();
+        outgoing.send_data(message, is_last).unwrap();
+        (answer.await.unwrap().into_body(), outgoing)
+    };
+    let set_up = framed("ConnectionSetupRequest", &json!({"abilityTable": {}}));
+    let (mut pushed, _open) = call("/BiRequestStream/requestBiStream", set_up, false).await;
+    let mut unread = pushed.data().await.unwrap().unwrap();
+    let _subscribed = call("/Request/request", framed("SubscribeServiceRequest", &subscription("shop")), true).await;
+    let mut writer = Client::start(port(&server)).await;
+    writer.done("SubscribeServiceRequest", subscription("shop")).await;
+    for port in 1..=CHANGES {
+        writer.done("InstanceRequest", registration("shop", port)).await;
+        writer.told_ports(&[port.into()]).await;
+    }
+    let mut text = String::new();
+    while !text.contains(&format!("\"port\":{CHANGES},")) {
+        pushed.flow_control().release_capacity(unread.len()).unwrap();
+        unread = tokio::time::timeout(Duration::from_secs(10), pushed.data()).await.unwrap().unwrap().unwrap();
+        text += &String::from_utf8_lossy(&unread);
+    }
+    assert!(text.matches("NotifySubscriberRequest").count() <= 3, "{text}");
 }
