@@ -226,6 +226,10 @@ fn given(token: &str) -> Option<Option<Cow<'_, str>>> {
 }
 
 fn whole(token: &str, min: i64, max: i64) -> Option<i64> {
+    // Nearly all numbers are plain digits, which need none of Java's rules.
+    if let Ok(value) = token.parse() {
+        return (min..=max).contains(&value).then_some(value);
+    }
     let Some(given) = given(token)? else { return Some(0) };
     let value = if !token.starts_with('"') && given.contains(['.', 'e', 'E']) {
         let value = given.parse::<f64>().ok().filter(|value| (min as f64..=max as f64).contains(value))?;
