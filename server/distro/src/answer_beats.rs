@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use smol_str::ToSmolStr as _;
 use tandem_common::clock::now_ms;
 use tandem_common::tasks;
 use tandem_naming::expiry::heart_beat_timeout;
@@ -145,8 +146,8 @@ fn light_beat(((id, key), at): &(Named, i64)) -> Write {
         ("serviceName", &*id.name),
         ("clusterName", &*key.cluster),
         ("ip", &*key.ip),
-        ("port", &*key.port.to_string()),
+        ("port", &*key.port.to_smolstr()),
     ];
-    let params = params.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    let params = params.map(|(name, value)| (name.into(), value.into())).into();
     Write { kind: Kind::Beat, params, accept: String::new(), answered: Some(*at) }
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 use tandem_common::peers::PeerError;
 use tandem_common::telemetry::metrics;
 use tokio::sync::oneshot;
@@ -48,7 +49,7 @@ pub struct Write {
     #[serde(default, skip_serializing_if = "Kind::is_beat")]
     pub kind: Kind,
     /// The parameters of the request.
-    pub params: Vec<(String, String)>,
+    pub params: Vec<(SmolStr, SmolStr)>,
     /// The `Accept` header of the request, which determines the form of errors.
     #[serde(default)]
     pub accept: String,
@@ -135,6 +136,8 @@ impl Drop for QueueGuard {
 async fn send_all(distro: Arc<Distro>, owner: String) {
     let mut queue = QueueGuard { distro: Arc::clone(&distro), owner: owner.clone(), is_closed: false };
     loop {
+        // Requests that have already arrived join this batch. A call to the owner costs more than several writes.
+        tokio::task::yield_now().await;
         let batch = distro.next_batch(&owner);
         if batch.is_empty() {
             queue.is_closed = true;

@@ -154,7 +154,7 @@ impl Peer {
     /// Sends changes to a Tandem peer.
     async fn send_changes(&mut self) {
         let (mut message, settled) = self.next_changes();
-        let batch: Vec<ServiceId> = message.services().cloned().collect();
+        let mut batch: Vec<ServiceId> = message.services().cloned().collect();
         self.settle(settled, &batch);
         if batch.is_empty() {
             return;
@@ -180,7 +180,8 @@ impl Peer {
                     self.reopened = 0;
                     metrics::sync_sent(&self.address, bytes, instances);
                     // These lists have not arrived, so their transfer stays pending.
-                    self.delivered(&batch.iter().filter(|id| !behind.contains(id)).cloned().collect::<Vec<_>>());
+                    batch.retain(|id| !behind.contains(id));
+                    self.delivered(&batch);
                     self.distro.ownership_transfer.differ(&self.address, &behind);
                     self.pending.extend(behind);
                 }
@@ -297,13 +298,11 @@ impl Peer {
     /// Removes the first entries from the pending ones. Entries that were not sent are gone or unchanged, and need no
     /// transfer either.
     fn settle(&mut self, first: usize, sent: &[ServiceId]) {
-        let settled: IndexSet<ServiceId> = self.pending.drain(..first).collect();
-        let sent: HashSet<&ServiceId> = sent.iter().collect();
-        self.distro.ownership_transfer.done(
-            &self.address,
-            &self.offers,
-            settled.iter().filter(|id| !sent.contains(id)),
-        );
+        let mut offered: HashSet<_> = self.pending.drain(..first).filter(|id| self.offers.contains_key(id)).collect();
+        if !offered.is_empty() {
+            sent.iter().for_each(|id| _ = offered.remove(id));
+        }
+        self.distro.ownership_transfer.done(&self.address, &self.offers, offered.iter());
     }
 
     /// Builds the next request from the oldest pending services, with their present lists. Removed services are left

@@ -105,6 +105,14 @@ impl JsonBuffer {
         self
     }
 
+    /// Writes a value in quotes. Its text must need no escapes.
+    pub fn quoted(&mut self, value: impl std::fmt::Display) -> &mut Self {
+        use std::io::Write as _;
+        // Writing into memory does not fail.
+        let _ = write!(self.out, "\"{value}\"");
+        self
+    }
+
     /// Writes a quoted string.
     pub fn string(&mut self, text: &str) -> &mut Self {
         self.out.push(b'"');

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderValue, Method, header};
+use smol_str::SmolStr;
 use tandem_cluster::member::Member;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
@@ -168,7 +169,8 @@ async fn in_batch(node: &Arc<Node>, request: &Request, owner: &str) -> Option<Re
     if !is_plain || !node.distro.takes_batches(owner) {
         return None;
     }
-    let params: Vec<_> = own_parameters(request).map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let params: Vec<(SmolStr, SmolStr)> =
+        own_parameters(request).map(|(name, value)| (name.into(), value.into())).collect();
     // Large requests are rare and need not wait for a batch.
     if params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() >= QUERY_BYTES_MAX {
         return None;

@@ -121,9 +121,9 @@ impl Param {
 }
 
 /// Collects parameters of which each name comes once.
-impl FromIterator<(String, String)> for Params {
-    fn from_iter<T: IntoIterator<Item = (String, String)>>(params: T) -> Self {
-        let param = |(name, value): (String, String)| Param { name: name.into(), value: value.into(), several: None };
+impl FromIterator<(SmolStr, SmolStr)> for Params {
+    fn from_iter<T: IntoIterator<Item = (SmolStr, SmolStr)>>(params: T) -> Self {
+        let param = |(name, value)| Param { name, value, several: None };
         Params(params.into_iter().map(param).collect())
     }
 }

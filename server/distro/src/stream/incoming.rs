@@ -6,10 +6,11 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use serde::Deserialize;
+use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::instances::received;
-use tandem_naming::model::fingerprint::Fingerprint;
+use tandem_naming::model::fingerprint::{Digest, Fingerprint};
 use tandem_naming::model::validate::cluster_name_syntax;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId, ServiceState};
 
@@ -29,8 +30,8 @@ pub(super) struct Message {
 /// The list of one service: complete, or as changes to an earlier list.
 #[derive(Deserialize)]
 struct Entry {
-    namespace: String,
-    name: String,
+    namespace: SmolStr,
+    name: SmolStr,
     put: Vec<Instance>,
     since: Option<Since>,
     /// Recent removals. In a message of changes, the removals since the last message.
@@ -57,9 +58,9 @@ struct Removal {
 #[derive(Deserialize)]
 struct Since {
     /// Digest of the list before the changes.
-    base: String,
+    base: Digest,
     /// Digest of the list after the changes.
-    result: String,
+    result: Digest,
     /// The records that are no longer in the list, including those that were replaced.
     removed: Vec<Fingerprint>,
 }
@@ -190,8 +191,7 @@ fn apply_changes(
         return Applied::Not;
     }
     let digest = state.ephemeral.digest();
-    let shown = digest.to_string();
-    if shown == since.result {
+    if digest == since.result {
         if !beats.is_empty() {
             let now = now_ms();
             // The later beat counts, because this node may have received one itself.
@@ -202,7 +202,7 @@ fn apply_changes(
         return Applied::Before;
     }
     // If the list must be merged, changes to it are of no use.
-    if shown != since.base || !matches!(trust, Trust::Owner { .. }) {
+    if digest != since.base || !matches!(trust, Trust::Owner { .. }) {
         return Applied::Not;
     }
     let put: IndexMap<InstanceKey, Instance> = put.into_iter().map(|instance| (instance.key(), instance)).collect();
@@ -217,7 +217,7 @@ fn apply_changes(
     let usable = |key: &InstanceKey| !key.ip.is_empty() && cluster_name_syntax(&key.cluster).is_ok();
     // The sender then sends the whole list, which is merged.
     let removed_here = put.values().any(|one| state.removals.covers(one));
-    if result.to_string() != since.result || !fits || removed_here || !put.keys().all(usable) {
+    if result != since.result || !fits || removed_here || !put.keys().all(usable) {
         return Applied::Not;
     }
     if !gone.is_empty() {

@@ -212,9 +212,9 @@ fn write_entry<'a>(
     json.raw("{\"namespace\":").string(&id.namespace).raw(",\"name\":").string(&id.name);
     let put = match part {
         Some(Part { base, put, removed }) => {
-            json.raw(&format!(",\"since\":{{\"base\":\"{base}\",\"result\":\"{}\",\"removed\":", list.digest()));
-            json.array(removed, |json, removed| {
-                json.string(&removed.to_string());
+            json.raw(",\"since\":{\"base\":").quoted(base).raw(",\"result\":").quoted(list.digest());
+            json.raw(",\"removed\":").array(removed, |json, removed| {
+                json.quoted(removed);
             });
             json.raw("}");
             put
@@ -233,7 +233,7 @@ fn write_entry<'a>(
             json.raw(",\"beats\":");
             let mut comma = "{";
             for (fingerprint, one) in list.fingerprinted() {
-                json.raw(comma).string(&fingerprint.to_string()).raw(":").int(one.last_beat);
+                json.raw(comma).quoted(fingerprint).raw(":").int(one.last_beat);
                 comma = ",";
             }
             json.raw("}");

@@ -112,6 +112,16 @@ impl FromIterator<Fingerprint> for Digest {
     }
 }
 
+impl<'de> Deserialize<'de> for Digest {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let parts = <&str>::deserialize(deserializer)?.split_once('-');
+        let read = |(count, sum): (&str, &str)| {
+            Some(Digest { count: count.parse().ok()?, sum: u64::from_str_radix(sum, 16).ok()? })
+        };
+        parts.and_then(read).ok_or_else(|| D::Error::custom("not a digest"))
+    }
+}
+
 impl fmt::Display for Digest {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}-{:016x}", self.count, self.sum)

@@ -208,7 +208,7 @@ async fn beats_that_come_together_travel_together() {
                     let port = |beat: &Write| {
                         beat.params.iter().find(|(name, _)| name == "port").map(|(_, port)| port.clone()).unwrap()
                     };
-                    let answers: Vec<(u16, String)> = beats.iter().map(|beat| (200, port(beat))).collect();
+                    let answers: Vec<(u16, String)> = beats.iter().map(|beat| (200, port(beat).into())).collect();
                     let answers = serde_json::to_string(&answers).unwrap();
                     let head = format!("HTTP/1.1 200 \r\nContent-Length: {}\r\n\r\n", answers.len());
                     stream.write_all((head + &answers).as_bytes()).await.unwrap();
@@ -279,7 +279,7 @@ async fn answered_beats_count_from_when_they_arrived() {
     let before = last_beat();
     for (ago_ms, status) in [(1_000, 200), (20_000, 404), (-20_000, 404)] {
         let params = [("serviceName", &*id.name), ("ip", "10.0.0.1"), ("port", "1")];
-        let params = params.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+        let params = params.map(|(name, value)| (name.into(), value.into())).to_vec();
         let beat = Write { kind: Kind::Beat, params, accept: String::new(), answered: Some(now_ms() - ago_ms) };
         let body = serde_json::to_vec(&[beat]).unwrap();
         let client = cluster.node(0).distro.client();
