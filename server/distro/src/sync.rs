@@ -32,6 +32,10 @@ use super::stream::outgoing::{Message, Outcome, Outgoing};
 /// Time between two requests to a peer while changes keep coming. A request costs far more than a change in it, so changes
 /// share requests.
 const PACE: Duration = Duration::from_millis(6);
+/// Time between two requests of a busy node. Fewer requests save about a tenth of its processor time.
+const BUSY_PACE: Duration = Duration::from_millis(18);
+/// A node is busy when this many services changed since its last request. That takes over a thousand changes a second.
+const BUSY_SERVICES: usize = 24;
 /// So many requests follow each other without a pause after a calm, so that single changes never wait.
 const BURST: u32 = 4;
 /// Size at which a request is full, bytes. A longer list is sent alone.
@@ -138,7 +142,7 @@ impl Peer {
             }
             self.gather().await;
             let calm = Instant::now().checked_sub(PACE * (BURST - 1)).unwrap_or(next);
-            next = next.max(calm) + PACE;
+            next = next.max(calm) + if self.pending.len() >= BUSY_SERVICES { BUSY_PACE } else { PACE };
             if self.speaks_stream() {
                 self.send_changes().await;
             } else {
