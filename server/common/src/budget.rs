@@ -81,7 +81,7 @@ impl Share {
     pub fn hold(self, bytes: Bytes) -> Bytes {
         match self.amount {
             0 => bytes,
-            _ => Bytes::from_owner(Held { bytes, _share: self }),
+            _ => tie(bytes, self),
         }
     }
 
@@ -123,12 +123,17 @@ impl Share {
     }
 }
 
-struct Held {
-    bytes: Bytes,
-    _share: Share,
+/// Keeps `guard` until the last copy of the returned bytes is dropped.
+pub fn tie(bytes: Bytes, guard: impl Send + 'static) -> Bytes {
+    Bytes::from_owner(Held { bytes, _guard: guard })
 }
 
-impl AsRef<[u8]> for Held {
+struct Held<G> {
+    bytes: Bytes,
+    _guard: G,
+}
+
+impl<G> AsRef<[u8]> for Held<G> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

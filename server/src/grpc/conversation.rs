@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::{Buf as _, Bytes, BytesMut};
 use h2::server::SendResponse;
 use h2::{RecvStream, SendStream};
-use tandem_raft::transport::frame::{self, Failure, PREFIX_BYTES};
+use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
 use tracing::debug;
 
 use super::client::Client;
@@ -28,7 +28,7 @@ pub(super) async fn run(
     let mut outgoing = respond.send_response(frame::head(), false)?;
     tokio::select! {
         received = receive(&client, &mut incoming) => if let Err(Failure(_, why)) = received {
-            debug!(client = client.id, why, "a client sent something else than messages");
+            debug!(client = client.id, why, "the stream of a client cannot be read");
         },
         sent = send(&client, &mut outgoing) => sent?,
     }
@@ -37,6 +37,7 @@ pub(super) async fn run(
 
 async fn receive(client: &Client, incoming: &mut RecvStream) -> Result<(), Failure> {
     let mut unread = BytesMut::new();
+    let mut share = client.node.budgets.bodies.open(client.asker);
     while let Some(Ok(data)) = incoming.data().await {
         // This fails only for more bytes than were received.
         let _ = incoming.flow_control().release_capacity(data.len());
@@ -45,6 +46,13 @@ async fn receive(client: &Client, incoming: &mut RecvStream) -> Result<(), Failu
             if let Some(received) = payload::read(message) {
                 client.told(&received);
             }
+        }
+        let large = unread.len().saturating_sub(client.node.settings.limits.small_bytes);
+        if unread.is_empty() {
+            // Idle connections keep no buffer.
+            (unread, share) = (BytesMut::new(), client.node.budgets.bodies.open(client.asker));
+        } else if !share.grow(large.saturating_sub(share.amount())) {
+            return Err(Failure(Code::ResourceExhausted, "too many messages at once".to_owned()));
         }
         // A client that never pauses must not keep the thread.
         tokio::task::coop::consume_budget().await;
@@ -60,12 +68,7 @@ fn next_message(unread: &mut BytesMut) -> Result<Option<Bytes>, Failure> {
         return Ok(None);
     }
     unread.advance(PREFIX_BYTES);
-    let message = unread.split_to(length).freeze();
-    if unread.is_empty() {
-        // Idle connections keep no buffer.
-        *unread = BytesMut::new();
-    }
-    Ok(Some(message))
+    Ok(Some(unread.split_to(length).freeze()))
 }
 
 /// Sends messages only as fast as the client reads. The rest stays in the outbox, where later messages replace earlier ones.

@@ -4,6 +4,7 @@
 //! # Layout
 //! - [`server`]: the port; each TCP connection is one client
 //! - [`tls`]: TLS beside plain text on that port
+//! - `calls`: limits the memory of open calls
 //! - `client`: the state of a connected client, and what ends with it
 //! - `payload`: the envelope of every message
 //! - `requests`: what clients ask, one file per subject
@@ -11,6 +12,7 @@
 //! - `instances`: keeps the instances of connected clients registered
 //! - `silence`: finds clients that are gone
 
+mod calls;
 mod client;
 mod conversation;
 mod instances;

@@ -12,13 +12,15 @@ use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use h2::RecvStream;
 use h2::server::{Connection, SendResponse};
-use tandem_common::listener;
+use tandem_common::{budget, listener};
 use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, warn};
 
+use super::calls::{Admission, Calls};
 use super::client::Client;
 use super::instances::Instances;
 use super::silence::Clients;
@@ -90,18 +92,19 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         return;
     };
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
-    let Some(mut connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
+    let Some(connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
     let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.instances), peer);
     server.clients.insert(&client);
+    let moved = async {
+        stop.cancelled().await;
+        client.reset();
+        sleep(MOVE_MAX).await;
+    };
     tokio::select! {
-        () = exchange(&mut connection, &server, &client) => {}
+        () = exchange(connection, &server, &client) => {}
         () = client.hung_up() => {}
-        () = stop.cancelled() => {
-            client.reset();
-            let _ = Box::pin(timeout(MOVE_MAX, exchange(&mut connection, &server, &client))).await;
-        }
+        () = moved => {}
     }
-    drop(connection);
     server.clients.remove(&client);
     Box::pin(client.end(stop.is_cancelled())).await;
 }
@@ -125,7 +128,8 @@ async fn begin(
 }
 
 /// Starts a task for each call of a client until its connection ends.
-async fn exchange(connection: &mut Connection<Stream, Bytes>, server: &Server, client: &Arc<Client>) {
+async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Server, client: &Arc<Client>) {
+    let (calls, mut stream) = (Calls::new(), None);
     while let Some(call) = connection.accept().await {
         let (request, mut respond) = match call {
             Ok(call) => call,
@@ -133,8 +137,17 @@ async fn exchange(connection: &mut Connection<Stream, Bytes>, server: &Server, c
         };
         let client = Arc::clone(client);
         match request.uri().path() {
-            REQUEST => drop(tokio::spawn(unary(client, Arc::clone(&server.clients), request.into_body(), respond))),
-            STREAM => drop(tokio::spawn(conversation::run(client, request.into_body(), respond))),
+            REQUEST => match calls.admit(&client) {
+                Some(admission) => {
+                    tokio::spawn(unary(client, Arc::clone(&server.clients), admission, request.into_body(), respond));
+                }
+                None => _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many calls at once".to_owned())),
+            },
+            STREAM => {
+                // A client has one outbox, so a new stream ends the former one.
+                let task = tokio::spawn(conversation::run(client, request.into_body(), respond));
+                stream.replace(AbortOnDropHandle::new(task));
+            }
             other => {
                 let unknown = format!("Method not found: {}", other.trim_start_matches('/'));
                 let _ = fail(&mut respond, &Failure(Code::Unimplemented, unknown));
@@ -147,6 +160,7 @@ async fn exchange(connection: &mut Connection<Stream, Bytes>, server: &Server, c
 async fn unary(
     client: Arc<Client>,
     clients: Arc<Clients>,
+    admission: Admission,
     body: RecvStream,
     mut respond: SendResponse<Bytes>,
 ) -> Result<(), h2::Error> {
@@ -159,7 +173,7 @@ async fn unary(
     match answered {
         Ok(message) => {
             let mut outgoing = respond.send_response(frame::head(), false)?;
-            outgoing.send_data(message, false)?;
+            outgoing.send_data(budget::tie(message, admission), false)?;
             outgoing.send_trailers(frame::success())
         }
         Err(failure) => fail(&mut respond, &failure),

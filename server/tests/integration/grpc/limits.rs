@@ -2,15 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use serde_json::json;
 use tandem_common::budget::Shares;
 use tandem_common::clock;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 
-use super::client::{Client, framed};
-use super::{is_closed, port, registration, server, service, subscription};
+use super::client::Client;
+use super::{is_closed, port, registration, server, service};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn strangers_to_the_protocol_are_turned_away() {
@@ -99,37 +98,4 @@ async fn health_checks_of_many_clients_are_answered_in_rounds() {
     let _second = Client::start(port(&server)).await;
     assert_eq!(answered_at_once(&client, "HealthCheckRequest").await, 0);
     assert!(answered_at_once(&client, "ServerCheckRequest").await > 0);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_reads_late_skips_outdated_lists() {
-    const CHANGES: u16 = 20;
-    let server = server(|_| {}).await;
-    let stream = TcpStream::connect(("127.0.0.1", port(&server))).await.unwrap();
-    let (mut calls, connection) = h2::client::Builder::new().initial_window_size(100).handshake(stream).await.unwrap();
-    tokio::spawn(connection);
-    let mut call = async |path: &str, message: Bytes, is_last| {
-        let request = http::Request::post(format!("http://nacos{path}")).body(()).unwrap();
-        std::future::poll_fn(|context| calls.poll_ready(context)).await.unwrap();
-        let (answer, mut outgoing) = calls.send_request(request, false).unwrap();
-        outgoing.send_data(message, is_last).unwrap();
-        (answer.await.unwrap().into_body(), outgoing)
-    };
-    let set_up = framed("ConnectionSetupRequest", &json!({"abilityTable": {}}));
-    let (mut pushed, _open) = call("/BiRequestStream/requestBiStream", set_up, false).await;
-    let mut unread = pushed.data().await.unwrap().unwrap();
-    let _subscribed = call("/Request/request", framed("SubscribeServiceRequest", &subscription("shop")), true).await;
-    let mut writer = Client::start(port(&server)).await;
-    writer.done("SubscribeServiceRequest", subscription("shop")).await;
-    for port in 1..=CHANGES {
-        writer.done("InstanceRequest", registration("shop", port)).await;
-        writer.told_ports(&[port.into()]).await;
-    }
-    let mut text = String::new();
-    while !text.contains(&format!("\"port\":{CHANGES},")) {
-        pushed.flow_control().release_capacity(unread.len()).unwrap();
-        unread = tokio::time::timeout(Duration::from_secs(10), pushed.data()).await.unwrap().unwrap().unwrap();
-        text += &String::from_utf8_lossy(&unread);
-    }
-    assert!(text.matches("NotifySubscriberRequest").count() <= 3, "{text}");
 }

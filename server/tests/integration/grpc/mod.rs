@@ -5,6 +5,7 @@ mod cluster;
 mod life;
 mod limits;
 mod recorded;
+mod slow_clients;
 mod tls;
 
 use std::time::Duration;

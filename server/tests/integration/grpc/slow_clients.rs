@@ -1,0 +1,102 @@
+//! Clients that do not finish their messages, or do not read the answers, take only limited memory.
+
+use std::future::poll_fn;
+use std::time::Duration;
+
+use bytes::Bytes;
+use h2::SendStream;
+use h2::client::{ResponseFuture, SendRequest};
+use serde_json::json;
+use tandem_common::budget::Shares;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::client::{Client, framed};
+use super::{port, registration, server, subscription};
+use crate::wire::Server;
+
+const REQUEST: &str = "/Request/request";
+const STREAM: &str = "/BiRequestStream/requestBiStream";
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// A connection that takes only 100 bytes of each answer, until the test reads them.
+struct SlowClient(SendRequest<Bytes>);
+
+impl SlowClient {
+    async fn connect(server: &Server) -> Self {
+        let stream = TcpStream::connect(("127.0.0.1", port(server))).await.unwrap();
+        let (calls, connection) = h2::client::Builder::new().initial_window_size(100).handshake(stream).await.unwrap();
+        tokio::spawn(connection);
+        SlowClient(calls)
+    }
+
+    async fn call(&mut self, path: &str, message: Bytes, is_last: bool) -> (ResponseFuture, SendStream<Bytes>) {
+        let request = http::Request::post(format!("http://nacos{path}")).body(()).unwrap();
+        poll_fn(|context| self.0.poll_ready(context)).await.unwrap();
+        let (answer, mut outgoing) = self.0.send_request(request, false).unwrap();
+        outgoing.send_data(message, is_last).unwrap();
+        (answer, outgoing)
+    }
+}
+
+/// A node at which one address has room for six small messages.
+async fn small_server() -> Server {
+    server(|settings| settings.limits.bodies = Shares { all: 8 * settings.limits.small_bytes, reserved: 0 }).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_calls_share_the_memory_for_bodies() {
+    let check = framed("ServerCheckRequest", &json!({}));
+    // A complete call stays open because its answer is not read.
+    for is_complete in [false, true] {
+        let server = small_server().await;
+        let (mut slow, mut open) = (SlowClient::connect(&server).await, Vec::new());
+        for _ in 0..10 {
+            let (mut answer, outgoing) = slow.call(REQUEST, check.clone(), is_complete).await;
+            let head = if is_complete { Some((&mut answer).await.unwrap()) } else { None };
+            assert!(head.as_ref().is_none_or(|head| !head.headers().contains_key("grpc-status")));
+            open.push((answer, outgoing, head));
+        }
+        let (refused, _outgoing) = slow.call(REQUEST, check.clone(), true).await;
+        assert_eq!(refused.await.unwrap().headers()["grpc-status"], "8");
+        Client::start(port(&server)).await.done("InstanceRequest", registration("shop", 1)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_has_one_stream_which_shares_the_memory_for_bodies() {
+    let server = small_server().await;
+    let mut slow = SlowClient::connect(&server).await;
+    let large = framed("ConnectionSetupRequest", &json!({"tenant": "x".repeat(200_000)}));
+    let (first, _outgoing) = slow.call(STREAM, large.slice(..10), false).await;
+    let first = first.await.unwrap().into_body();
+    let (second, _outgoing) = slow.call(STREAM, large.slice(..100_000), false).await;
+    for mut stream in [first, second.await.unwrap().into_body()] {
+        assert!(timeout(PATIENCE, stream.data()).await.unwrap().is_none_or(|data| data.is_err()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_reads_late_skips_outdated_lists() {
+    const CHANGES: u16 = 20;
+    let server = server(|_| {}).await;
+    let mut slow = SlowClient::connect(&server).await;
+    let set_up = framed("ConnectionSetupRequest", &json!({"abilityTable": {}}));
+    let (pushed, _outgoing) = slow.call(STREAM, set_up, false).await;
+    let mut pushed = pushed.await.unwrap().into_body();
+    let mut unread = pushed.data().await.unwrap().unwrap();
+    slow.call(REQUEST, framed("SubscribeServiceRequest", &subscription("shop")), true).await.0.await.unwrap();
+    let mut writer = Client::start(port(&server)).await;
+    writer.done("SubscribeServiceRequest", subscription("shop")).await;
+    for port in 1..=CHANGES {
+        writer.done("InstanceRequest", registration("shop", port)).await;
+        writer.told_ports(&[port.into()]).await;
+    }
+    let mut text = String::new();
+    while !text.contains(&format!("\"port\":{CHANGES},")) {
+        pushed.flow_control().release_capacity(unread.len()).unwrap();
+        unread = timeout(PATIENCE, pushed.data()).await.unwrap().unwrap().unwrap();
+        text += &String::from_utf8_lossy(&unread);
+    }
+    assert!(text.matches("NotifySubscriberRequest").count() <= 3, "{text}");
+}
