@@ -136,6 +136,12 @@ fn build(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyhow::Re
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
+    // Cargo describes the harness' package in these variables. The TLS library would be compiled again because of them.
+    for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_", "OUT_DIR"].iter().any(|prefix| name.starts_with(prefix)) {
+            command.env_remove(name);
+        }
+    }
     progress.status(&format!("building {PROGRAM} ({profile})"));
     let mut cargo = Running::spawn(command, guard)?;
     let (messages, diagnostics) = match (cargo.child_mut().stdout.take(), cargo.child_mut().stderr.take()) {
