@@ -433,7 +433,7 @@ mod tests {
     #[tokio::test]
     async fn every_row_says_something_in_one_line() {
         let doctor = doctor(None).await;
-        assert_eq!(doctor.rows.len(), 16);
+        assert_eq!(doctor.rows.len(), 17);
         for row in &doctor.rows {
             assert!(!row.detail.is_empty() && !row.detail.contains('\n'), "{row:?}");
         }
