@@ -283,6 +283,7 @@ async fn three_members_commit_elect_transfer_and_restart() {
     write(&nodes.iter().collect::<Vec<_>>(), "a").await;
     // A read at a follower waits until the write is applied there.
     let follower = (first + 1) % 3;
+    until("the follower knows the leader", || nodes[follower].group.status().leader.is_some()).await;
     nodes[follower].group.read().await.unwrap();
     assert!(has(&nodes[follower], "a") || leader(&nodes).await == follower);
     let refused = nodes[follower].group.propose(Bytes::from_static(b"b")).await;
