@@ -166,6 +166,11 @@ async fn connection(attack: &Attack, from: IpAddr, place: &Place, same: &[u8], t
         Port::Raft => &place.raft,
     };
     let mut stream = connect(from, address.parse()?).await?;
+    if matches!(attack.then, Then::Drip(_)) {
+        // A remote attacker keeps unsent bytes on its own host. Here, thousands of full send buffers would use up the TCP
+        // memory of the node's kernel, which then drops packets of the normal client.
+        rustix::net::sockopt::set_socket_send_buffer_size(&stream, 64 * 1024)?;
+    }
     loop {
         let turn = turns.fetch_add(1, Ordering::Relaxed);
         match attack.send {
