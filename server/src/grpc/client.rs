@@ -14,7 +14,8 @@ use tandem_common::java::jackson::{self, bean};
 use tandem_config::key::ConfigKey;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::push::subscribers::{FOR_EVER, Subscriber};
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
@@ -41,6 +42,8 @@ pub(super) struct Client {
     /// Messages to the client.
     pub(super) outbox: Arc<Outbox>,
     state: Mutex<State>,
+    /// Notified when the set-up has been handled.
+    set_up: Notify,
     hung_up: CancellationToken,
 }
 
@@ -48,6 +51,8 @@ pub(super) struct Client {
 struct State {
     /// What the client says about itself. `None` until it has set up its connection.
     about: Option<Arc<About>>,
+    /// Whether the client has opened the stream, which begins with its set-up.
+    has_stream: bool,
     last_heard: Instant,
     /// When the client was asked whether it is still there. `None` after its answer.
     asked: Option<Instant>,
@@ -99,6 +104,7 @@ impl Client {
         let outbox = Outbox::new(asker, Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
         let state = State {
             about: None,
+            has_stream: false,
             last_heard: Instant::now(),
             asked: None,
             published: HashMap::new(),
@@ -114,6 +120,7 @@ impl Client {
             asker,
             outbox,
             state: Mutex::new(state),
+            set_up: Notify::new(),
             hung_up: CancellationToken::new(),
         })
     }
@@ -141,6 +148,7 @@ impl Client {
         };
         debug!(client = self.id, version = about.version, app = about.app, "a client is connected");
         self.state.lock().about = Some(Arc::new(about));
+        self.set_up.notify_waiters();
         if setup.abilities.is_some() {
             let abilities =
                 br#"{"headers":{},"abilityTable":{"supportPersistentInstanceByGrpc":true},"module":"internal"}"#;
@@ -151,6 +159,22 @@ impl Client {
     /// What the client says about itself. `None` before its set-up.
     pub(super) fn about(&self) -> Option<Arc<About>> {
         self.state.lock().about.clone()
+    }
+
+    /// Notes that the client has opened its stream.
+    pub(super) fn opened_stream(&self) {
+        self.state.lock().has_stream = true;
+    }
+
+    /// As [`Client::about`], but waits a moment for a set-up that is under way. Clients without ability negotiation send
+    /// requests 100 ms after their set-up, and a busy node may handle a request first.
+    pub(super) async fn about_after_set_up(&self) -> Option<Arc<About>> {
+        // Created before the check, so that no notification is missed.
+        let set_up = self.set_up.notified();
+        if self.about().is_none() && self.state.lock().has_stream {
+            let _ = timeout(self.node.settings.limits.patience, set_up).await;
+        }
+        self.about()
     }
 
     /// Notes that the client is alive.

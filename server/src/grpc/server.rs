@@ -144,6 +144,7 @@ async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Serve
                 None => _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many calls at once".to_owned())),
             },
             STREAM => {
+                client.opened_stream();
                 // A client has one outbox, so a new stream ends the former one.
                 let task = tokio::spawn(conversation::run(client, request.into_body(), respond));
                 stream.replace(AbortOnDropHandle::new(task));

@@ -208,7 +208,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     if !is_known {
         return Err(Refusal::port(NO_HANDLER, "RequestHandler Not Found"));
     }
-    let Some(about) = client.about() else {
+    let Some(about) = client.about_after_set_up().await else {
         return Err(Refusal::port(UN_REGISTER, "Connection is unregistered."));
     };
     client.heard();

@@ -100,3 +100,16 @@ async fn a_client_that_reads_late_skips_outdated_lists() {
     }
     assert!(text.matches("NotifySubscriberRequest").count() <= 3, "{text}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_request_that_overtakes_the_set_up_waits_for_it() {
+    let server = server(|settings| settings.limits.patience = PATIENCE).await;
+    let mut slow = SlowClient::connect(&server).await;
+    let set_up = framed("ConnectionSetupRequest", &json!({}));
+    let (_pushed, mut outgoing) = slow.call(STREAM, set_up.slice(..1), false).await;
+    let (mut answer, _outgoing) = slow.call(REQUEST, framed("HealthCheckRequest", &json!({})), true).await;
+    assert!(timeout(Duration::from_millis(200), &mut answer).await.is_err(), "refused at once");
+    outgoing.send_data(set_up.slice(1..), false).unwrap();
+    let answer = answer.await.unwrap().into_body().data().await.unwrap().unwrap();
+    assert!(String::from_utf8_lossy(&answer).contains("HealthCheckResponse"));
+}
