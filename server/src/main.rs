@@ -10,7 +10,8 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
-use std::process::ExitCode;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -38,10 +39,13 @@ const EXIT_FAILED: u8 = 1;
 /// Exit code of `--health` for a node that does not serve. Docker reserves all codes except 0 and 1.
 const EXIT_UNHEALTHY: u8 = 1;
 
-/// Chosen by measurement (CONTRIBUTING.md). It keeps blocks of one size together, so the unused part of a connection's
-/// buffers takes no memory.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+/// Settings of glibc's allocator, bytes.
+const MALLOC_SETTINGS: [(&str, &str); 2] = [
+    // Blocks of this size return to the system once they are freed. Otherwise glibc keeps up to 200 MiB after large lists.
+    ("MALLOC_MMAP_THRESHOLD_", "1048576"),
+    // This much free memory stays. With the default of 128 KiB, every long list would be written into fresh pages.
+    ("MALLOC_TRIM_THRESHOLD_", "2097152"),
+];
 
 fn main() -> ExitCode {
     let flags = match Flags::try_parse() {
@@ -90,6 +94,7 @@ fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::R
 }
 
 fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
+    apply_malloc_settings();
     let settings = Settings::load(flags, environment)?;
     logs::start(&settings.log);
     logs::notes(&settings.notes);
@@ -99,6 +104,18 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
     runtime.block_on(run(settings))
+}
+
+/// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
+fn apply_malloc_settings() {
+    let missing: Vec<_> = MALLOC_SETTINGS.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()).collect();
+    if cfg!(target_env = "gnu")
+        && !missing.is_empty()
+        && let Ok(program) = std::env::current_exe()
+    {
+        // This returns only if it fails. The node can do without.
+        let _ = Command::new(program).args(std::env::args_os().skip(1)).envs(missing).exec();
+    }
 }
 
 /// Raises the limit of open files as far as the system allows, as a JVM does. The usual limit of 1024 is too small for
