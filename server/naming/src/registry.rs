@@ -1,6 +1,6 @@
 //! All services of this node. Every change goes through the registry, which announces it to the subscribers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use indexmap::IndexMap;
@@ -21,12 +21,19 @@ type Namespace = BTreeMap<Arc<str>, Arc<Service>>;
 /// All services of this node.
 #[derive(Debug, Default)]
 pub struct Registry {
-    /// In order of first use. As in Nacos, a namespace stays known without services, unless there are more than
-    /// [`MANY_NAMESPACES`].
-    namespaces: RwLock<IndexMap<Arc<str>, Namespace>>,
+    table: RwLock<Table>,
     /// Removals of services that no longer exist. Locked together with the table.
     absent: Mutex<Absent>,
     announcer: Announcer,
+}
+
+/// Every service twice: in order for lists, and by identity for everything else.
+#[derive(Debug, Default)]
+struct Table {
+    /// In order of first use. As in Nacos, a namespace stays known without services, unless there are more than
+    /// [`MANY_NAMESPACES`].
+    namespaces: IndexMap<Arc<str>, Namespace>,
+    by_id: HashMap<ServiceId, Arc<Service>>,
 }
 
 impl Registry {
@@ -53,32 +60,32 @@ impl Registry {
 
     /// The service with this identity.
     pub fn get(&self, id: &ServiceId) -> Option<Arc<Service>> {
-        self.find(&id.namespace, &id.name)
+        self.table.read().by_id.get(id).cloned()
     }
 
     /// The service with this namespace and grouped name.
     pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Service>> {
-        self.namespaces.read().get(namespace)?.get(name).cloned()
+        self.get(&ServiceId::new(namespace, name))
     }
 
     /// All services, sorted by name inside each namespace.
     pub fn services(&self) -> Vec<Arc<Service>> {
-        self.namespaces.read().values().flat_map(BTreeMap::values).cloned().collect()
+        self.table.read().namespaces.values().flat_map(BTreeMap::values).cloned().collect()
     }
 
     /// The services of a namespace by grouped name. `None` if nothing was ever registered there.
     pub fn namespace(&self, namespace: &str) -> Option<Vec<Arc<Service>>> {
-        Some(self.namespaces.read().get(namespace)?.values().cloned().collect())
+        Some(self.table.read().namespaces.get(namespace)?.values().cloned().collect())
     }
 
     /// All namespaces that were ever used, in order of first use.
     pub fn namespaces(&self) -> Vec<Arc<str>> {
-        self.namespaces.read().keys().cloned().collect()
+        self.table.read().namespaces.keys().cloned().collect()
     }
 
     /// Number of services.
     pub fn len(&self) -> usize {
-        self.namespaces.read().values().map(BTreeMap::len).sum()
+        self.table.read().by_id.len()
     }
 
     /// Whether there are no services.
@@ -92,13 +99,14 @@ impl Registry {
         if let Some(service) = self.get(id) {
             return service;
         }
-        let mut namespaces = self.namespaces.write();
-        let namespace = namespaces.entry(id.namespace.clone()).or_default();
+        let Table { namespaces, by_id } = &mut *self.table.write();
         let create = || {
             let removals = self.absent.lock().take(id);
-            Arc::new(Service::new(id.clone(), ServiceState { removals, ..new() }))
+            let service = Arc::new(Service::new(id.clone(), ServiceState { removals, ..new() }));
+            namespaces.entry(id.namespace.clone()).or_default().insert(id.name.clone(), Arc::clone(&service));
+            service
         };
-        namespace.entry(id.name.clone()).or_insert_with(create).clone()
+        by_id.entry(id.clone()).or_insert_with(create).clone()
     }
 
     /// Changes a service, after creating it if needed, and announces the change that the closure returns. Use it for
@@ -110,7 +118,7 @@ impl Registry {
         new: impl Fn() -> ServiceState,
         change: impl FnOnce(&mut ServiceState) -> (R, Change),
     ) -> R {
-        let (result, what) = loop {
+        loop {
             let service = self.get_or_create(id, &new);
             let mut state = service.write();
             if !service.is_removed() {
@@ -118,11 +126,11 @@ impl Registry {
                 if what != Change::default() {
                     service.forget_view(what.is_health_alone());
                 }
-                break (result, what);
+                drop(state);
+                self.announce(service.id(), what);
+                return result;
             }
-        };
-        self.announce(id, what);
-        result
+        }
     }
 
     /// Changes a service in place, and announces the change that the closure returns, unless it is the default (empty)
@@ -152,8 +160,8 @@ impl Registry {
     /// Remembers the removal of an ephemeral instance from an unknown service. Returns false if the service exists
     /// after all.
     pub fn removed_from_absent(&self, id: &ServiceId, key: &InstanceKey) -> bool {
-        let namespaces = self.namespaces.read();
-        let absent = namespaces.get(&id.namespace).is_none_or(|namespace| !namespace.contains_key(&id.name));
+        let table = self.table.read();
+        let absent = !table.by_id.contains_key(id);
         if absent {
             self.absent.lock().record(id, key.clone(), now_ms());
         }
@@ -176,7 +184,7 @@ impl Registry {
     /// Removes a service when the condition holds. No write can come between the check and the removal.
     pub fn remove_if(&self, id: &ServiceId, condition: impl FnOnce(&ServiceState) -> bool) -> Option<Arc<Service>> {
         let removed = {
-            let mut namespaces = self.namespaces.write();
+            let Table { namespaces, by_id } = &mut *self.table.write();
             let namespace = namespaces.get_mut(&id.namespace)?;
             let service = namespace.get(&id.name)?.clone();
             // Writers never take the lock of the table while they hold that of a service, so this order cannot
@@ -188,6 +196,7 @@ impl Registry {
             service.mark_removed();
             self.absent.lock().keep(id, state.removals.clone(), now_ms());
             namespace.remove(&id.name);
+            by_id.remove(id);
             drop(state);
             if namespace.is_empty() && namespaces.len() > MANY_NAMESPACES {
                 namespaces.swap_remove(&id.namespace);
