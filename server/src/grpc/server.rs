@@ -34,6 +34,9 @@ const STREAM: &str = "/BiRequestStream/requestBiStream";
 const STREAMS_MAX: u32 = 256;
 /// Maximum size of the HTTP/2 headers of a request, bytes. Tokens travel in the message instead.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
+/// Size of the HPACK table for headers of requests. The Go SDK sends a new `grpc-timeout` with every call. That fills any
+/// table, and its entries keep old read buffers alive.
+const HEADER_TABLE_BYTES: u32 = 0;
 /// Bytes of pushed messages that may wait for the socket of a client.
 const UNSENT_BYTES_MAX: usize = 64 * 1024;
 /// How long clients may take to move to another node when this one stops.
@@ -100,8 +103,10 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         client.reset();
         sleep(MOVE_MAX).await;
     };
+    // A task of its own, so that a call does not poll the other two branches.
+    let exchange = tokio::spawn(exchange(connection, Arc::clone(&server), Arc::clone(&client)));
     tokio::select! {
-        () = exchange(connection, &server, &client) => {}
+        _ = AbortOnDropHandle::new(exchange) => {}
         () = client.hung_up() => {}
         () = moved => {}
     }
@@ -119,7 +124,7 @@ async fn begin(
     let handshakes = async {
         let stream = tls::accept(stream, server.tls.as_ref()).await?;
         let mut http2 = h2::server::Builder::new();
-        http2.max_concurrent_streams(STREAMS_MAX);
+        http2.max_concurrent_streams(STREAMS_MAX).header_table_size(HEADER_TABLE_BYTES);
         http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
         anyhow::Ok(Box::new(http2.handshake(stream).await?))
     };
@@ -128,14 +133,14 @@ async fn begin(
 }
 
 /// Starts a task for each call of a client until its connection ends.
-async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Server, client: &Arc<Client>) {
+async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: Arc<Server>, client: Arc<Client>) {
     let (calls, mut stream) = (Calls::new(), None);
     while let Some(call) = connection.accept().await {
         let (request, mut respond) = match call {
             Ok(call) => call,
             Err(error) => return debug!(client = client.id, %error, "connection ended"),
         };
-        let client = Arc::clone(client);
+        let client = Arc::clone(&client);
         match request.uri().path() {
             REQUEST => match calls.admit(&client) {
                 Some(admission) => {
