@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::payload;
 
 /// The official time for acknowledgements of pushes.
-const ACK_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The type of a message with the instances of a service.
 const LIST: &str = "NotifySubscriberRequest";
@@ -126,6 +126,11 @@ impl Outbox {
         if messages.unacknowledged.is_empty() {
             messages.unacknowledged = HashMap::new();
         }
+    }
+
+    /// Whether a message waits for its acknowledgement.
+    pub(super) fn has_unacknowledged(&self) -> bool {
+        !self.messages.lock().unacknowledged.is_empty()
     }
 
     /// Subjects to tell the client once more, because it did not acknowledge the last message about them.

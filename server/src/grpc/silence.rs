@@ -12,12 +12,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tandem_common::clock;
+use tokio::time::Instant;
 use tracing::debug;
 
 use super::client::Client;
+use super::outbox::ACK_TIMEOUT;
 use super::requests;
 
-/// Time between two looks at all clients.
+/// Time between two looks at a client whose deadline is near.
 const PERIOD: Duration = Duration::from_secs(1);
 /// Time between two rounds of health checks. Official clients wait 3 s for the answer.
 const ROUND: Duration = Duration::from_millis(200);
@@ -26,11 +28,17 @@ const ROUND_LASTS: Duration = Duration::from_millis(20);
 
 /// All connected clients, by id.
 #[derive(Debug, Default)]
-pub(super) struct Clients(Mutex<HashMap<String, Arc<Client>>>);
+pub(super) struct Clients(Mutex<HashMap<String, Watched>>);
+
+#[derive(Debug)]
+struct Watched {
+    client: Arc<Client>,
+    next_look: Instant,
+}
 
 impl Clients {
     pub(super) fn insert(&self, client: &Arc<Client>) {
-        self.0.lock().insert(client.id.clone(), Arc::clone(client));
+        self.0.lock().insert(client.id.clone(), Watched { client: Arc::clone(client), next_look: Instant::now() });
     }
 
     pub(super) fn remove(&self, client: &Client) {
@@ -48,14 +56,33 @@ impl Clients {
         }
     }
 
-    /// Looks at all clients again and again, for ever.
+    /// Looks at the clients whose deadlines may have passed, for ever.
     pub(super) async fn watch(&self) {
         loop {
             clock::next_tick(PERIOD).await;
-            let clients: Vec<_> = self.0.lock().values().cloned().collect();
-            clients.iter().for_each(look);
+            self.due().iter().for_each(look);
         }
     }
+
+    fn due(&self) -> Vec<Arc<Client>> {
+        let (now, mut due) = (Instant::now(), Vec::new());
+        for watched in self.0.lock().values_mut().filter(|watched| watched.next_look <= now) {
+            watched.next_look = earliest_deadline(&watched.client, now);
+            if watched.next_look <= now {
+                due.push(Arc::clone(&watched.client));
+            }
+        }
+        due
+    }
+}
+
+/// The time before which the client cannot become overdue, even if it gets a message right now.
+fn earliest_deadline(client: &Client, now: Instant) -> Instant {
+    if client.about().is_none() || client.outbox.has_unacknowledged() {
+        return now;
+    }
+    let (last_heard, _) = client.silence();
+    (last_heard + client.node.settings.limits.silence).min(now + ACK_TIMEOUT)
 }
 
 fn look(client: &Arc<Client>) {

@@ -176,3 +176,17 @@ async fn configurations_are_published_by_their_md5_and_listened_to_by_many() {
     client.told("ConfigChangeNotifyRequest").await;
     assert_eq!(client.ask("ConfigQueryRequest", key).await.1["errorCode"], 300);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_push_without_acknowledgement_is_repeated() {
+    let server = server(|_| {}).await;
+    let mut consumer = Client::connect(port(&server)).await;
+    consumer.set_up(json!({"abilityTable": {}}), false).await;
+    consumer.told("SetupAckRequest").await;
+    consumer.done("SubscribeServiceRequest", subscription("shop")).await;
+    register_over_http(&server, "shop", 1).await;
+    consumer.told_ports(&[1]).await;
+    let first = Instant::now();
+    consumer.told_ports(&[1]).await;
+    assert!(first.elapsed() > Duration::from_secs(4), "repeated too early");
+}
