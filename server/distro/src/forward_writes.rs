@@ -4,8 +4,8 @@
 //! The client waits for the answer of the owner. The first write for a peer is sent at once. Writes that arrive while a
 //! batch is in progress form the next batch. Batching therefore delays no client, and a busy node sends few large batches.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -21,6 +21,8 @@ use super::Distro;
 pub(super) const BATCH_MAX: usize = 500;
 /// Writes waiting for one peer. Further ones are forwarded one by one.
 const WAITING_MAX: usize = 10_000;
+/// Size of a usual write in a batch, bytes.
+const USUAL_BYTES: usize = 200;
 /// First version of the stream between Tandem nodes that has these batches.
 const SINCE: u32 = 3;
 
@@ -51,7 +53,7 @@ pub struct Write {
     /// The parameters of the request.
     pub params: Vec<(SmolStr, SmolStr)>,
     /// The `Accept` header of the request, which determines the form of errors.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub accept: String,
     /// When the sender answered this beat itself, ms since the epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,7 +70,7 @@ struct Waiting {
 
 /// Waiting writes, by peer. A peer has an entry while a batch to it is under way.
 #[derive(Default)]
-pub(super) struct Queues(Mutex<HashMap<String, Vec<Waiting>>>);
+pub(super) struct Queues(Mutex<BTreeMap<SmolStr, Vec<Waiting>>>);
 
 impl Distro {
     /// Whether a node accepts batches of writes.
@@ -84,7 +86,7 @@ impl Distro {
     pub async fn forward_write(self: &Arc<Self>, owner: &str, write: Write) -> Option<Result<Answered, PeerError>> {
         let (answer, answered) = oneshot::channel();
         let waiting = Waiting { write, answer };
-        let idle = match self.writes.0.lock().entry(owner.to_owned()) {
+        let idle = match self.writes.0.lock().entry(owner.into()) {
             Entry::Occupied(queue) if queue.get().len() >= WAITING_MAX => return None,
             Entry::Occupied(mut queue) => {
                 queue.get_mut().push(waiting);
@@ -96,7 +98,7 @@ impl Distro {
             }
         };
         if idle {
-            tandem_common::tasks::spawn(send_all(Arc::clone(self), owner.to_owned()));
+            tandem_common::tasks::spawn(send_all(Arc::clone(self), owner.into()));
         }
         match answered.await {
             Ok(Err(PeerError::Status(..))) => None,
@@ -120,7 +122,7 @@ impl Distro {
 /// Closes the queue of a peer when its sending task ends early. Requests that wait there get an error.
 struct QueueGuard {
     distro: Arc<Distro>,
-    owner: String,
+    owner: SmolStr,
     is_closed: bool,
 }
 
@@ -133,7 +135,7 @@ impl Drop for QueueGuard {
 }
 
 /// Sends batches to one peer, one after the other, until its queue is empty.
-async fn send_all(distro: Arc<Distro>, owner: String) {
+async fn send_all(distro: Arc<Distro>, owner: SmolStr) {
     let mut queue = QueueGuard { distro: Arc::clone(&distro), owner: owner.clone(), is_closed: false };
     loop {
         // Requests that have already arrived join this batch. A call to the owner costs more than several writes.
@@ -152,7 +154,7 @@ async fn send_all(distro: Arc<Distro>, owner: String) {
                 let waiting = distro.writes.0.lock().get_mut(&owner).map(std::mem::take).unwrap_or_default();
                 let failed = answers.into_iter().chain(waiting.into_iter().map(|one| one.answer));
                 let failed = failed.map(|answer| drop(answer.send(Err(error.clone())))).count();
-                tracing::debug!(owner, failed, %error, "writes could not be forwarded");
+                tracing::debug!(%owner, failed, %error, "writes could not be forwarded");
             }
         }
     }
@@ -160,7 +162,8 @@ async fn send_all(distro: Arc<Distro>, owner: String) {
 
 pub(super) async fn send(distro: &Distro, owner: &str, writes: &[Write]) -> Result<Vec<Answered>, PeerError> {
     metrics::writes_forwarded(owner, writes.len());
-    let body = serde_json::to_vec(writes).map_err(|error| PeerError::Transport(error.to_string()))?;
+    let mut body = Vec::with_capacity(writes.len() * USUAL_BYTES);
+    serde_json::to_writer(&mut body, writes).map_err(|error| PeerError::Transport(error.to_string()))?;
     let answered = distro.client.writes(owner, body).await?;
     if answered.len() == writes.len() {
         Ok(answered)

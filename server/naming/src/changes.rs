@@ -93,6 +93,7 @@ impl Announcer {
         let inboxes = self.inboxes.read();
         for inbox in inboxes.iter().filter_map(std::sync::Weak::upgrade).filter(|inbox| (inbox.needs)(id, change)) {
             let mut pending = inbox.pending.lock();
+            let is_first = pending.is_empty();
             match pending.get_mut(id) {
                 Some(known) => *known = known.merge(change),
                 None => {
@@ -100,7 +101,9 @@ impl Announcer {
                 }
             }
             drop(pending);
-            inbox.wake.notify_one();
+            if is_first {
+                inbox.wake.notify_one();
+            }
         }
     }
 }

@@ -125,12 +125,11 @@ fn is_beat(request: &Request) -> bool {
 
 /// Waits until a persistent write that another member handled is applied here, so that the client finds it.
 async fn wait_until_applied(node: &Arc<Node>, request: &Request) {
-    let params = &request.params;
-    let Ok(id) = instance::service_id(params) else { return };
-    let persistent = is_persistent(request);
     if is_beat(request) {
         return;
     }
+    let Ok(id) = instance::service_id(&request.params) else { return };
+    let persistent = is_persistent(request);
     if let Some(raft) = node.persistent.get().filter(|raft| persistent || raft.holds(&id)) {
         raft.wait_until_applied().await;
     }

@@ -9,9 +9,9 @@ use http::{Method, Response};
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use super::forward_request;
 use super::headers::PeerHeaders;
 use super::transport::{self, ANSWER_BYTES_MAX, AnswerBody, Call, PeerError, PeerHttp, too_large};
+use super::{forward_request, read_json};
 
 /// Path for changes between Tandem nodes.
 pub const CHANGES: &str = "/v1/ns/distro/tandem/changes";
@@ -183,7 +183,7 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not accept them.
     pub async fn changes<T: DeserializeOwned>(&self, peer: &str, body: Vec<u8>, ring: &str) -> Result<T, PeerError> {
-        self.post_to_tandem(peer, CHANGES, body, ring, PUSH_TIMEOUT).await
+        self.post_to_tandem(peer, CHANGES, body.into(), ring, PUSH_TIMEOUT).await
     }
 
     /// Asks a Tandem node whether its copies of all lists that this node owns have this digest.
@@ -191,7 +191,7 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not answer.
     pub async fn has_digest(&self, peer: &str, digest: &str, ring: &str) -> Result<bool, PeerError> {
-        self.post_to_tandem(peer, DIGEST, digest.as_bytes().to_vec(), ring, PULL_TIMEOUT).await
+        self.post_to_tandem(peer, DIGEST, digest.to_owned().into(), ring, PULL_TIMEOUT).await
     }
 
     /// Forwards a batch of writes to a Tandem node.
@@ -199,6 +199,7 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not answer.
     pub async fn writes(&self, peer: &str, body: Vec<u8>) -> Result<Vec<(u16, String)>, PeerError> {
+        let body = Bytes::from(body);
         let send = || self.post_to_tandem(peer, WRITES, body.clone(), "", WRITES_TIMEOUT);
         match send().await {
             // The peer closed a kept connection meanwhile. All forwarded requests set a state, so they may be repeated.
@@ -211,13 +212,13 @@ impl PeerClient {
         &self,
         peer: &str,
         path: &str,
-        body: Vec<u8>,
+        body: Bytes,
         ring: &str,
         limit: Duration,
     ) -> Result<T, PeerError> {
-        let headers = self.as_tandem(&self.headers.verify, Some(ring));
-        let answer = self.finish(self.call(Method::POST, peer, path, headers, body.into())?, limit).await?;
-        serde_json::from_slice(&answer).map_err(|error| PeerError::Transport(format!("unreadable answer: {error}")))
+        let headers = self.as_tandem(&self.headers.tandem, Some(ring));
+        let answer = self.finish(self.call(Method::POST, peer, path, headers, body)?, limit).await?;
+        read_json(&answer).map_err(|error| PeerError::Transport(format!("unreadable answer: {error}")))
     }
 
     /// Fetches the subscribers that a peer knows, `GET /service/subscribers?aggregation=false`. Official nodes omit the
@@ -288,7 +289,7 @@ impl PeerClient {
 
     fn call(&self, method: Method, peer: &str, path: &str, headers: HeaderMap, body: Bytes) -> Result<Call, PeerError> {
         self.check(peer)?;
-        Ok(Call { method, url: format!("http://{peer}{}{path}", self.context_path), headers, body })
+        Ok(Call { method, url: ["http://", peer, &self.context_path, path].concat(), headers, body })
     }
 
     fn check(&self, peer: &str) -> Result<(), PeerError> {

@@ -43,6 +43,8 @@ pub(super) struct PeerHeaders {
     pub(super) forward: HeaderMap,
     /// `GET /communication/dataChange` (compat/spec/config-auth-console.md §4.3)
     pub(super) config: HeaderMap,
+    /// Calls that only Tandem nodes know.
+    pub(super) tandem: HeaderMap,
 }
 
 impl PeerHeaders {
@@ -73,6 +75,7 @@ impl PeerHeaders {
             statuses: build(&[form, charset, some, version, agent, alive, lie], true),
             forward: build(&[charset, agent, version], true),
             config: build(&[json, charset, gzip, alive, ("user-agent", ASYNC_AGENT)], false),
+            tandem: build(&[json, agent], false),
         }
     }
 }

@@ -13,3 +13,11 @@ pub mod headers;
 pub mod transport;
 
 pub use transport::PeerError;
+
+/// Reads a message of a Tandem node. Checking its encoding as a whole is faster than checking each of its strings.
+///
+/// # Errors
+/// What is wrong with the message.
+pub fn read_json<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, serde_json::Error> {
+    serde_json::from_str(str::from_utf8(body).map_err(<serde_json::Error as serde::de::Error>::custom)?)
+}

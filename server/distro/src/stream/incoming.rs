@@ -1,13 +1,13 @@
 //! Handles messages of the stream: validates them against the local lists and applies them.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use indexmap::IndexMap;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
+use tandem_common::peers;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::instances::received;
 use tandem_naming::model::fingerprint::{Digest, Fingerprint};
@@ -84,7 +84,7 @@ impl Distro {
     /// # Errors
     /// When the message cannot be parsed.
     pub fn receive_changes(&self, body: &[u8], sender: Sender<'_>) -> Result<Answer, serde_json::Error> {
-        let message: Message = serde_json::from_slice(body)?;
+        let message: Message = peers::read_json(body)?;
         let address = match sender {
             Sender::Tandem { address, .. } => address,
             Sender::Official => "",
@@ -146,7 +146,7 @@ impl Distro {
         let Some(service) = self.registry.get(&id) else { return false };
         // A service that is being removed is empty, and changes never start from an empty list.
         let applied = self.registry.update(&service, |state| {
-            let applied = apply_changes(state, put, &since, &entry.beats, trust);
+            let applied = apply_changes(state, put, &since, &entry.beats, trust, now);
             if applied != Applied::Not {
                 // These instances are no longer in the list.
                 merge::remove(state, removals, now);
@@ -186,6 +186,7 @@ fn apply_changes(
     since: &Since,
     beats: &HashMap<Fingerprint, i64>,
     trust: Trust,
+    now: i64,
 ) -> Applied {
     if !state.has_datum {
         return Applied::Not;
@@ -193,7 +194,6 @@ fn apply_changes(
     let digest = state.ephemeral.digest();
     if digest == since.result {
         if !beats.is_empty() {
-            let now = now_ms();
             // The later beat counts, because this node may have received one itself.
             state.ephemeral.change_beats(|fingerprint, known| {
                 beats.get(&fingerprint).map_or(known, |beat| known.max(merge::plausible(*beat, now)))
@@ -205,27 +205,30 @@ fn apply_changes(
     if digest != since.base || !matches!(trust, Trust::Owner { .. }) {
         return Applied::Not;
     }
-    let put: IndexMap<InstanceKey, Instance> = put.into_iter().map(|instance| (instance.key(), instance)).collect();
+    if put.len() > 1 && put.iter().map(Instance::key).collect::<HashSet<_>>().len() < put.len() {
+        return Applied::Not;
+    }
     let result = since.removed.iter().fold(digest, |digest, one| digest.replace(Some(*one), None));
-    let result = put.values().fold(result, |digest, one| digest.replace(None, Some(Fingerprint::of(one))));
+    let result = put.iter().fold(result, |digest, one| digest.replace(None, Some(Fingerprint::of(one))));
     // Without the records that are only replaced, these are the instances that are no longer in the list.
-    let mut gone: HashSet<Fingerprint> = since.removed.iter().copied().collect();
-    let replaces = |key: &InstanceKey| state.ephemeral.fingerprint(key).is_none_or(|known| gone.remove(&known));
-    let fits = put.keys().all(replaces)
+    let mut gone: BTreeSet<Fingerprint> = since.removed.iter().copied().collect();
+    let replaces = |one: &Instance| state.ephemeral.fingerprint(&one.key()).is_none_or(|known| gone.remove(&known));
+    let fits = put.iter().all(replaces)
         && (gone.is_empty()
             || state.ephemeral.fingerprinted().filter(|(one, _)| gone.contains(one)).count() == gone.len());
-    let usable = |key: &InstanceKey| !key.ip.is_empty() && cluster_name_syntax(&key.cluster).is_ok();
+    let usable = |one: &Instance| !one.ip.is_empty() && cluster_name_syntax(&one.cluster_name).is_ok();
     // The sender then sends the whole list, which is merged.
-    let removed_here = put.values().any(|one| state.removals.covers(one));
-    if result != since.result || !fits || removed_here || !put.keys().all(usable) {
+    let removed_here = put.iter().any(|one| state.removals.covers(one));
+    if result != since.result || !fits || removed_here || !put.iter().all(usable) {
         return Applied::Not;
     }
     if !gone.is_empty() {
         state.ephemeral.retain(|fingerprint, _| !gone.contains(&fingerprint));
     }
-    for (key, mut instance) in put {
+    for mut instance in put {
+        let key = instance.key();
         state.ensure_cluster(&key.cluster);
-        instance.last_beat = merge::plausible(instance.last_beat, now_ms());
+        instance.last_beat = merge::plausible(instance.last_beat, now);
         if let Some(known) = state.ephemeral.get(&key) {
             // As with whole lists, the later beat counts, because this node may have received one itself.
             instance.last_beat = instance.last_beat.max(known.last_beat);
@@ -233,6 +236,6 @@ fn apply_changes(
         state.removals.outdated(&key);
         state.ephemeral.insert(instance);
     }
-    state.last_modified = now_ms();
+    state.last_modified = now;
     Applied::Changed
 }

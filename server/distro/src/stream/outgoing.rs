@@ -222,10 +222,13 @@ fn write_entry<'a>(
         None => list.values().collect(),
     };
     json.raw(",\"put\":").array(&put, |json, instance| brief::write(json, instance));
-    json.raw(",\"gone\":").array(gone, |json, (key, until)| {
-        json.raw("{\"ip\":").string(&key.ip).raw(",\"port\":").int(i64::from(key.port));
-        json.raw(",\"cluster\":").string(&key.cluster).raw(",\"until\":").int(until).raw("}");
-    });
+    let mut gone = gone.peekable();
+    if gone.peek().is_some() {
+        json.raw(",\"gone\":").array(gone, |json, (key, until)| {
+            json.raw("{\"ip\":").string(&key.ip).raw(",\"port\":").int(i64::from(key.port));
+            json.raw(",\"cluster\":").string(&key.cluster).raw(",\"until\":").int(until).raw("}");
+        });
+    }
     if let Some(since) = beats_since {
         json.raw(",\"heard\":").int(since);
         // The records contain their own last beats.

@@ -187,6 +187,11 @@ impl Instances {
     pub fn since(&self, number: u64) -> Option<Difference<'_>> {
         let count = usize::try_from(self.next.checked_sub(number)?).ok()?;
         let first = self.changes.len().checked_sub(count)?;
+        // The usual case: one instance was added or replaced.
+        if let (1, Some(&Replacement { before, after: Some(_), position })) = (count, self.changes.back()) {
+            let put = vec![&self.records.get_index(position)?.instance];
+            return Some(Difference { put, removed: before.into_iter().collect() });
+        }
         let (mut put, mut removed) = (IndexMap::new(), HashSet::new());
         for change in self.changes.range(first..) {
             if let Some(before) = change.before

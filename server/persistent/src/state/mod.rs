@@ -96,7 +96,7 @@ impl NamingData {
     /// Whether the table has a record of the service.
     pub fn holds(&self, id: &ServiceId) -> bool {
         let held = self.held.read();
-        [meta_key(id), list_key(id)].iter().any(|key| held.contains_key(key.as_bytes()))
+        !held.is_empty() && [meta_key(id), list_key(id)].iter().any(|key| held.contains_key(key.as_bytes()))
     }
 
     /// A consistent view of a service and its records. No entry is applied while it is read.

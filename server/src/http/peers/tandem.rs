@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use http::{HeaderMap, HeaderValue, Method, header};
+use http::{HeaderValue, Method, header};
 use tandem_common::clock::now_ms;
 use tandem_common::peers::client::{CHANGES, DIGEST, WRITES};
-use tandem_common::peers::headers;
+use tandem_common::peers::{headers, read_json};
 use tandem_common::telemetry::metrics;
 use tandem_distro::forward_writes::{Answered, Kind, Write};
 use tandem_distro::receive::Sender;
@@ -58,18 +58,21 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if peer(node, request).is_none() {
             return Ok(no_such_api(request));
         }
-        let writes: Vec<Write> = serde_json::from_slice(&request.body).map_err(|error| unreadable(&error))?;
+        let writes: Vec<Write> = read_json(&request.body).map_err(|error| unreadable(&error))?;
         if let Some(refusal) = pipeline::unless_started(node).await {
             let text = String::from_utf8_lossy(&refusal.body).into_owned();
             return Response::json(&vec![(refusal.status, text); writes.len()]);
         }
         let mut answers: Vec<Answered> = Vec::with_capacity(writes.len());
+        let (peer, is_member) = (request.peer, request.is_member);
+        let mut inner = Request { peer, is_member, ..Request::internal(node, Method::POST, "", Params::default()) };
+        inner.headers.insert(header::USER_AGENT, HeaderValue::from_static(headers::USER_AGENT));
         for write in writes {
             if let Some(at) = write.answered {
                 answers.push((if note(node, write, at) { 200 } else { 404 }, String::new()));
                 continue;
             }
-            let answer = one_write(node, request, write).await;
+            let answer = one_write(node, &mut inner, write).await;
             answers.push((answer.status, String::from_utf8_lossy(&answer.body).into_owned()));
         }
         Response::json(&answers)
@@ -86,8 +89,8 @@ fn note(node: &Node, beat: Write, at: i64) -> bool {
         .is_some_and(|(id, key)| beat::refresh(&node.registry, &id, &key, at).is_some())
 }
 
-/// Handles one write of a batch as the pipeline handles a single one.
-async fn one_write(node: &Arc<Node>, request: &Request, write: Write) -> Response {
+/// Handles one write of a batch as the pipeline handles a single one. All writes of a batch reuse one `request`.
+async fn one_write(node: &Arc<Node>, request: &mut Request, write: Write) -> Response {
     let began = Instant::now();
     let (method, path, handler) = match write.kind {
         Kind::Beat => ("PUT", instance_beat::PATH, instance_beat::beat as Handler),
@@ -95,20 +98,19 @@ async fn one_write(node: &Arc<Node>, request: &Request, write: Write) -> Respons
         Kind::Update => ("PUT", instance::PATH, instance::update as Handler),
         Kind::Deregister => ("DELETE", instance::PATH, instance::deregister as Handler),
     };
-    let mut headers = HeaderMap::new();
-    headers.insert(header::USER_AGENT, HeaderValue::from_static(headers::USER_AGENT));
-    if let Ok(accept) = HeaderValue::try_from(write.accept.as_str()) {
-        headers.insert(header::ACCEPT, accept);
-    }
-    let verb = Method::try_from(method).unwrap_or_default();
-    let (peer, is_member) = (request.peer, request.is_member);
-    let request =
-        Request { headers, peer, is_member, ..Request::internal(node, verb, path, write.params.into_iter().collect()) };
+    request.method = Method::try_from(method).unwrap_or_default();
+    path.clone_into(&mut request.path);
+    request.raw_path.replace_range(node.settings.context_path.len().., path);
+    request.params = write.params.into_iter().collect();
+    match HeaderValue::try_from(write.accept.as_str()) {
+        Ok(accept) => request.headers.insert(header::ACCEPT, accept),
+        Err(_) => request.headers.remove(header::ACCEPT),
+    };
     let accept = Accept(&write.accept);
-    let answer = match forward::filter(node, &request, None).await {
+    let answer = match forward::filter(node, request, None).await {
         // The members disagree about the owner. A forwarded write is never forwarded again.
         Filtered::Answered(refusal) => refusal,
-        Filtered::Here | Filtered::AlsoHere => match handler(node, &request).await {
+        Filtered::Here | Filtered::AlsoHere => match handler(node, request).await {
             Ok(response) => pipeline::negotiate(response, accept),
             Err(error) => error_page::of_error(&error, accept),
         },
