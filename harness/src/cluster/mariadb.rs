@@ -8,9 +8,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tempfile::TempDir;
 
-use super::LaunchOptions;
 use super::process::Running;
+use super::{LaunchOptions, launch};
 use crate::guard::Guard;
+
+/// The property that chooses the database of a node.
+pub const PLATFORM: &str = "spring.datasource.platform";
 
 /// Time in which the server must accept connections.
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -22,7 +25,7 @@ const FOLDERS: [&str; 3] = ["/usr/sbin", "/usr/bin", "/usr/local/bin"];
 const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE utf8_bin;\n\
     CREATE USER 'tandem'@'%' IDENTIFIED BY 'tandem';\nGRANT ALL ON nacos.* TO 'tandem'@'%';\n";
 
-/// A running MariaDB with an empty database, on a free port. It ends when dropped.
+/// A running MariaDB on a free port. It ends when dropped.
 #[derive(Debug)]
 pub struct MariaDb {
     port: u16,
@@ -33,11 +36,26 @@ pub struct MariaDb {
 }
 
 impl MariaDb {
-    /// Starts the server and waits until it accepts connections. Blocks.
+    /// Whether this machine has the server.
+    pub fn is_installed() -> bool {
+        program("mariadbd").is_ok()
+    }
+
+    /// Starts a server with the tables of Nacos, and adds its properties to `options`.
     ///
     /// # Errors
     /// When it is not installed or does not start.
-    pub fn start(options: &LaunchOptions) -> Result<Self> {
+    pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
+        let at_start = options.clone();
+        let database = tokio::task::spawn_blocking(move || Self::start(&at_start)).await??;
+        options.properties.extend(database.properties());
+        // Official nodes need existing tables. Tandem creates them.
+        launch(&"tandem".parse()?, options).await?.shutdown().await?;
+        Ok(database)
+    }
+
+    /// Starts the server and waits until it accepts connections. Blocks.
+    fn start(options: &LaunchOptions) -> Result<Self> {
         let (install, daemon) = (program("mariadb-install-db")?, program("mariadbd")?);
         let guard = Guard::start(options.guard_program.as_deref())?;
         let dir = tempfile::Builder::new().prefix("tandem-mariadb-").tempdir().context("cannot create a directory")?;
@@ -79,14 +97,14 @@ impl MariaDb {
     }
 
     /// Properties of nodes that use this server.
-    pub fn properties(&self) -> impl Iterator<Item = (String, String)> {
+    fn properties(&self) -> impl Iterator<Item = (String, String)> {
         let url = format!(
             "jdbc:mysql://127.0.0.1:{}/nacos?characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&\
              autoReconnect=true&useUnicode=true&useSSL=false&serverTimezone=UTC",
             self.port
         );
         let all = [
-            ("spring.datasource.platform", "mysql"),
+            (PLATFORM, "mysql"),
             ("db.num", "1"),
             ("db.url.0", &url),
             ("db.user", "tandem"),

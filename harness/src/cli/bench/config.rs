@@ -63,11 +63,7 @@ pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
 /// Measures a cluster. Returns the bounds that it does not keep.
 async fn changes(target: &TargetSpec, args: &ConfigArgs) -> Result<Vec<String>> {
     let mut options = args.launch.options();
-    let at_start = options.clone();
-    let database = tokio::task::spawn_blocking(move || MariaDb::start(&at_start)).await??;
-    options.properties.extend(database.properties());
-    // Official nodes want their tables to exist. Tandem creates them.
-    launch(&"tandem".parse()?, &options).await?.shutdown().await?;
+    let _database = MariaDb::start_for(&mut options).await?;
     let cluster = launch(target, &options).await?;
     let found = configs::latency(&cluster, args.samples as usize).await?;
     let agreed = configs::agreement(&cluster).await?;

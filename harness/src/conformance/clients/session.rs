@@ -16,6 +16,8 @@ use super::sdk::Sdk;
 use super::toolchain;
 use super::witness::{self, Control, PushState};
 use crate::agreement::ring::responsible;
+use crate::cluster::mariadb::{MariaDb, PLATFORM};
+use crate::cluster::spec::Kind;
 use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, TargetSpec, launch};
 use crate::conformance::logins;
 use crate::conformance::runner;
@@ -161,11 +163,19 @@ impl Stage<'_> {
         if self.session.with_logins {
             options.properties.extend(logins::properties());
         }
+        let _database = match needs_database(target, &options) && MariaDb::is_installed() {
+            true => Some(MariaDb::start_for(&mut options).await?),
+            false => None,
+        };
         let cluster = launch(target, &options).await?;
         cluster.wait_consensus_switch().await?;
         let mut visits = Vec::new();
         for (number, pair) in pairs(&cluster.nodes).iter().enumerate() {
             visits.extend(self.along(&cluster, pair, &format!("{folder}-{number}")).await?);
+        }
+        if !options.properties.contains_key(PLATFORM) {
+            let mixed = visits.iter_mut().filter(|visit| visit.pair.direction.is_some());
+            mixed.flat_map(|visit| &mut visit.ran).for_each(skip_configs);
         }
         let met = self.meeting(&cluster, folder).await;
         let target = Some(cluster.described());
@@ -275,7 +285,7 @@ impl Stage<'_> {
                     true => Ok(Vec::new()),
                     false => witness::left(cluster, &namespace, GROUP, &service).await,
                 },
-                ran: Ok(if pair.direction.is_some() { without_configs(ran) } else { ran }),
+                ran: Ok(ran),
                 ..self.unable(*sdk, &cluster.target, is_reference, pair, NOT_RUN)
             },
         }
@@ -297,13 +307,22 @@ impl Stage<'_> {
     }
 }
 
+/// Whether the target mixes Tandem with official 1.4 nodes, and the user has named no database.
+fn needs_database(target: &TargetSpec, options: &LaunchOptions) -> bool {
+    let can_share = |kind: &Kind| match kind {
+        Kind::Nacos(version) => version.as_ref().is_none_or(|version| version.starts_with("1.4.")),
+        kind => *kind == Kind::Tandem,
+    };
+    let is_mixed = !target.is_all_tandem() && !target.is_all_nacos();
+    is_mixed && target.node_kinds().all(can_share) && !options.properties.contains_key(PLATFORM)
+}
+
 /// Official members without a MySQL server keep configurations by a consensus of their own, so those of a mixed cluster
 /// are not shared (`compat/DIFFERENCES.md`, B38).
-fn without_configs(mut ran: Ran) -> Ran {
+fn skip_configs(ran: &mut Ran) {
     for line in ran.lines.iter_mut().filter(|line| line.step.starts_with(CONFIG)) {
         line.skip = Some("without a MySQL server, a mixed cluster shares no configurations".to_owned());
     }
-    ran
 }
 
 const NOT_RUN: Unable = Unable { outcome: Outcome::Error, reason: String::new() };
