@@ -1,7 +1,7 @@
 //! Turns the reports of client programs into verdicts. This module does no I/O.
 //!
 //! A step passes when the program reports success and, if real Nacos is among the targets, the same program saw the
-//! same there. When a step fails on real Nacos too, the observation there is the expectation.
+//! same there. A step that fails in the same way as on real Nacos proves nothing, and counts as skipped.
 
 use serde_json::Value;
 
@@ -172,7 +172,10 @@ fn reported(visit: &Visit, reference: Option<&Line>, line: &Line) -> (Outcome, S
     let differs = reference.filter(|it| it.skip.is_none()).and_then(|it| difference("", &it.saw, &line.saw));
     match (line.ok, reference.map(|it| it.ok), differs) {
         (true, Some(true), Some(difference)) => (Outcome::Fail, format!("on real Nacos {difference}")),
-        (true, _, _) | (false, Some(false), None) => pass(),
+        (true, _, _) => pass(),
+        (false, Some(false), None) if !visit.is_reference => {
+            (Outcome::Skip, format!("fails on real Nacos too: {}", cut(&line.detail)))
+        }
         (false, _, _) => {
             let saw = if line.saw.is_null() { String::new() } else { format!("; saw {}", cut(&line.saw.to_string())) };
             let detail = if line.detail.is_empty() { "not as the script wants it" } else { &line.detail };

@@ -58,7 +58,7 @@ fn what_real_nacos_showed_is_what_counts() {
     assert_eq!(found.outcome, Outcome::Fail);
     assert_eq!(found.reason, "on real Nacos [0].weight is 2.0, here 2.5");
     assert_eq!(step(&[visit("tandem", &other)], "tandem", "list").outcome, Outcome::Pass, "without a reference");
-    // When a step fails on real Nacos too, the observation there is the expectation.
+    // A step that fails on real Nacos too is not held against a target, but never counts as passed.
     let fails = |printed: &str| {
         let mut lines = lines(printed);
         lines.iter_mut().filter(|line| line.step == "list").for_each(|line| line.ok = false);
@@ -71,8 +71,9 @@ fn what_real_nacos_showed_is_what_counts() {
         (subject.target, subject.is_reference) = (target.to_owned(), false);
         subject
     };
-    let with = [both("tandem"), fails(&good())];
-    assert_eq!(step(&with, "tandem", "list").outcome, Outcome::Pass);
+    let with = [both("tandem"), fails(&good()), Visit { is_reference: true, ..both("nacos@3.1.0") }];
+    assert_eq!(step(&with, "tandem", "list").outcome, Outcome::Skip);
+    assert_eq!(step(&with, "nacos@3.1.0", "list").outcome, Outcome::Fail);
     assert_eq!(step(&with, "nacos@1.4.1", "list").outcome, Outcome::Fail);
 }
 
