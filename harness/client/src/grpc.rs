@@ -115,6 +115,12 @@ impl Message {
         serde_json::from_slice::<Code>(&self.json).is_ok_and(|it| it.result_code != 200)
     }
 
+    /// The message as Protocol Buffers, without the prefix of gRPC.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        prost::Message::encode_to_vec(&self.payload())
+    }
+
     fn of(payload: Payload) -> Self {
         let kind = payload.metadata.map(|it| it.kind).unwrap_or_default();
         Self { kind, json: payload.body.map(|it| it.value).unwrap_or_default() }

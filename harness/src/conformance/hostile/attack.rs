@@ -10,6 +10,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::time::{sleep, timeout};
 
+use crate::client::grpc;
+
 /// Number of threads of the attacker.
 const THREADS: usize = 2;
 /// The attacker gets processor time only when the node does not need it, as if it ran on another host.
@@ -49,6 +51,8 @@ pub enum Port {
     Http,
     /// Consensus port, 1000 below the HTTP port.
     Raft,
+    /// Port for clients from 2.0 on, 1000 above the HTTP port.
+    Grpc,
 }
 
 /// Host of the attacker. Tandem distinguishes hosts by their addresses, real Nacos does not.
@@ -164,6 +168,7 @@ async fn connection(attack: &Attack, from: IpAddr, place: &Place, same: &[u8], t
     let address = match attack.port {
         Port::Http => &place.address,
         Port::Raft => &place.raft,
+        Port::Grpc => &grpc::address_of(&place.address).context("no port for gRPC clients")?,
     };
     let mut stream = connect(from, address.parse()?).await?;
     if matches!(attack.then, Then::Drip(_)) {

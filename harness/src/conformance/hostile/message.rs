@@ -1,4 +1,4 @@
-//! Requests for both ports as bytes: HTTP/1.1 with any head, and gRPC. A real gRPC client would refuse to send invalid
+//! Requests for all ports as bytes: HTTP/1.1 with any head, and gRPC. A real gRPC client would refuse to send invalid
 //! messages.
 
 use std::io::Write as _;
@@ -6,6 +6,7 @@ use std::io::Write as _;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
+use crate::client::grpc::Message;
 use crate::client::raft::message::Ask;
 
 /// Content type of a form.
@@ -68,6 +69,9 @@ pub fn gzip_of_zeros(count: usize) -> Vec<u8> {
     encoder.finish().unwrap_or_default()
 }
 
+/// Path of all requests of clients from 2.0 on.
+pub const CLIENT_REQUEST: &str = "/Request/request";
+
 /// The first bytes of an HTTP/2 client: the preface and empty settings.
 #[must_use]
 pub fn http2() -> Vec<u8> {
@@ -113,12 +117,31 @@ pub fn grpc_headers(path: &str) -> Vec<u8> {
 pub fn grpc<Q: Ask>(question: &Q, more: &[u8]) -> Vec<u8> {
     let mut message = question.encode_to_vec();
     message.extend_from_slice(more);
-    let mut body = vec![0];
-    body.extend(u32::try_from(message.len()).unwrap_or(u32::MAX).to_be_bytes());
-    body.extend(message);
-    let mut bytes = http2();
-    bytes.extend(frame(1, 4, 1, &grpc_headers(Q::PATH)));
-    bytes.extend(frame(0, 1, 1, &body));
+    [http2(), call(1, Q::PATH, &message, true)].concat()
+}
+
+/// The connection of a client from 2.0 on: its set-up with this JSON, then its requests. It does not wait for flow control,
+/// so all messages together must be smaller than 64 KiB.
+#[must_use]
+pub fn grpc_client(set_up: &str, requests: impl IntoIterator<Item = Message>) -> Vec<u8> {
+    let set_up = Message::new("ConnectionSetupRequest", set_up.to_owned()).encode();
+    let mut bytes = [http2(), call(1, "/BiRequestStream/requestBiStream", &set_up, false)].concat();
+    for (stream, request) in (3..).step_by(2).zip(requests) {
+        bytes.extend(call(stream, CLIENT_REQUEST, &request.encode(), true));
+    }
+    bytes
+}
+
+/// The frames of a gRPC call with one message. The stream stays open unless the call `is_complete`.
+#[must_use]
+pub fn call(stream: u32, path: &str, message: &[u8], is_complete: bool) -> Vec<u8> {
+    let length = u32::try_from(message.len()).unwrap_or(u32::MAX).to_be_bytes();
+    let body = [&[0], &length[..], message].concat();
+    let mut bytes = frame(1, 4, stream, &grpc_headers(path));
+    let mut pieces = body.chunks(16 * 1024).peekable();
+    while let Some(piece) = pieces.next() {
+        bytes.extend(frame(0, u8::from(is_complete && pieces.peek().is_none()), stream, piece));
+    }
     bytes
 }
 

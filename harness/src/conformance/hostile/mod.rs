@@ -4,7 +4,7 @@
 //!
 //! - [`catalogue`]: the attacks as data
 //! - [`attack`]: connections that send an attack's bytes
-//! - [`message`]: requests of both ports as bytes
+//! - [`message`]: requests of all ports as bytes
 //! - [`neighbour`]: the normal client
 //! - [`judge`]: figures and verdicts from the normal client's calls, as pure functions
 //! - [`session`]: every attack at every target

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use tokio::time::{Instant, sleep};
 
-use super::attack::{self, Attack};
+use super::attack::{self, Attack, Port};
 use super::judge::{Effect, Figures, verdict};
 use super::neighbour::Neighbour;
 use crate::client::raft::peer_of;
@@ -83,6 +83,13 @@ impl HostileSession {
                 };
                 if !done.targets.iter().any(|it| it.target == cluster.target) {
                     done.targets.push(cluster.described());
+                }
+                if attack.port == Port::Grpc && !cluster.node(0)?.serves_grpc() {
+                    self.launch
+                        .progress
+                        .line(&format!("{}: {} skipped: no port for gRPC", cluster.target, attack.name));
+                    running = Some(cluster);
+                    continue;
                 }
                 self.launch.progress.status(&format!("{}: {}", cluster.target, attack.name));
                 let (hostile, is_normal) = self.attack(&cluster, attack, is_judged).await?;
