@@ -10,6 +10,11 @@ use tokio::sync::Semaphore;
 /// A request with more bytes than this in its query and body is large. Smaller ones are read within a few milliseconds.
 const SMALL_BYTES_MAX: usize = 64 * 1024;
 
+/// Whether a request of this size is read apart from the others.
+pub fn is_large(bytes: usize) -> bool {
+    bytes > SMALL_BYTES_MAX
+}
+
 /// The turns of large requests. Those of clients and members do not wait for each other.
 #[derive(Debug)]
 pub struct LargeRequests {
@@ -30,7 +35,7 @@ impl LargeRequests {
     ///
     /// The turn ends when the work waits for something, usually for another node: by then, the request is read.
     pub async fn handle<T>(&self, bytes: usize, is_member: bool, mut work: Pin<&mut impl Future<Output = T>>) -> T {
-        if bytes > SMALL_BYTES_MAX {
+        if is_large(bytes) {
             let turns = if is_member { &self.members } else { &self.clients };
             let _turn = turns.acquire().await;
             if let Poll::Ready(answer) = tasks::apart(async { futures::poll!(work.as_mut()) }).await {

@@ -2,11 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
 use futures::stream;
 use parking_lot::Mutex;
+use serde::de::IgnoredAny;
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
@@ -23,6 +25,7 @@ use tracing::debug;
 use super::instances::Instances;
 use super::outbox::{Outbox, Subject};
 use super::payload::Received;
+use super::turns::Turns;
 use crate::http::request::client_address;
 use crate::node::Node;
 
@@ -39,6 +42,8 @@ pub(super) struct Client {
     peer: SocketAddr,
     /// As it shares in the limits of the node.
     pub(super) asker: Asker,
+    /// Shared by all clients with this address.
+    pub(super) turns: Arc<Turns>,
     /// Messages to the client.
     pub(super) outbox: Arc<Outbox>,
     state: Mutex<State>,
@@ -85,7 +90,7 @@ bean!(Labels = Labels::default(); "AppName" => app);
 struct Setup {
     version: Option<String>,
     labels: Option<Labels>,
-    abilities: Option<serde_json::Value>,
+    abilities: Option<IgnoredAny>,
 }
 
 bean!(Setup = Setup::default();
@@ -99,7 +104,7 @@ struct Acknowledgement {
 bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id);
 
 impl Client {
-    pub(super) fn new(node: Arc<Node>, instances: Arc<Instances>, peer: SocketAddr) -> Arc<Self> {
+    pub(super) fn new(node: Arc<Node>, instances: Arc<Instances>, turns: Arc<Turns>, peer: SocketAddr) -> Arc<Self> {
         let asker = node.asker(peer.ip());
         let outbox = Outbox::new(asker, Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
         let state = State {
@@ -118,6 +123,7 @@ impl Client {
             instances,
             peer,
             asker,
+            turns,
             outbox,
             state: Mutex::new(state),
             set_up: Notify::new(),
@@ -141,13 +147,18 @@ impl Client {
             return;
         }
         let setup: Setup = jackson::read_bytes(&received.json).unwrap_or_default();
+        let label = |text: Option<String>| {
+            let text = text.unwrap_or_default();
+            text.split_at(text.floor_char_boundary(self.node.settings.limits.label_bytes)).0.to_owned()
+        };
         let about = About {
-            version: setup.version.unwrap_or_default(),
-            app: setup.labels.and_then(|labels| labels.app).unwrap_or_default(),
+            version: label(setup.version),
+            app: label(setup.labels.and_then(|labels| labels.app)),
             address: client_address(self.peer.ip(), &received.client_ip),
         };
         debug!(client = self.id, version = about.version, app = about.app, "a client is connected");
-        self.state.lock().about = Some(Arc::new(about));
+        // The first set-up counts, as at official nodes. Subscriptions are found by its version when they end.
+        self.state.lock().about.get_or_insert(Arc::new(about));
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
             let abilities =
@@ -220,7 +231,7 @@ impl Client {
     /// Replaces the instances of the client in a service. They must be valid.
     pub(super) async fn publish(&self, id: &ServiceId, instances: Vec<Instance>) {
         let keys: Vec<_> = instances.iter().map(Instance::key).collect();
-        let before = {
+        let replaced: Vec<_> = {
             let mut state = self.state.lock();
             if state.has_ended {
                 return;
@@ -228,24 +239,25 @@ impl Client {
             for instance in &instances {
                 self.instances.hold(&self.id, id, instance);
             }
-            match keys.is_empty() {
+            let before = match keys.is_empty() {
                 true => state.published.remove(id),
                 false => state.published.insert(id.clone(), keys.clone()),
-            }
+            };
+            // Given up before the first wait. If the call is cancelled, they expire instead of getting beats for ever.
+            let kept: HashSet<InstanceKey> = keys.into_iter().collect();
+            let gone = before.into_iter().flatten().filter(|key| !kept.contains(key));
+            gone.filter_map(|key| self.instances.let_go(&self.id, id, &key)).map(|it| (id.clone(), it)).collect()
         };
-        let registered: Vec<_> = instances.into_iter().map(|instance| self.instances.register(id, instance)).collect();
-        stream::iter(registered).buffer_unordered(AT_ONCE).collect::<()>().await;
-        let kept: HashSet<InstanceKey> = keys.into_iter().collect();
-        let gone = before.unwrap_or_default().into_iter().filter(|key| !kept.contains(key));
-        self.withdraw(gone.map(|key| (id.clone(), key)).collect()).await;
+        let register = |instance| async move { self.turns.start(pin!(self.instances.register(id, instance))).await };
+        stream::iter(instances).for_each_concurrent(AT_ONCE, register).await;
+        self.withdraw(replaced).await;
     }
 
-    async fn withdraw(&self, gone: Vec<(ServiceId, InstanceKey)>) {
-        let release = |(id, key): (ServiceId, InstanceKey)| async move {
-            self.instances.release(&self.id, &id, &key).await;
+    async fn withdraw(&self, gone: Vec<(ServiceId, Arc<Instance>)>) {
+        let withdraw = |(id, instance): (ServiceId, Arc<Instance>)| async move {
+            self.turns.start(pin!(self.instances.withdraw(&id, &instance))).await;
         };
-        let gone: Vec<_> = gone.into_iter().map(release).collect();
-        stream::iter(gone).buffer_unordered(AT_ONCE).collect::<()>().await;
+        stream::iter(gone).for_each_concurrent(AT_ONCE, withdraw).await;
     }
 
     /// Subscribes to a service. Returns false if there is no memory left for further subscribers.
@@ -322,6 +334,7 @@ impl Client {
         };
         if !is_node_stopping {
             let gone = published.into_iter().flat_map(|(id, keys)| keys.into_iter().map(move |key| (id.clone(), key)));
+            let gone = gone.filter_map(|(id, key)| self.instances.let_go(&self.id, &id, &key).map(|it| (id, it)));
             self.withdraw(gone.collect()).await;
         }
     }

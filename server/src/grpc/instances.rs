@@ -131,18 +131,21 @@ impl Instances {
         }
     }
 
-    /// A connection gives an instance up. It is deregistered if no other connection holds it.
-    pub(super) async fn release(&self, holder: &str, id: &ServiceId, key: &InstanceKey) {
-        let Some(instance) = self.let_go(holder, id, key) else { return };
-        self.deregister(id, &instance).await;
-        if let Some(instance) = self.held(id, key) {
+    /// Deregisters an instance that was given up, unless a connection holds it again.
+    pub(super) async fn withdraw(&self, id: &ServiceId, instance: &Instance) {
+        let key = instance.key();
+        if self.held(id, &key).is_some() {
+            return;
+        }
+        self.deregister(id, instance).await;
+        if let Some(instance) = self.held(id, &key) {
             // Another connection registered it meanwhile.
             self.register(id, Instance::clone(&instance)).await;
         }
     }
 
-    /// Returns the instance if this was the last connection that held it.
-    fn let_go(&self, holder: &str, id: &ServiceId, key: &InstanceKey) -> Option<Arc<Instance>> {
+    /// A connection gives an instance up. Returns it if no other connection holds it: it gets no more beats then.
+    pub(super) fn let_go(&self, holder: &str, id: &ServiceId, key: &InstanceKey) -> Option<Arc<Instance>> {
         let mut held = self.held.lock();
         let of_service = held.get_mut(id)?;
         let known = of_service.get_mut(key)?;

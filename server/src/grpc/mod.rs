@@ -5,6 +5,7 @@
 //! - [`server`]: the port; each TCP connection is one client
 //! - [`tls`]: TLS beside plain text on that port
 //! - `calls`: limits the memory of open calls
+//! - `turns`: shares the processors between the addresses of clients
 //! - `client`: the state of a connected client, and what ends with it
 //! - `payload`: the envelope of every message
 //! - `requests`: what clients ask, one file per subject
@@ -22,6 +23,7 @@ mod requests;
 pub mod server;
 mod silence;
 pub mod tls;
+mod turns;
 
 /// Reads these bytes as an envelope, and as the JSON of every request.
 #[cfg(any(test, fuzzing))]

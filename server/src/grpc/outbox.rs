@@ -93,6 +93,14 @@ impl Outbox {
             messages.number
         };
         let bytes = payload::write(kind, request(number, fields));
+        let bytes = match subject {
+            // Each client gets a copy of its own, and may never read it.
+            Subject::Service(_) => match self.answers.take(self.asker, bytes.len()) {
+                Some(share) => share.hold(bytes),
+                None => return self.count.failed(),
+            },
+            _ => bytes,
+        };
         self.put(subject, Message { bytes, number: Some(number), is_repeated });
     }
 
@@ -153,7 +161,7 @@ impl Outbox {
     /// Forgets what the client no longer wants to know.
     pub(super) fn forget(&self, subject: &Subject) {
         let mut messages = self.messages.lock();
-        messages.waiting.shift_remove(subject);
+        messages.waiting.swap_remove(subject);
         messages.unacknowledged.remove(subject);
     }
 

@@ -20,18 +20,17 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, warn};
 
-use super::calls::{Admission, Calls};
+use super::calls::{Admission, Calls, STREAMS_MAX};
 use super::client::Client;
 use super::instances::Instances;
 use super::silence::Clients;
 use super::tls::{self, Stream, Tls};
+use super::turns::TurnsByAddress;
 use super::{conversation, payload, requests};
 use crate::node::Node;
 
 const REQUEST: &str = "/Request/request";
 const STREAM: &str = "/BiRequestStream/requestBiStream";
-/// Maximum number of simultaneous requests of a client.
-const STREAMS_MAX: u32 = 256;
 /// Maximum size of the HTTP/2 headers of a request, bytes. Tokens travel in the message instead.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
 /// Size of the HPACK table for headers of requests. The Go SDK sends a new `grpc-timeout` with every call. That fills any
@@ -50,6 +49,7 @@ struct Server {
     tls: Option<Tls>,
     instances: Arc<Instances>,
     clients: Arc<Clients>,
+    turns: TurnsByAddress,
 }
 
 /// Serves until `shutdown` completes. Then it asks the clients to connect to other nodes.
@@ -79,7 +79,7 @@ fn serve_until(
         });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
-        let server = Arc::new(Server { node, tls, instances, clients });
+        let server = Arc::new(Server { node, tls, instances, clients, turns: TurnsByAddress::default() });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("connections of clients still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -96,7 +96,7 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     };
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
     let Some(connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
-    let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.instances), peer);
+    let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.instances), server.turns.of(peer.ip()), peer);
     server.clients.insert(&client);
     let moved = async {
         stop.cancelled().await;
@@ -104,14 +104,17 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         sleep(MOVE_MAX).await;
     };
     // A task of its own, so that a call does not poll the other two branches.
-    let exchange = tokio::spawn(exchange(connection, Arc::clone(&server), Arc::clone(&client)));
+    let exchange = tokio::spawn({
+        let (server, client) = (Arc::clone(&server), Arc::clone(&client));
+        async move { client.turns.run(pin!(exchange(connection, &server, &client))).await }
+    });
     tokio::select! {
         _ = AbortOnDropHandle::new(exchange) => {}
         () = client.hung_up() => {}
         () = moved => {}
     }
     server.clients.remove(&client);
-    Box::pin(client.end(stop.is_cancelled())).await;
+    client.turns.start(Box::pin(client.end(stop.is_cancelled())).as_mut()).await;
 }
 
 /// Completes the handshakes of TLS and HTTP/2. `None` if one fails or takes too long, or if the node stops.
@@ -133,14 +136,24 @@ async fn begin(
 }
 
 /// Starts a task for each call of a client until its connection ends.
-async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: Arc<Server>, client: Arc<Client>) {
-    let (calls, mut stream) = (Calls::new(), None);
-    while let Some(call) = connection.accept().await {
+async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Server, client: &Arc<Client>) {
+    let (mut calls, mut stream) = (Calls::new(client), None);
+    loop {
+        let mut has_waited = false;
+        let next = poll_fn(|context| {
+            let polled = connection.poll_accept(context);
+            has_waited |= polled.is_pending();
+            polled
+        });
+        let Some(call) = next.await else { return };
+        if !calls.count(has_waited) {
+            return debug!(client = client.id, "connection closed: too many calls at once");
+        }
         let (request, mut respond) = match call {
             Ok(call) => call,
             Err(error) => return debug!(client = client.id, %error, "connection ended"),
         };
-        let client = Arc::clone(&client);
+        let client = Arc::clone(client);
         match request.uri().path() {
             REQUEST => match calls.admit(&client) {
                 Some(admission) => {

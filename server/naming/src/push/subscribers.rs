@@ -108,7 +108,11 @@ impl Subscribers {
         let Some(share) = self.bytes.take(asker, subscriber.bytes()) else { return false };
         let service = subscriber.service.clone();
         let subscriber = Arc::new(subscriber);
-        by_service.entry(service).or_default().insert(key, Kept { subscriber, _share: share });
+        // Many services have a single subscriber.
+        by_service
+            .entry(service)
+            .or_insert_with(|| IndexMap::with_capacity(1))
+            .insert(key, Kept { subscriber, _share: share });
         true
     }
 

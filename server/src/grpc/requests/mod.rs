@@ -23,6 +23,7 @@ use super::client::{About, Client};
 use super::outbox::Subject;
 use super::payload::Received;
 use crate::http::response::ApiError;
+use crate::large_requests;
 
 /// Maximum number of instances or configurations in one request.
 const LIST_MAX: usize = 10_000;
@@ -219,7 +220,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     }
     let request = Request { client, about: &about, headers: &received.headers, json: &received.json };
     // Boxed, because the largest work takes 16 KiB, and signs of life need none of it.
-    let work: BoxFuture<'_, Answer> = match kind {
+    let mut work: BoxFuture<'_, Answer> = match kind {
         HEALTH_CHECK => return Ok(success()),
         "InstanceRequest" => Box::pin(naming::instance(request)),
         "BatchInstanceRequest" => Box::pin(naming::batch(request)),
@@ -233,7 +234,8 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         config::LISTEN => Box::pin(config::listen(request)),
         _ => return Err(Refusal::port(NO_HANDLER, "RequestHandler Not Found")),
     };
-    work.await
+    // A large request has had its turn already, and must not leave the thread that it was given.
+    if large_requests::is_large(received.json.len()) { work.await } else { client.turns.start(work.as_mut()).await }
 }
 
 /// Tells a client once more what it did not acknowledge.

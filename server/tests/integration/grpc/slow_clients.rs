@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::client::{Client, framed};
+use super::life::until;
 use super::{port, registration, server, subscription};
 use crate::wire::Server;
 
@@ -112,4 +113,48 @@ async fn a_request_that_overtakes_the_set_up_waits_for_it() {
     outgoing.send_data(set_up.slice(1..), false).unwrap();
     let answer = answer.await.unwrap().into_body().data().await.unwrap().unwrap();
     assert!(String::from_utf8_lossy(&answer).contains("HealthCheckResponse"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscriptions_end_with_a_connection_that_was_set_up_twice() {
+    let server = server(|_| {}).await;
+    let mut client = Client::start(port(&server)).await;
+    client.done("SubscribeServiceRequest", subscription("shop")).await;
+    client.set_up(json!({"clientVersion": "another", "abilityTable": {}}), true).await;
+    client.told("SetupAckRequest").await;
+    drop(client);
+    until("no subscriber", async || server.node.subscribers.search("DEFAULT_GROUP@@shop", "public").is_empty()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_instance_that_a_cancelled_call_replaced_does_not_stay() {
+    let server = server(|_| {}).await;
+    let client = Client::start(port(&server)).await;
+    let mut first = registration("shop", 1);
+    first["instance"]["metadata"] = json!({
+        "preserved.heart.beat.interval": "1000", "preserved.heart.beat.timeout": "3000", "preserved.ip.delete.timeout": "3000",
+    });
+    client.done("InstanceRequest", first).await;
+    let service = server.node.registry.find("public", "DEFAULT_GROUP@@shop").unwrap();
+    let instances: Vec<_> = (2..3000).map(|port| json!({"ip": "10.0.0.1", "port": port})).collect();
+    let batch = json!({"type": "batchRegisterInstance", "serviceName": "shop", "instances": instances});
+    tokio::select! {
+        _ = client.done("BatchInstanceRequest", batch) => {}
+        () = until("the batch has begun", async || service.read().ephemeral.len() > 1) => {}
+    }
+    drop(client);
+    until("no instance", async || service.read().ephemeral.is_empty()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_with_many_calls_counts_as_several() {
+    // One address may have three connections.
+    let server = server(|settings| settings.limits.connections = Shares { all: 4, reserved: 0 }).await;
+    let check = framed("ServerCheckRequest", &json!({}));
+    let (mut slow, mut open) = (SlowClient::connect(&server).await, Vec::new());
+    for _ in 1..3 * 32 {
+        let (answer, outgoing) = slow.call(REQUEST, check.clone(), true).await;
+        open.push((answer.await.unwrap(), outgoing));
+    }
+    assert!(slow.call(REQUEST, check, true).await.0.await.is_err());
 }

@@ -1,0 +1,116 @@
+//! Shares the processors fairly between the addresses of clients.
+//!
+//! The runtime is fair between tasks, but one host can open thousands of connections with hundreds of calls each. Everybody
+//! else would wait behind them. So the tasks of an address take turns, and wait in a queue of their own.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+/// After this much work for one address, the other tasks of the thread run first.
+const TIME_SLICE: Duration = Duration::from_millis(1);
+
+/// The turns of all addresses that have a connection.
+#[derive(Debug, Default)]
+pub(super) struct TurnsByAddress(Mutex<HashMap<IpAddr, Arc<Turns>>>);
+
+impl TurnsByAddress {
+    pub(super) fn of(&self, address: IpAddr) -> Arc<Turns> {
+        let mut all = self.0.lock();
+        if all.len() == all.capacity() {
+            all.retain(|_, turns| Arc::strong_count(turns) > 1);
+            let kept = all.len();
+            all.reserve(kept);
+        }
+        Arc::clone(all.entry(address).or_insert_with(Turns::new))
+    }
+}
+
+/// The turns of one address. It may use half of the worker threads at a time.
+#[derive(Debug)]
+pub(super) struct Turns {
+    threads: Semaphore,
+    /// The used part of the current time slice.
+    used: Mutex<Duration>,
+}
+
+impl Turns {
+    fn new() -> Arc<Self> {
+        let threads = Handle::current().metrics().num_workers().div_ceil(2);
+        Arc::new(Turns { threads: Semaphore::new(threads), used: Mutex::default() })
+    }
+
+    /// Starts work in a turn. After its first wait it needs no turn, because it may hold locks that other clients need.
+    pub(super) async fn start<T>(&self, mut work: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> T {
+        match self.poll_in_turn(work.as_mut()).await {
+            Poll::Ready(done) => done,
+            Poll::Pending => work.await,
+        }
+    }
+
+    /// Runs every step of the work in a turn. The work must hold no lock while it waits.
+    pub(super) async fn run<T>(&self, mut work: Pin<&mut impl Future<Output = T>>) -> T {
+        loop {
+            match self.poll_in_turn(work.as_mut()).await {
+                Poll::Ready(done) => return done,
+                Poll::Pending => futures::pending!(),
+            }
+        }
+    }
+
+    async fn poll_in_turn<T>(&self, work: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> Poll<T> {
+        let _turn = self.threads.acquire().await;
+        if *self.used.lock() >= TIME_SLICE {
+            // The turn is kept meanwhile, so that other tasks of this address move from the run queue to its own queue.
+            tokio::task::yield_now().await;
+            *self.used.lock() = Duration::ZERO;
+        }
+        let began = Instant::now();
+        let polled = futures::poll!(work);
+        *self.used.lock() += began.elapsed();
+        polled
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use super::*;
+
+    fn address(number: u32) -> IpAddr {
+        IpAddr::from(number.to_be_bytes())
+    }
+
+    #[tokio::test]
+    async fn a_client_overtakes_the_queue_of_a_busy_address() {
+        let (all, order) = (TurnsByAddress::default(), Arc::new(Mutex::new(Vec::new())));
+        let call = |host| {
+            let (turns, order) = (all.of(address(host)), Arc::clone(&order));
+            let work = async move {
+                std::thread::sleep(TIME_SLICE);
+                order.lock().push(host);
+            };
+            tokio::spawn(async move { turns.start(pin!(work)).await })
+        };
+        futures::future::try_join_all([1; 100].into_iter().chain([2]).map(call)).await.unwrap();
+        assert!(order.lock()[..10].contains(&2), "{order:?}");
+    }
+
+    #[tokio::test]
+    async fn addresses_without_connections_are_forgotten() {
+        let all = TurnsByAddress::default();
+        let connected = all.of(address(0));
+        (1..10_000).for_each(|number| drop(all.of(address(number))));
+        assert!(all.0.lock().len() < 100);
+        assert!(Arc::ptr_eq(&connected, &all.of(address(0))));
+    }
+}
