@@ -19,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use http::HeaderMap;
 use parking_lot::RwLock;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
@@ -100,11 +99,10 @@ impl Callers {
         }
     }
 
-    /// Whether a request carries an identity that only members know.
-    pub fn has_identity(&self, headers: &HeaderMap) -> bool {
-        let is_sent = |(name, value): &(String, String)| {
-            headers.get(name).is_some_and(|sent| is_equal(sent.as_bytes(), value.as_bytes()))
-        };
+    /// Whether a request carries an identity that only members know. `header` finds a header of the request.
+    pub fn has_identity<'a>(&self, header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
+        let is_sent =
+            |(name, value): &(String, String)| header(name).is_some_and(|sent| is_equal(sent, value.as_bytes()));
         self.identities.iter().any(is_sent)
     }
 
@@ -206,6 +204,10 @@ mod tests {
         text.parse().unwrap()
     }
 
+    fn header<'a>(name: &str, value: &'a str) -> impl Fn(&str) -> Option<&'a [u8]> {
+        move |wanted| wanted.eq_ignore_ascii_case(name).then_some(value.as_bytes())
+    }
+
     #[test]
     fn members_this_host_and_trusted_networks_are_known() {
         let callers = callers(&["192.0.2.1", "[2001:db8::1]"], |settings| {
@@ -247,24 +249,20 @@ mod tests {
         let callers = callers(&[], |settings| settings.identity = identity);
         for (value, speaks) in [("secret", true), ("secreT", false), ("secret1", false), ("secre", false), ("", false)]
         {
-            let mut headers = HeaderMap::new();
-            headers.insert("identity", value.parse().unwrap());
-            assert_eq!(callers.has_identity(&headers), speaks, "{value}");
+            assert_eq!(callers.has_identity(header("identity", value)), speaks, "{value}");
         }
-        assert!(!callers.has_identity(&HeaderMap::new()));
+        assert!(!callers.has_identity(|_| None));
     }
 
     #[test]
     fn the_identity_of_the_official_image_is_no_secret() {
-        let mut headers = HeaderMap::new();
         for (name, value, speaks) in [
             ("serverIdentity", "security", false),
             ("ServerIdentity", "security", false),
             ("serverIdentity", "x", true),
         ] {
             let callers = callers(&[], |settings| settings.identity = Some((name.to_owned(), value.to_owned())));
-            headers.insert("serverIdentity", value.parse().unwrap());
-            assert_eq!(callers.has_identity(&headers), speaks, "{name}: {value}");
+            assert_eq!(callers.has_identity(header("serverIdentity", value)), speaks, "{name}: {value}");
         }
     }
 

@@ -96,7 +96,10 @@ impl Status {
 
     /// Waits until the status is no longer STARTING. Returns false if that takes longer than `limit`.
     pub async fn wait_started(&self, limit: Duration) -> bool {
-        // Created before the check, so that no notification is missed.
+        if self.has_started.load(Ordering::Acquire) {
+            return true;
+        }
+        // Created before the next check, so that no notification is missed.
         let mut begins = pin!(self.start.notified());
         begins.as_mut().enable();
         self.has_started.load(Ordering::Acquire) || tokio::time::timeout(limit, begins).await.is_ok()

@@ -53,6 +53,14 @@ pub(super) struct Answers {
     doubtful: Mutex<HashSet<Named>>,
 }
 
+impl Answers {
+    /// Whether this beat must go to the owner. The next one need not.
+    fn take_doubt(&self, named: &Named) -> bool {
+        let mut doubtful = self.doubtful.lock();
+        !doubtful.is_empty() && doubtful.remove(named)
+    }
+}
+
 /// What an owner was not told yet.
 #[derive(Debug, Default)]
 struct Untold {
@@ -64,11 +72,8 @@ struct Untold {
 impl Distro {
     /// Answers a beat of a client, if this node may. The owner is told soon.
     pub fn answer_beat(self: &Arc<Self>, owner: &str, id: ServiceId, key: InstanceKey) -> Option<BeatAnswer> {
-        if !self.takes_batches(owner) {
-            return None;
-        }
         let named = (id, key);
-        if self.answers.doubtful.lock().remove(&named) {
+        if self.answers.take_doubt(&named) {
             return None;
         }
         let answer = {
@@ -86,6 +91,7 @@ impl Distro {
         match owners.get_mut(owner) {
             Some(untold) if untold.failures > 0 => return None,
             Some(untold) => drop(untold.beats.insert(named, now_ms())),
+            None if !self.takes_batches(owner) => return None,
             None => {
                 owners.insert(owner.to_owned(), Untold { beats: HashMap::from([(named, now_ms())]), failures: 0 });
                 tasks::spawn(tell(Arc::clone(self), owner.to_owned()));

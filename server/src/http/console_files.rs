@@ -31,7 +31,7 @@ pub(super) async fn find(node: &Node, request: &Request) -> Option<Response> {
         return Some(Response { headers, ..error_page::empty(304) });
     }
     // Official nodes add the charset to every type.
-    let content_type = Some(format!("{};charset=UTF-8", media_type(&name)));
+    let content_type = Some(format!("{};charset=UTF-8", media_type(&name)).into());
     Some(Response { status: 200, content_type, headers, body: file.content.into(), ..Response::default() })
 }
 

@@ -1,12 +1,13 @@
 //! Negotiates the content type of an answer like Spring (compat/spec/naming-api.md §1.3).
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::fmt::Write;
 
-use http::HeaderMap;
 use tandem_common::java::charset::Charset;
 
 use super::connection::head::is_token;
+use super::headers::{self, Headers};
 use super::response::{JSON, TEXT};
 
 const ACTUATOR: &str = "application/vnd.spring-boot.actuator.v2+json;charset=UTF-8";
@@ -24,15 +25,19 @@ struct Range<'a> {
     quality: u32,
 }
 
+/// The `Accept` header of the JDK. Every heartbeat of a Java client has it, so it is not parsed each time.
+const JDK_DEFAULT: &str = "text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2";
+
 /// The `Accept` header of a request, its lines joined. A value that is not ASCII is not a media type.
-pub fn header(headers: &HeaderMap) -> String {
-    let lines = headers.get_all("accept").iter().map(|line| line.to_str().unwrap_or("?"));
-    lines.collect::<Vec<_>>().join(",")
+pub fn header(headers: &Headers) -> String {
+    let mut lines = headers.get_all("accept").map(|line| headers::ascii(line).unwrap_or("?"));
+    let first = lines.next().unwrap_or_default().to_owned();
+    lines.fold(first, |joined, line| joined + "," + line)
 }
 
 impl<'a> Accept<'a> {
     /// The content type of a controller's text, which has whatever type the client asks for. `None` means status 406.
-    pub fn of_text(self) -> Option<String> {
+    pub fn of_text(self) -> Option<Cow<'static, str>> {
         self.choose(TEXT, |kind| match kind {
             "*/*" | "text/*" | "application/octet-stream" => Some("text/plain"),
             "application/*" => Some("application/json"),
@@ -41,7 +46,10 @@ impl<'a> Accept<'a> {
     }
 
     /// The content type of JSON. `None` if the client does not accept JSON.
-    pub fn of_json(self) -> Option<String> {
+    pub fn of_json(self) -> Option<Cow<'static, str>> {
+        if self.0 == JDK_DEFAULT {
+            return Some(JSON.into());
+        }
         self.choose(JSON, |kind| match kind {
             "*/*" | "application/*" => Some("application/json"),
             kind => {
@@ -52,7 +60,7 @@ impl<'a> Accept<'a> {
     }
 
     /// The content type of the actuator's answers. Spring Boot has a type of its own for them.
-    pub fn of_actuator(self) -> Option<String> {
+    pub fn of_actuator(self) -> Option<Cow<'static, str>> {
         self.choose(ACTUATOR, |kind| match kind {
             "*/*" | "application/*+json" => Some("application/vnd.spring-boot.actuator.v2+json"),
             "application/*" => Some("application/json"),
@@ -69,14 +77,14 @@ impl<'a> Accept<'a> {
 
     /// Chooses the type with the highest preference among those that `offered` returns for the accepted ones. Returns
     /// `usual` if the client accepts every type.
-    fn choose(self, usual: &str, offered: impl Fn(&str) -> Option<&str>) -> Option<String> {
+    fn choose(self, usual: &'static str, offered: impl Fn(&str) -> Option<&str>) -> Option<Cow<'static, str>> {
         if matches!(self.0, "" | "*/*") {
-            return Some(usual.to_owned());
+            return Some(usual.into());
         }
         let ranges = self.ranges()?;
         let offers = ranges.iter().filter_map(|range| Some((range, offered(&range.kind)?)));
         let best = offers.min_by_key(|(range, _)| (Reverse(range.quality), range.kind.contains('*')));
-        best.map(|(range, kind)| range.named(kind))
+        best.map(|(range, kind)| range.named(kind).into())
     }
 
     /// All types, in the order sent. `None` if one is malformed.
@@ -183,8 +191,7 @@ mod tests {
 
     #[test]
     fn all_lines_of_the_header_count() {
-        let lines =
-            ["text/html;q=0.1", "application/json"].map(|line| ("accept".parse().unwrap(), line.parse().unwrap()));
-        assert_eq!(Accept(&header(&HeaderMap::from_iter(lines))).of_text().as_deref(), Some(JSON));
+        let lines = ["text/html;q=0.1", "application/json"].map(|line| ("accept", line));
+        assert_eq!(Accept(&header(&Headers::from_iter(lines))).of_text().as_deref(), Some(JSON));
     }
 }

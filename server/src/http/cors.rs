@@ -30,7 +30,7 @@ fn without_port(host: &str) -> &str {
 /// elsewhere (compat/spec/config-auth-console.md).
 pub fn preflight(request: &Request, naming: bool) -> Option<Response> {
     const METHOD: &str = "access-control-request-method";
-    if request.method != Method::OPTIONS || !["origin", METHOD].iter().all(|name| request.headers.contains_key(*name)) {
+    if request.method != Method::OPTIONS || !["origin", METHOD].iter().all(|name| request.headers.get(name).is_some()) {
         return None;
     }
     let (origin, asked) = (request.header("origin"), request.header(METHOD));

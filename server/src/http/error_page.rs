@@ -28,7 +28,7 @@ pub fn tomcat(status: u16) -> Response {
     );
     Response {
         status,
-        content_type: Some(TOMCAT_HTML.to_owned()),
+        content_type: Some(TOMCAT_HTML.into()),
         headers: vec![("content-language", "en".to_owned())],
         body: body.into(),
         ..Response::default()
@@ -67,7 +67,7 @@ fn object(status: u16, error: &str, message: &str, path: Option<&str>, sent_stat
     let body = serde_json::to_vec(&ErrorObject { timestamp, status, error, message, path }).unwrap_or_default();
     Response {
         status: sent_status,
-        content_type: Some(JSON.to_owned()),
+        content_type: Some(JSON.into()),
         body: body.into(),
         chunked: true,
         ..Response::default()
@@ -90,7 +90,7 @@ fn whitelabel(status: u16, message: &str) -> Response {
     );
     Response {
         status,
-        content_type: Some("text/html;charset=UTF-8".to_owned()),
+        content_type: Some("text/html;charset=UTF-8".into()),
         headers: vec![("content-language", "en".to_owned())],
         body: body.into(),
         ..Response::default()

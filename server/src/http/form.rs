@@ -10,17 +10,20 @@ use tandem_common::java::{self, charset::Charset};
 
 use super::request::{Param, Params, Several};
 
+/// Official clients send at most this many parameters with an instance.
+const USUAL: usize = 16;
+
 /// All names and values in the order sent, with repeated names, up to a limit. Parsing takes linear time for any input.
 #[derive(Debug)]
 pub struct Pairs {
-    sent: Vec<(SmolStr, SmolStr)>,
+    sent: Vec<Param>,
     max: usize,
 }
 
 impl Pairs {
     /// Reads at most `max` parameters and ignores the rest without an error, as Tomcat does (`maxParameterCount`).
     pub fn at_most(max: usize) -> Self {
-        Pairs { sent: Vec::new(), max }
+        Pairs { sent: Vec::with_capacity(USUAL), max }
     }
 
     fn is_full(&self) -> bool {
@@ -29,13 +32,11 @@ impl Pairs {
 
     /// Adds `a=b&c=d`. A pair with a broken percent sequence is dropped.
     pub fn add_urlencoded(&mut self, text: &[u8]) {
-        let count = memchr::memchr_iter(b'&', text).count() + usize::from(!text.is_empty());
-        self.sent.reserve(count.min(self.max.saturating_sub(self.sent.len())));
         for pair in text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             if self.is_full() {
                 return;
             }
-            let (name, value) = match memchr::memchr(b'=', pair) {
+            let (name, value) = match pair.iter().position(|byte| *byte == b'=') {
                 Some(at) => (pair.get(..at).unwrap_or_default(), pair.get(at + 1..).unwrap_or_default()),
                 None => (pair, &[][..]),
             };
@@ -43,7 +44,7 @@ impl Pairs {
                 continue;
             }
             if let (Some(name), Some(value)) = (decode(name, true), decode(value, true)) {
-                self.sent.push((name, value));
+                self.sent.push(Param::new(name, value));
             }
         }
     }
@@ -59,7 +60,7 @@ impl Pairs {
                 return Ok(());
             }
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            self.sent.push((java::url_decode(name, charset)?.into(), java::url_decode(value, charset)?.into()));
+            self.sent.push(Param::new(java::url_decode(name, charset)?, java::url_decode(value, charset)?));
         }
         Ok(())
     }
@@ -80,12 +81,12 @@ impl Pairs {
 
     /// Bytes of the longest value.
     pub fn longest(&self) -> usize {
-        self.sent.iter().map(|(_, value)| value.len()).max().unwrap_or_default()
+        self.sent.iter().map(|param| param.value.len()).max().unwrap_or_default()
     }
 
     /// The first value of this name.
     pub fn first(&self, name: &str) -> Option<&str> {
-        self.sent.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+        self.sent.iter().find(|param| param.name == name).map(|param| param.value.as_str())
     }
 
     /// Chooses one value per name. On the naming API it is the first in the Java hash order of the distinct values
@@ -93,23 +94,19 @@ impl Pairs {
     pub fn into_params(self, by_hash: bool) -> Params {
         /// Up to this many parameters, comparing all names takes less time than hashing each.
         const FEW: usize = 32;
-        let is_long = self.sent.len() > FEW;
+        let is_first = |(at, param): (usize, &Param)| self.sent.iter().take(at).all(|known| known.name != param.name);
+        if self.sent.len() <= FEW && self.sent.iter().enumerate().all(is_first) {
+            return Params(self.sent);
+        }
         let mut positions: HashMap<SmolStr, usize> = HashMap::new();
-        let mut params: Vec<Param> = Vec::with_capacity(self.sent.len());
+        let mut params: Vec<Param> = Vec::new();
         let mut repeated: HashMap<usize, Vec<SmolStr>> = HashMap::new();
-        for (name, value) in self.sent {
-            let known = match is_long {
-                true => positions.get(&name).copied(),
-                false => params.iter().position(|known| known.name == name),
-            };
-            if let Some(at) = known {
-                repeated.entry(at).or_default().push(value);
-                continue;
+        for param in self.sent {
+            let at = *positions.entry(param.name.clone()).or_insert(params.len());
+            match at < params.len() {
+                true => repeated.entry(at).or_default().push(param.value),
+                false => params.push(param),
             }
-            if is_long {
-                positions.insert(name.clone(), params.len());
-            }
-            params.push(Param { name, value, several: None });
         }
         for (at, further) in repeated {
             let Some(param) = params.get_mut(at) else { continue };
@@ -169,13 +166,13 @@ pub fn file<'a>(content_type: &str, body: &'a [u8], name: &str) -> Option<&'a [u
 }
 
 /// Name and value of a part that is no file.
-fn text_field(part: &[u8]) -> Option<(SmolStr, SmolStr)> {
+fn text_field(part: &[u8]) -> Option<Param> {
     let end = memmem::find(part, b"\r\n\r\n")?;
     let head = String::from_utf8_lossy(part.get(..end)?);
     let value = part.get(end + 4..)?;
     let value = value.strip_suffix(b"\r\n").unwrap_or(value);
     let name = disposition(&head, "name")?;
-    disposition(&head, "filename").is_none().then(|| (name.into(), String::from_utf8_lossy(value).into()))
+    disposition(&head, "filename").is_none().then(|| Param::new(name, String::from_utf8_lossy(value)))
 }
 
 /// Percent decoding. Returns `None` if a sequence is broken, and U+FFFD for bytes that are not UTF-8.

@@ -88,7 +88,8 @@ pub async fn filter(node: &Arc<Node>, request: &Request, sent_name: Option<&str>
     let began = now_ms();
     let answer = match in_batch(node, request, &owner).await {
         Some(answer) => answer,
-        None => forward_request(node, request, sent_name, &owner).await,
+        // Boxed, so that other requests need no room for it.
+        None => Box::pin(forward_request(node, request, sent_name, &owner)).await,
     };
     if is_finished_here(node, request, &owner, &answer) {
         return Filtered::AlsoHere;
@@ -131,7 +132,7 @@ async fn wait_until_applied(node: &Arc<Node>, request: &Request) {
     let Ok(id) = instance::service_id(&request.params) else { return };
     let persistent = is_persistent(request);
     if let Some(raft) = node.persistent.get().filter(|raft| persistent || raft.holds(&id)) {
-        raft.wait_until_applied().await;
+        Box::pin(raft.wait_until_applied()).await;
     }
 }
 
@@ -200,7 +201,7 @@ async fn forward_request(
     sent_name: Option<&str>,
     owner: &str,
 ) -> Result<Response, PeerError> {
-    let mut headers = request.headers.clone();
+    let mut headers = request.headers.to_map();
     // The parameters of a form are sent together with those of the query.
     let mut body = if is_form(request) { Bytes::new() } else { request.body.clone() };
     let mut path = request.raw_path.clone();
@@ -256,7 +257,7 @@ pub fn as_forwarded(response: Response) -> Response {
 
 /// An answer with the status and body of the owner. Its content type is lost, as in official nodes.
 fn answer(status: u16, body: Bytes) -> Response {
-    Response { status, content_type: Some(JSON.to_owned()), body, ..Response::default() }
+    Response { status, content_type: Some(JSON.into()), body, ..Response::default() }
 }
 
 /// The bare exception text that official nodes answer.

@@ -88,7 +88,7 @@ pub(super) fn refusal(status: u16, message: &str, request: &Request) -> Response
     let mut refusal = error_page::spring(status, message, &request.raw_path, Accept(&accept));
     if request.path.starts_with("/v1/cs/") {
         // A filter of the configuration service has named the type already, also that of a page.
-        refusal.content_type = Some(JSON.to_owned());
+        refusal.content_type = Some(JSON.into());
     }
     refusal
 }
@@ -108,7 +108,7 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
         None if is_stranger => Guard { resource: Resource::Everything, action: Action::Write },
         None => return Ok(()),
     };
-    if resource.is_for_members() && node.callers.has_identity(&request.headers) {
+    if resource.is_for_members() && node.callers.has_identity(|name| request.headers.get(name)) {
         return Ok(());
     }
     // A node alone has no members, so a call from its own host is that of a client.
@@ -141,7 +141,7 @@ impl Request {
 /// Whether a request comes from a member or an operator. The address is no proof when a page of another site sends the
 /// request from an operator's browser.
 fn speaks_as_member(node: &Node, request: &Request) -> bool {
-    node.callers.has_identity(&request.headers)
+    node.callers.has_identity(|name| request.headers.get(name))
         || (node.callers.is_known(request.peer.ip()) && !cors::is_cross_origin(request))
 }
 

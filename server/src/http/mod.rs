@@ -13,6 +13,7 @@
 //! - [`forward`]: hands a request to the owner of its service
 //! - [`request`], [`response`]: what controllers take and give; [`rest_result`]: the envelope of the core and console
 //!   APIs
+//! - [`headers`]: the headers of a request
 //! - [`params`]: required, optional and Spring-bound parameters
 //! - [`form`]: turns query strings and bodies into parameters
 //! - [`content_type`], [`cors`], [`error_page`], [`firewall`]: behaviour of Tomcat and Spring outside controllers
@@ -27,6 +28,7 @@ pub mod firewall;
 pub mod form;
 pub mod forward;
 pub mod guard;
+pub mod headers;
 pub mod operators;
 pub mod params;
 pub mod peers;

@@ -9,11 +9,11 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
-use smol_str::{SmolStr, format_smolstr};
+use smol_str::SmolStr;
 use tandem_common::java;
 use tandem_common::limits::Limits;
 use tandem_common::tasks;
@@ -86,14 +86,14 @@ pub async fn handle(node: &Arc<Node>, router: &Router, parts: Head, body: Bytes,
     if route.path.starts_with(CONFIGS) && !node.serves_configs() {
         return error_page::spring(404, "No message available", &request.raw_path, accept);
     }
-    let sent_name = request.params.get("serviceName").filter(|_| route.forwarded).map(str::to_owned);
+    let sent_name = request.params.find("serviceName").filter(|_| route.forwarded).map(|name| name.value.clone());
     if naming {
         group_service_name(&mut request);
     }
     if let Err(refusal) = guard::filter(node, &route, &mut request).await {
         return refusal;
     }
-    let began = Instant::now();
+    let stopwatch = metrics::Stopwatch::start();
     if naming {
         if route.forwarded
             && let Some(refusal) = unless_started(node).await
@@ -110,12 +110,12 @@ pub async fn handle(node: &Arc<Node>, router: &Router, parts: Head, body: Bytes,
             Filtered::Answered(answer) => Some(answer),
         };
         if let Some(answer) = answer {
-            metrics::request(route.method, route.path, answer.status, began.elapsed());
+            metrics::request(route.method, route.path, answer.status, stopwatch);
             return answer;
         }
     }
     let mut response = serve(node, &route, &request, accept).await;
-    metrics::request(route.method, route.path, response.status, began.elapsed());
+    metrics::request(route.method, route.path, response.status, stopwatch);
     cors::decorate(&request, &mut response);
     response
 }
@@ -123,7 +123,7 @@ pub async fn handle(node: &Arc<Node>, router: &Router, parts: Head, body: Bytes,
 /// The filter of the configuration service sets a content type before anything answers
 /// (compat/spec/config-auth-console.md §1).
 fn with_type(request: &Request, response: Response) -> Response {
-    let preset = request.path.starts_with(CONFIGS).then(|| JSON.to_owned());
+    let preset = request.path.starts_with(CONFIGS).then(|| JSON.into());
     Response { content_type: response.content_type.or(preset), ..response }
 }
 
@@ -153,7 +153,7 @@ pub async fn run(node: &Arc<Node>, router: &Router, request: &Request) -> Result
 
 async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Response, ApiError> {
     match route.reads_all {
-        true => of_everything(node, route, request).await,
+        true => Box::pin(of_everything(node, route, request)).await,
         false => (route.handler)(node, request).await,
     }
 }
@@ -232,7 +232,11 @@ fn pairs(parts: &Head, body: &Bytes, limits: &Limits, accept: Accept<'_>) -> Res
     const MULTIPART: &str = "multipart/form-data";
     let mut pairs = Pairs::at_most(limits.parameters);
     pairs.add_urlencoded(parts.query.as_deref().unwrap_or_default().as_bytes());
-    let header = parts.headers.get("content-type").and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let header = parts.headers.text("content-type").unwrap_or_default();
+    // Java clients announce a form with every heartbeat, but mostly send none.
+    if header.is_empty() || (body.is_empty() && header.starts_with(FORM)) {
+        return Ok(pairs);
+    }
     let (content_type, media) = (ContentType(header), ContentType(header).media());
     let refused = |message: &str| error_page::spring(500, message, &parts.path, accept);
     let boundary = content_type.parameter("boundary").filter(|boundary| !boundary.is_empty());
@@ -269,7 +273,7 @@ fn without_boundary() -> ApiError {
 }
 
 fn redirect(node: &Node, parts: &Head) -> Response {
-    let host = match parts.headers.get("host").and_then(|value| value.to_str().ok()) {
+    let host = match parts.headers.text("host") {
         Some(host) => host.to_owned(),
         None => format!("localhost:{}", node.settings.port),
     };
@@ -346,10 +350,13 @@ fn group_service_name(request: &mut Request) {
     let given = params.get("serviceName").filter(|name| !java::is_blank(name)).or_else(|| params.get("dom"));
     let Some(name) = given.filter(|name| !java::is_blank(name)).map(java::trim) else { return };
     let grouped = if validate::split_group(name).is_some() {
+        if params.get_joined("serviceName") == Some(name) {
+            return;
+        }
         SmolStr::from(name)
     } else {
         let group = params.get("groupName").filter(|group| !java::is_blank(group)).unwrap_or("DEFAULT_GROUP");
-        format_smolstr!("{group}@@{name}")
+        [group, "@@", name].concat().into()
     };
     request.params.set("serviceName", grouped);
 }

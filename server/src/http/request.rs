@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use http::{HeaderMap, Method};
+use http::Method;
 use smol_str::SmolStr;
 use tandem_auth::User;
 use tandem_common::java::{self, charset::Charset};
 
+use super::headers::Headers;
 use crate::node::Node;
 
 /// A complete request.
@@ -23,7 +24,7 @@ pub struct Request {
     /// Query as sent, if any.
     pub raw_query: Option<String>,
     /// Headers.
-    pub headers: HeaderMap,
+    pub headers: Headers,
     /// Query and form parameters, merged by Nacos' rules: one value per name, in order of first appearance.
     pub params: Params,
     /// Body as sent. The parameters of a form are in `params` as well.
@@ -44,7 +45,7 @@ impl Request {
             raw_path: format!("{}{path}", node.settings.context_path),
             path: path.to_owned(),
             raw_query: None,
-            headers: HeaderMap::new(),
+            headers: Headers::default(),
             params,
             body: Bytes::new(),
             peer: SocketAddr::from(([127, 0, 0, 1], node.settings.port)),
@@ -55,7 +56,7 @@ impl Request {
 
     /// A header as text. Empty if it is missing or not text.
     pub fn header(&self, name: &str) -> &str {
-        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+        self.headers.text(name).unwrap_or_default()
     }
 
     /// The client's address, which configurations go by: what a proxy in a private network says, else where the
@@ -68,7 +69,7 @@ impl Request {
 
     /// Who asks: `User-Agent`, and `Client-Version` when that is empty (compat/spec/naming-api.md §7).
     pub fn agent(&self) -> Cow<'_, str> {
-        let text = |name: &str| Some(Charset::Latin1.decode(self.headers.get(name)?.as_bytes()));
+        let text = |name: &str| Some(Charset::Latin1.decode(self.headers.get(name)?));
         text("user-agent").filter(|agent| !agent.is_empty()).or_else(|| text("client-version")).unwrap_or_default()
     }
 }
@@ -114,6 +115,10 @@ pub(super) struct Several {
 }
 
 impl Param {
+    pub(super) fn new(name: impl Into<SmolStr>, value: impl Into<SmolStr>) -> Self {
+        Param { name: name.into(), value: value.into(), several: None }
+    }
+
     /// The value, or several joined by commas.
     fn joined(&self) -> &str {
         self.several.as_ref().map_or(&self.value, |several| &several.joined)
@@ -123,8 +128,7 @@ impl Param {
 /// Collects parameters of which each name comes once.
 impl FromIterator<(SmolStr, SmolStr)> for Params {
     fn from_iter<T: IntoIterator<Item = (SmolStr, SmolStr)>>(params: T) -> Self {
-        let param = |(name, value)| Param { name, value, several: None };
-        Params(params.into_iter().map(param).collect())
+        Params(params.into_iter().map(|(name, value)| Param::new(name, value)).collect())
     }
 }
 
@@ -145,7 +149,7 @@ impl Params {
 
     /// Sets a value. The pipeline rewrites the service name with it.
     pub fn set(&mut self, name: impl Into<SmolStr>, value: impl Into<SmolStr>) {
-        let param = Param { name: name.into(), value: value.into(), several: None };
+        let param = Param::new(name, value);
         match self.0.iter_mut().find(|known| known.name == param.name) {
             Some(known) => *known = param,
             None => self.0.push(param),

@@ -1,5 +1,6 @@
 //! Answers of controllers, and their errors.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use bytes::Bytes;
@@ -23,7 +24,7 @@ pub struct Response {
     /// Status code.
     pub status: u16,
     /// Content type. Some Nacos answers have none.
-    pub content_type: Option<String>,
+    pub content_type: Option<Cow<'static, str>>,
     /// Further headers, in order.
     pub headers: Vec<(&'static str, String)>,
     /// Body.
@@ -48,12 +49,12 @@ impl fmt::Debug for Later {
 impl Response {
     /// A text of a controller, such as `ok`. The pipeline sets its content type by `Accept`.
     pub fn text(body: impl Into<Bytes>) -> Self {
-        Response { status: 200, content_type: Some(TEXT.to_owned()), body: body.into(), ..Response::default() }
+        Response { status: 200, content_type: Some(TEXT.into()), body: body.into(), ..Response::default() }
     }
 
     /// An answer with JSON that is already written.
     pub fn json_text(body: impl Into<Bytes>) -> Self {
-        let content_type = Some(JSON.to_owned());
+        let content_type = Some(JSON.into());
         Response { status: 200, content_type, body: body.into(), chunked: true, ..Response::default() }
     }
 

@@ -96,21 +96,25 @@ async fn serve_requests(
             Err(refusal) => return connection.refuse(refusal).await,
         };
         let mut form = AnswerForm::by(&head);
-        let path = firewall::path(&head.method, &head.path).ok();
-        let below = path.as_deref().and_then(|path| pipeline::below_context(node, path));
-        let body = if head.expects_continue() && below.is_none() {
-            // Tomcat finds out without the body that the path does not exist, and does not ask for the body.
-            form.keep_alive = false;
-            Ok(Bytes::new())
+        let body = if transfer.left() == Some(0) && !head.expects_continue() {
+            Ok(memory.hold(Bytes::new()))
         } else {
-            if head.expects_continue() {
-                connection.go_on().await?;
+            let path = firewall::path(&head.method, &head.path).ok();
+            let below = path.as_deref().and_then(|path| pipeline::below_context(node, path));
+            if head.expects_continue() && below.is_none() {
+                // Tomcat finds out without the body that the path does not exist, and does not ask for the body.
+                form.keep_alive = false;
+                Ok(Bytes::new())
+            } else {
+                if head.expects_continue() {
+                    connection.go_on().await?;
+                }
+                let bytes_max = match below.is_some_and(|path| server.router.is_for_members(path)) {
+                    true => limits.member_body_bytes,
+                    false => limits.client_body_bytes,
+                };
+                connection.body(transfer, bytes_max, memory).await
             }
-            let bytes_max = match below.is_some_and(|path| server.router.is_for_members(path)) {
-                true => limits.member_body_bytes,
-                false => limits.client_body_bytes,
-            };
-            connection.body(transfer, bytes_max, memory).await
         };
         let mut response = match body {
             // Boxed, so that connections whose clients wait do not keep room for the work on a request.

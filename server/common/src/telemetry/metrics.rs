@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use metrics::{Counter, Gauge, counter, gauge, histogram};
+use metrics::{Gauge, counter, gauge, histogram};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
 use super::process;
@@ -127,10 +127,8 @@ pub fn monitor(name: &'static str) -> Gauge {
 
 /// Counts a request. `path` is that of the route and not the one in the request, because clients could invent any
 /// number of labels.
-pub fn request(method: &'static str, path: &'static str, status: u16, took: Duration) {
-    if HANDLE.get().is_none() {
-        return;
-    }
+pub fn request(method: &'static str, path: &'static str, status: u16, stopwatch: Stopwatch) {
+    let Stopwatch(Some(began)) = stopwatch else { return };
     let outcome = match status / 100 {
         1 => "INFORMATIONAL",
         2 => "SUCCESS",
@@ -141,7 +139,18 @@ pub fn request(method: &'static str, path: &'static str, status: u16, took: Dura
     };
     let status = status.to_string();
     histogram!(REQUESTS, "exception" => "None", "method" => method, "outcome" => outcome, "status" => status, "uri" => path)
-        .record(took);
+        .record(began.elapsed());
+}
+
+/// Times a request. It reads the clock only if metrics are collected.
+#[derive(Debug, Clone, Copy)]
+pub struct Stopwatch(Option<std::time::Instant>);
+
+impl Stopwatch {
+    /// Starts now.
+    pub fn start() -> Self {
+        Stopwatch(HANDLE.get().map(|_| std::time::Instant::now()))
+    }
 }
 
 /// Counts a change that a peer acknowledged `age` after it was made.
@@ -207,9 +216,11 @@ fn backlogs_of(exposed: &str) -> BTreeMap<String, Backlog> {
     backlogs
 }
 
-/// The counter of beats. Callers should keep the handle.
-pub fn beats() -> Counter {
-    counter!(BEATS)
+/// Counts a beat.
+pub fn beat() {
+    if HANDLE.get().is_some() {
+        counter!(BEATS).increment(1);
+    }
 }
 
 /// Figures that are read when metrics are asked for.

@@ -205,7 +205,8 @@ fn apply_changes(
     if digest != since.base || !matches!(trust, Trust::Owner { .. }) {
         return Applied::Not;
     }
-    if put.len() > 1 && put.iter().map(Instance::key).collect::<HashSet<_>>().len() < put.len() {
+    let has_duplicates = put.len() > 1 && put.iter().map(Instance::key).collect::<HashSet<_>>().len() < put.len();
+    if has_duplicates {
         return Applied::Not;
     }
     let result = since.removed.iter().fold(digest, |digest, one| digest.replace(Some(*one), None));

@@ -25,12 +25,14 @@ impl BeatAnswer {
 pub fn refresh(registry: &Registry, id: &ServiceId, key: &InstanceKey, at: i64) -> Option<BeatAnswer> {
     let service = registry.get(id)?;
     registry.update(&service, |state| {
-        let revived = state.ephemeral.beat(key, at).is_some_and(|instance| !instance.healthy && !instance.marked);
+        let ephemeral = state.ephemeral.beat(key, at);
+        let revived = ephemeral.is_some_and(|instance| !instance.healthy && !instance.marked);
+        let answer = ephemeral.map(BeatAnswer::of);
         if revived {
             service.keep_checksum(state);
             state.ephemeral.change(key, |instance| instance.healthy = true);
         }
-        let known = state.persistent.get(key).or_else(|| state.ephemeral.get(key)).map(BeatAnswer::of);
+        let known = state.persistent.get(key).map(BeatAnswer::of).or(answer);
         (known, Change { health: revived, ..Change::default() })
     })
 }

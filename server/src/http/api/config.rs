@@ -156,13 +156,13 @@ fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Response {
     let missing = Response {
         status: 404,
-        content_type: Some(JSON.to_owned()),
+        content_type: Some(JSON.into()),
         body: "config data not exist\n".into(),
         is_fixed: true,
         ..Response::default()
     };
     let Some(Served { file_type, version }) = served else { return missing };
-    let content_type = Some(format!("{};charset=UTF-8", file_type::media_type(&file_type)));
+    let content_type = Some(format!("{};charset=UTF-8", file_type::media_type(&file_type)).into());
     let mut headers = vec![("Config-Type", file_type.to_string())];
     let Some((kind, release, body)) = version else { return Response { content_type, headers, ..missing } };
     match kind {

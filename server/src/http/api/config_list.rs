@@ -23,7 +23,7 @@ pub(super) fn routes() -> Vec<Route> {
 pub(super) fn object_or_nothing<T: Serialize>(found: Option<T>) -> Result<Response, ApiError> {
     match found {
         Some(found) => Response::json(&found),
-        None => Ok(Response { status: 200, content_type: Some(JSON.to_owned()), ..Response::default() }),
+        None => Ok(Response { status: 200, content_type: Some(JSON.into()), ..Response::default() }),
     }
 }
 

@@ -55,10 +55,10 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             request.check(key, Action::Read)?;
         }
         let (address, tag) = (request.client_address(), request.header("vipserver-tag").to_owned());
-        let Some(client_time) = request.headers.get("long-pulling-timeout") else {
+        if request.headers.get("long-pulling-timeout").is_none() {
             return Ok(at_once(configs.outdated(&probe, &address, &tag), request.header("client-version")));
-        };
-        let client_ms = java::parse_long(client_time.to_str().unwrap_or_default()).map_err(ApiError::illegal)?;
+        }
+        let client_ms = java::parse_long(request.header("long-pulling-timeout")).map_err(ApiError::illegal)?;
         let asker = Asker { address: request.peer.ip(), is_member: false };
         let wait = |probe: &Probe| {
             let full = || ApiError { status: 503, causes: vec!["too many listeners wait".to_owned()] };
@@ -90,7 +90,7 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 }
 
 fn nothing() -> Response {
-    Response { status: 200, content_type: Some(JSON.to_owned()), ..Response::default() }
+    Response { status: 200, content_type: Some(JSON.into()), ..Response::default() }
 }
 
 /// The answer to a poll that waits. Nothing at all says that nothing changed.

@@ -88,7 +88,7 @@ pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
         let name = format!("attachment;filename=nacos_config_export_{time}.zip");
         Ok(Response {
             status: 200,
-            content_type: Some("application/octet-stream;charset=UTF-8".to_owned()),
+            content_type: Some("application/octet-stream;charset=UTF-8".into()),
             headers: vec![("Content-Disposition", name)],
             body: archive.into(),
             is_fixed: true,

@@ -2,6 +2,7 @@
 //! (compat/spec/naming-api.md §2–§8). Beats and metadata batches are in `super::instance_beat` and
 //! `super::instance_metadata`.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -54,15 +55,15 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// The namespace of a request.
-pub(super) fn namespace(params: &Params) -> String {
-    params.optional("namespaceId", "public").into_owned()
+pub(super) fn namespace(params: &Params) -> Cow<'_, str> {
+    params.optional("namespaceId", "public")
 }
 
 /// The service of a request, by its checked grouped name.
 pub(in crate::http) fn service_id(params: &Params) -> Result<ServiceId, ApiError> {
     let name = params.required("serviceName")?;
     validate::service_name_format(&name)?;
-    Ok(ServiceId::new(namespace(params), name.as_ref()))
+    Ok(ServiceId::new(namespace(params), name))
 }
 
 fn cluster(params: &Params) -> SmolStr {

@@ -126,7 +126,8 @@ async fn answer(
         return Ok(written(node, Some(BeatAnswer { interval: None })));
     };
     let known = match (beat::refresh(&node.registry, id, &key, now_ms()), full) {
-        (None, Some(full)) => Some(register(node, id, full, key).await?),
+        // Boxed, so that other beats need no room for it.
+        (None, Some(full)) => Some(Box::pin(register(node, id, full, key)).await?),
         (known, _) => known,
     };
     Ok(written(node, known))
@@ -134,14 +135,19 @@ async fn answer(
 
 /// The answer for a known or an unknown instance.
 pub(in crate::http) fn written(node: &Node, known: Option<BeatAnswer>) -> Response {
-    metrics::beats().increment(1);
+    metrics::beat();
     let switches = node.switches.get();
+    let interval = known.as_ref().map(|known| known.interval.unwrap_or(switches.client_beat_interval));
+    if interval == Some(5000) && switches.light_beat_enabled {
+        // Almost every beat gets this answer.
+        return Response::json_text(r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#);
+    }
     let mut json = JsonBuffer::with_capacity(72);
     json.raw("{\"clientBeatInterval\":");
-    match known {
+    match interval {
         None => json.int(switches.client_beat_interval).raw(",\"code\":").int(NOT_FOUND).raw("}"),
-        Some(known) => json
-            .int(known.interval.unwrap_or(switches.client_beat_interval))
+        Some(interval) => json
+            .int(interval)
             .raw(",\"code\":")
             .int(OK)
             .raw(",\"lightBeatEnabled\":")

@@ -1,8 +1,7 @@
 //! Writes answers as Tomcat 9 does: order and case of the headers, length or chunks, and whether the connection ends.
 
 use std::cell::RefCell;
-use std::io::Write;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use http::{Method, Version};
 use time::OffsetDateTime;
@@ -70,29 +69,30 @@ pub(super) fn frame(
     let drops = matches!(response.status, 400 | 408 | 411 | 413 | 414 | 500 | 501 | 503);
     let keep = form.keep_alive && !drops && (framing != Framing::Unframed || form.is_head);
 
-    // Writing into memory does not fail.
-    let _ = write!(text, "HTTP/1.1 {} \r\n", response.status);
+    number::<10>(text, "HTTP/1.1 ", response.status.into(), " \r\n");
     let language = "content-language";
     for (name, value) in response.headers.iter().filter(|(name, _)| *name != language) {
         header(text, name, value);
     }
     if let Some(content_type) = &response.content_type {
-        header(text, "content-type", content_type);
+        header(text, "Content-Type", content_type);
     }
     for (name, value) in response.headers.iter().filter(|(name, _)| *name == language) {
         header(text, name, value);
     }
     match framing {
-        Framing::Length => drop(write!(text, "Content-Length: {}\r\n", response.body.len())),
+        Framing::Length => number::<10>(text, "Content-Length: ", response.body.len() as u64, "\r\n"),
         Framing::Chunks => text.extend_from_slice(b"Transfer-Encoding: chunked\r\n"),
         Framing::Unframed => {}
     }
     date(text);
-    let keep_alive = format_args!("Keep-Alive: timeout={}\r\n", idle.as_secs());
+    let idle = idle.as_secs();
     match (keep, form.version) {
         (false, _) => text.extend_from_slice(b"Connection: close\r\n"),
-        (true, Version::HTTP_10) => drop(write!(text, "Connection: keep-alive\r\n{keep_alive}")),
-        (true, _) if form.says_keep_alive => drop(write!(text, "{keep_alive}Connection: keep-alive\r\n")),
+        (true, Version::HTTP_10) => number::<10>(text, "Connection: keep-alive\r\nKeep-Alive: timeout=", idle, "\r\n"),
+        (true, _) if form.says_keep_alive => {
+            number::<10>(text, "Keep-Alive: timeout=", idle, "\r\nConnection: keep-alive\r\n")
+        }
         (true, _) => {}
     }
     text.extend_from_slice(b"\r\n");
@@ -100,11 +100,19 @@ pub(super) fn frame(
         _ if form.is_head => (b"", keep),
         Framing::Chunks if response.body.is_empty() => (b"0\r\n\r\n", keep),
         Framing::Chunks => {
-            let _ = write!(text, "{:x}\r\n", response.body.len());
+            number::<16>(text, "", response.body.len() as u64, "\r\n");
             (b"\r\n0\r\n\r\n", keep)
         }
         _ => (b"", keep),
     }
+}
+
+/// Writes a number between two texts. Every answer has several, and `write!` is much slower.
+fn number<const BASE: u64>(text: &mut Vec<u8>, before: &str, value: u64, after: &str) {
+    text.extend_from_slice(before.as_bytes());
+    let places = (0..=value.max(1).ilog(BASE)).rev();
+    text.extend(places.filter_map(|place| b"0123456789abcdef".get((value / BASE.pow(place) % BASE) as usize)));
+    text.extend_from_slice(after.as_bytes());
 }
 
 /// Writes a header in Tomcat's case, or in that of a name with capitals. A value that could end the line is left out.
@@ -112,13 +120,14 @@ fn header(text: &mut Vec<u8>, name: &str, value: &str) {
     if value.bytes().any(|byte| byte.is_ascii_control()) {
         return;
     }
-    let is_cased = name.bytes().any(|byte| byte.is_ascii_uppercase());
-    let mut begins = true;
-    text.extend(name.bytes().map(|byte| {
-        let byte = if begins && !is_cased { byte.to_ascii_uppercase() } else { byte };
-        begins = byte == b'-';
-        byte
-    }));
+    if name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        text.extend_from_slice(name.as_bytes());
+    } else {
+        let before = std::iter::once(b'-').chain(name.bytes());
+        text.extend(
+            before.zip(name.bytes()).map(|(before, it)| if before == b'-' { it.to_ascii_uppercase() } else { it }),
+        );
+    }
     text.extend_from_slice(b": ");
     text.extend_from_slice(value.as_bytes());
     text.extend_from_slice(b"\r\n");
@@ -127,16 +136,17 @@ fn header(text: &mut Vec<u8>, name: &str, value: &str) {
 /// Writes the `Date` header, which is computed once a second.
 fn date(text: &mut Vec<u8>) {
     thread_local! {
-        static LAST: RefCell<(i64, String)> = const { RefCell::new((0, String::new())) };
+        static LAST: RefCell<(u64, String)> = const { RefCell::new((0, String::new())) };
     }
-    let now = OffsetDateTime::now_utc();
+    let now = SystemTime::now();
+    let present = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     LAST.with_borrow_mut(|(second, line)| {
-        if *second != now.unix_timestamp() {
-            *second = now.unix_timestamp();
+        if *second != present {
+            *second = present;
             let format = format_description!(
                 "Date: [weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
             );
-            *line = now.format(format).unwrap_or_default();
+            *line = OffsetDateTime::from(now).format(format).unwrap_or_default();
         }
         text.extend_from_slice(line.as_bytes());
     });

@@ -8,11 +8,11 @@
 
 use std::net::Ipv6Addr;
 
-use http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TRANSFER_ENCODING};
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Version};
+use http::{Method, Version};
 use tandem_common::limits::HEADER_LINES_MAX;
 
 use super::body::Transfer;
+use crate::http::headers::{self, Headers};
 
 /// The head of a request.
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ pub struct Head {
     /// HTTP/0.9, 1.0 or 1.1. Any other version is read as HTTP/2 and refused.
     pub version: Version,
     /// Headers, in order.
-    pub headers: HeaderMap,
+    pub headers: Headers,
 }
 
 /// A refused head: the status of the answer. The connection ends after it.
@@ -45,14 +45,14 @@ pub fn parse(bytes: &[u8]) -> Result<Option<(Head, Transfer, usize)>, Refusal> {
 
 impl Head {
     /// A head in HTTP/1.1 with this path and query.
-    pub fn new(method: Method, target: &str, headers: HeaderMap) -> Self {
+    pub fn new(method: Method, target: &str, headers: Headers) -> Self {
         let (path, query) = split_query(target);
         Head { method, path: path.to_owned(), query: query.map(str::to_owned), version: Version::HTTP_11, headers }
     }
 
     /// Whether the `Connection` header has this token.
     pub(super) fn has_connection_token(&self, token: &str) -> bool {
-        list(&self.headers, &CONNECTION).flatten().any(|found| found.eq_ignore_ascii_case(token))
+        list(&self.headers, "connection").flatten().any(|found| found.eq_ignore_ascii_case(token))
     }
 
     /// Whether the connection may serve another request after this one.
@@ -63,23 +63,23 @@ impl Head {
 
     /// Whether the client waits for `100 Continue` before it sends the body.
     pub fn expects_continue(&self) -> bool {
-        self.version == Version::HTTP_11 && self.headers.contains_key(EXPECT)
+        self.version == Version::HTTP_11 && self.headers.get("expect").is_some()
     }
 
     /// Checks the rules that involve several headers. The last error determines the status, as in Tomcat.
     fn check(&mut self) -> Result<Transfer, Refusal> {
         let is_11 = self.version == Version::HTTP_11;
         let mut refused = (self.version == Version::HTTP_2).then_some(Refusal(505));
-        if is_11 && self.headers.get(EXPECT).is_some_and(|it| !it.as_bytes().eq_ignore_ascii_case(b"100-continue")) {
+        if is_11 && self.headers.get("expect").is_some_and(|it| !it.eq_ignore_ascii_case(b"100-continue")) {
             refused = Some(Refusal(417));
         }
-        let hosts = self.headers.get_all(HOST).iter().count();
+        let hosts = self.headers.get_all("host").count();
         if hosts > 1 || (is_11 && hosts == 0) || self.drop_authority().is_err() {
             refused = Some(BAD);
         }
         let mut transfer = Transfer::sized(0);
         if is_11 {
-            for encoding in list(&self.headers, &TRANSFER_ENCODING) {
+            for encoding in list(&self.headers, "transfer-encoding") {
                 match encoding.map(str::to_ascii_lowercase).as_deref() {
                     Some("chunked") => transfer = Transfer::chunked(),
                     Some("identity") => {}
@@ -88,7 +88,7 @@ impl Head {
                 }
             }
         }
-        let mut lengths = self.headers.get_all(CONTENT_LENGTH).iter();
+        let mut lengths = self.headers.get_all("content-length");
         match (lengths.next().map(length), lengths.next()) {
             (None, _) => {}
             // If the request has both, the chunks count and not the length.
@@ -96,7 +96,7 @@ impl Head {
             (Some(Some(_)), None) => {}
             _ => refused = Some(BAD),
         }
-        if self.headers.get(HOST).is_some_and(|host| !is_host(host.as_bytes())) {
+        if self.headers.get("host").is_some_and(|host| !is_host(host)) {
             refused = Some(BAD);
         }
         refused.map_or(Ok(transfer), Err)
@@ -113,13 +113,13 @@ impl Head {
         }
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let host = authority.split_once('@').map_or(authority, |(_, host)| host);
-        let is_same = self.headers.get(HOST).is_some_and(|known| known.as_bytes() == host.as_bytes());
-        let host = HeaderValue::from_str(host).map_err(|_| BAD)?;
+        let is_same = self.headers.get("host") == Some(host.as_bytes());
+        let host = host.to_owned();
         self.path = if path.is_empty() { "/".to_owned() } else { path.to_owned() };
         match self.version {
             Version::HTTP_11 if !is_same => return Err(BAD),
             Version::HTTP_11 => {}
-            _ => drop(self.headers.insert(HOST, host)),
+            _ => self.headers.set("host", &host),
         }
         Ok(())
     }
@@ -129,9 +129,8 @@ impl Head {
 #[derive(Debug, Default)]
 pub(super) struct Reader {
     head: Option<Head>,
-    /// The last header. The next line may continue its value.
-    name: Option<HeaderName>,
-    value: Vec<u8>,
+    /// Whether the next line may continue the value of the last header.
+    may_fold: bool,
     headers: usize,
     /// Bytes of complete lines.
     read: usize,
@@ -148,7 +147,7 @@ impl Reader {
             (self.read, self.searched) = (end, end);
             match &self.head {
                 None => self.head = request_line(line)?,
-                Some(_) if line == b"\r\n" => self.keep_header()?,
+                Some(_) if line == b"\r\n" => {}
                 Some(_) => {
                     self.header(line)?;
                     continue;
@@ -175,34 +174,31 @@ impl Reader {
 
     fn header(&mut self, line: &[u8]) -> Result<(), Refusal> {
         let line = trim_end(line.strip_suffix(b"\r\n").ok_or(BAD)?, b"\r");
-        if let (Some(_), Some(space @ (b' ' | b'\t'))) = (&self.name, line.first()) {
-            let more = trim(line);
+        let headers = &mut self.head.as_mut().ok_or(BAD)?.headers;
+        if let (true, Some(space @ (b' ' | b'\t'))) = (self.may_fold, line.first()) {
+            let more = value(line)?;
             if !more.is_empty() {
-                self.value.push(*space);
-                self.value.extend_from_slice(more);
+                headers.extend_last(&[*space]);
+                headers.extend_last(more);
             }
             return Ok(());
         }
-        self.keep_header()?;
         self.headers += 1;
-        let colon = memchr::memchr(b':', line).filter(|_| self.headers <= HEADER_LINES_MAX).ok_or(BAD)?;
-        let (name, value) = line.split_at(colon);
+        let (name, rest) = line.split_at(line.iter().take_while(|byte| is_token(**byte)).count());
+        let rest = rest.strip_prefix(b":").filter(|_| self.headers <= HEADER_LINES_MAX).ok_or(BAD)?;
         // Tomcat accepts a header without a name and ignores it.
+        self.may_fold = !name.is_empty();
         if !name.is_empty() {
-            self.name = Some(HeaderName::from_bytes(name).map_err(|_| BAD)?);
+            headers.append(name, value(rest)?);
         }
-        self.value.clear();
-        self.value.extend_from_slice(trim(value.get(1..).unwrap_or_default()));
         Ok(())
     }
+}
 
-    fn keep_header(&mut self) -> Result<(), Refusal> {
-        if let (Some(head), Some(name)) = (&mut self.head, self.name.take()) {
-            // Refuses control characters, as Tomcat does.
-            head.headers.append(name, HeaderValue::from_bytes(&self.value).map_err(|_| BAD)?);
-        }
-        Ok(())
-    }
+/// The value of a header, trimmed. Tomcat refuses control characters in it.
+fn value(sent: &[u8]) -> Result<&[u8], Refusal> {
+    let is_legal = sent.iter().all(|byte| !byte.is_ascii_control() || *byte == b'\t');
+    if is_legal { Ok(sent.trim_ascii()) } else { Err(BAD) }
 }
 
 /// Reads the first line, which ends with LF. `None` if it is blank: clients may send blank lines before a request.
@@ -214,7 +210,7 @@ fn request_line(line: &[u8]) -> Result<Option<Head>, Refusal> {
     }
     let (method, rest) = line.split_at(line.iter().position(is_space).ok_or(BAD)?);
     let rest = trim_start(rest, b" \t");
-    let (target, protocol) = rest.split_at(rest.iter().position(is_space).unwrap_or(rest.len()));
+    let (target, protocol) = rest.split_at(memchr::memchr2(b' ', b'\t', rest).unwrap_or(rest.len()));
     let (target, version) = match protocol {
         [] => {
             let target = target.strip_suffix(b"\n").ok_or(BAD)?;
@@ -225,10 +221,10 @@ fn request_line(line: &[u8]) -> Result<Option<Head>, Refusal> {
     let method = Method::from_bytes(method).map_err(|_| BAD)?;
     let target = std::str::from_utf8(target).map_err(|_| BAD)?;
     let (path, query) = split_query(target);
-    if !path.bytes().all(is_path) || !query.unwrap_or_default().bytes().all(|byte| is_path(byte) || byte == b'?') {
+    if !target.bytes().all(|byte| TARGET.contains(byte)) {
         return Err(BAD);
     }
-    let headers = HeaderMap::with_capacity(16);
+    let headers = Headers::with_usual_capacity();
     Ok(Some(Head { method, path: path.to_owned(), query: query.map(str::to_owned), version, headers }))
 }
 
@@ -243,9 +239,9 @@ fn version(protocol: &[u8]) -> Result<Version, Refusal> {
 }
 
 /// The elements of a comma-separated header. `None` for an element that is not a token.
-fn list<'a>(headers: &'a HeaderMap, name: &HeaderName) -> impl Iterator<Item = Option<&'a str>> {
-    headers.get_all(name).into_iter().flat_map(|value| {
-        let value = trim(value.as_bytes());
+fn list<'a>(headers: &'a Headers, name: &str) -> impl Iterator<Item = Option<&'a str>> {
+    headers.get_all(name).flat_map(|value| {
+        let value = trim(value);
         value.strip_suffix(b",").unwrap_or(value).split(|byte| *byte == b',').map(|element| {
             let element = trim(element);
             let is_legal = !element.is_empty() && element.iter().copied().all(is_token);
@@ -254,8 +250,8 @@ fn list<'a>(headers: &'a HeaderMap, name: &HeaderName) -> impl Iterator<Item = O
     })
 }
 
-fn length(value: &HeaderValue) -> Option<u64> {
-    let digits = value.to_str().ok().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()))?;
+fn length(value: &[u8]) -> Option<u64> {
+    let digits = headers::ascii(value).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()))?;
     digits.parse::<i64>().ok()?.try_into().ok()
 }
 
@@ -280,14 +276,31 @@ fn split_query(target: &str) -> (&str, Option<&str>) {
     target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)))
 }
 
-/// Whether a byte may appear in a path. Other bytes must be encoded.
-fn is_path(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'!' | b'$'..=b'/' | b':' | b';' | b'=' | b'@' | b'_' | b'~')
+/// The bytes that may appear in a path or a query. Other bytes must be encoded.
+const TARGET: AsciiSet = AsciiSet::alphanumeric_and(b"!$%&'()*+,-./:;=?@_~");
+const TOKEN: AsciiSet = AsciiSet::alphanumeric_and(b"!#$%&'*+-.^_`|~");
+
+/// A set with a bit for each character. A lookup takes no branch, unlike a comparison with several ranges.
+#[derive(Clone, Copy)]
+struct AsciiSet(u128);
+
+impl AsciiSet {
+    const fn alphanumeric_and(others: &[u8]) -> Self {
+        const DIGITS: u128 = (1 << 10) - 1;
+        const LETTERS: u128 = (1 << 26) - 1;
+        match others {
+            [] => AsciiSet(DIGITS << b'0' | LETTERS << b'A' | LETTERS << b'a'),
+            [first, rest @ ..] => AsciiSet(1 << *first | Self::alphanumeric_and(rest).0),
+        }
+    }
+
+    fn contains(self, byte: u8) -> bool {
+        self.0.unbounded_shr(byte.into()) & 1 == 1
+    }
 }
 
 pub(in crate::http) fn is_token(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric()
-        || matches!(byte, b'!' | b'#'..=b'\'' | b'*' | b'+' | b'-' | b'.' | b'^'..=b'`' | b'|' | b'~')
+    TOKEN.contains(byte)
 }
 
 fn trim(text: &[u8]) -> &[u8] {
@@ -329,6 +342,8 @@ mod tests {
             ("GET /a HTTP/1.1\r\nHost: x\r\n", Ok(false)),
             ("GET /a HTTP/1.1\r\nHost: x\n\r\n", Err(BAD)),
             ("GET /a HTTP/1.1\r\nHost: x\r\nExpect: y\r\n\r\n", Err(Refusal(417))),
+            ("GET /a HTTP/1.1\r\nHost: x\r\nA: b\r\n c\0\r\n\r\n", Err(BAD)),
+            ("GET /a HTTP/1.1\r\nHost: x\r\n: b\r\n c\r\n\r\n", Err(BAD)),
             ("\u{16}\u{3}\u{1}", Err(BAD)),
         ] {
             let whole = read(text.as_bytes(), usize::MAX);
@@ -342,8 +357,19 @@ mod tests {
         let text = b"GET /a?b?c HTTP/1.1\r\nHost: x\r\nA:  b \r\n \t c \r\n \r\nA: d\r\nB:\r\n\r\n";
         let (head, transfer, length) = parse(text).unwrap().unwrap();
         assert_eq!((head.path.as_str(), head.query.as_deref(), length), ("/a", Some("b?c"), text.len()));
-        assert_eq!(head.headers.get_all("a").iter().collect::<Vec<_>>(), ["b c", "d"]);
-        assert_eq!((&head.headers["b"], transfer.left()), (&HeaderValue::from_static(""), Some(0)));
+        assert_eq!(head.headers.get_all("a").collect::<Vec<_>>(), [&b"b c"[..], b"d"]);
+        assert_eq!((head.headers.text("b"), transfer.left()), (Some(""), Some(0)));
+    }
+
+    #[test]
+    fn names_and_values_may_contain_what_http_allows() {
+        for byte in (0..=u8::MAX).filter(|byte| *byte != b':') {
+            let text = [b'a', byte, b'z'];
+            let is_read =
+                |name, value| parse(&[&b"GET / HTTP/1.0\r\n"[..], name, b":", value, b"\r\n\r\n"].concat()).is_ok();
+            assert_eq!(is_read(&text, b"v"), http::HeaderName::from_bytes(&text).is_ok(), "{byte} in a name");
+            assert_eq!(is_read(b"n", &text), http::HeaderValue::from_bytes(&text).is_ok(), "{byte} in a value");
+        }
     }
 
     /// Each of these is sent a byte at a time. Reading from the beginning again would take minutes.

@@ -34,6 +34,8 @@ const INPUT_BYTES: usize = 4096;
 const READ_BYTES_MIN: usize = 1024;
 /// Bytes of a large body that are read at a time.
 const PIECE_BYTES: usize = 16 * 1024;
+/// A body of up to this size is copied behind its head and sent in one piece, bytes.
+const COPIED_BYTES_MAX: usize = 256;
 
 /// Why a body was not read to its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +95,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Connection<'a, S> {
     /// small request.
     pub(super) async fn head(&mut self, memory: &mut Share) -> Result<Option<(Head, Transfer)>, Refusal> {
         let mut reader = Reader::default();
-        let mut due = Instant::now() + self.limits.idle;
+        let mut due = None;
         if self.input.is_empty() && self.input.capacity() > INPUT_BYTES {
             self.input = BytesMut::new();
         }
@@ -108,17 +110,19 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Connection<'a, S> {
             }
             self.make_room(memory).await?;
             let is_idle = reader.is_idle();
+            let end = *due.get_or_insert_with(|| Instant::now() + self.limits.idle);
             let Connection { stream, input, timer, stopped, .. } = self;
             let received = tokio::select! {
                 biased;
-                received = timer.within(due, stream.read_buf(input)) => received,
+                received = timer.within(end, stream.read_buf(input)) => received,
                 () = stopped, if is_idle => return Ok(None),
             };
             if !matches!(received, Ok(1..)) {
                 return Ok(None);
             }
             if is_idle {
-                due = Instant::now() + self.limits.idle;
+                // The first byte of a request starts the time again.
+                due = None;
             }
         }
     }
@@ -222,7 +226,13 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Connection<'a, S> {
         let mut output = std::mem::take(&mut self.output);
         let (end, keep) = answer::frame(&mut output, response, form, self.limits.idle);
         let body = if form.is_head { &[][..] } else { &response.body[..] };
-        let sent = self.send(Buf::chain(Buf::chain(&output[..], body), end)).await;
+        let sent = if body.len() <= COPIED_BYTES_MAX {
+            output.extend_from_slice(body);
+            output.extend_from_slice(end);
+            self.send(&output[..]).await
+        } else {
+            self.send(Buf::chain(Buf::chain(&output[..], body), end)).await
+        };
         self.output = output;
         sent.map(|()| keep)
     }
@@ -254,12 +264,23 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Connection<'a, S> {
         let (began, all) = (Instant::now(), data.remaining());
         while data.has_remaining() {
             let due = began + self.limits.pace.time_for(all - data.remaining());
-            if self.timer.within(due, self.stream.write_buf(&mut data)).await? == 0 {
+            if self.timer.within(due, write(&mut self.stream, &mut data)).await? == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
         }
         Ok(())
     }
+}
+
+/// Writes some of the data. A single piece takes a shorter way through the kernel than several.
+async fn write(stream: &mut (impl AsyncWrite + Unpin), data: &mut impl Buf) -> io::Result<usize> {
+    if data.chunk().len() < data.remaining() {
+        return stream.write_buf(data).await;
+    }
+    let piece = data.chunk();
+    let written = stream.write(piece).await?;
+    data.advance(written);
+    Ok(written)
 }
 
 /// The timeout of the connection. It costs nothing while the connection does not wait.

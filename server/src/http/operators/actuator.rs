@@ -47,7 +47,7 @@ fn prometheus<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         }
         let text = metrics::render(&figures(node))
             .ok_or_else(|| ApiError::internal("metrics are not started in this process"))?;
-        Ok(Response { content_type: Some(PROMETHEUS.to_owned()), ..Response::text(text) })
+        Ok(Response { content_type: Some(PROMETHEUS.into()), ..Response::text(text) })
     })
 }
 
@@ -90,7 +90,7 @@ mod tests {
 
     use regex::Regex;
     use tandem_common::settings::Settings;
-    use tandem_common::telemetry::metrics::{beats, render, request, start, synced};
+    use tandem_common::telemetry::metrics::{Stopwatch, beat, render, request, start, synced};
 
     use super::*;
 
@@ -131,9 +131,10 @@ mod tests {
     #[test]
     fn official_names_are_there_from_the_start() {
         start();
-        request("GET", "/test", 200, Duration::from_millis(2));
+        request("GET", "/test", 200, Stopwatch::start());
         synced("127.0.0.1:9", Duration::from_millis(3));
-        beats().increment(2);
+        beat();
+        beat();
         let node = Node::new(Settings::loopback("/nowhere", 1));
         let text = render(&figures(&node)).unwrap();
         for line in [

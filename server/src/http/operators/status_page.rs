@@ -46,7 +46,7 @@ fn page<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         };
         Ok(Response {
             status: 200,
-            content_type: Some("text/html;charset=UTF-8".to_owned()),
+            content_type: Some("text/html;charset=UTF-8".into()),
             headers: vec![
                 ("cache-control", "no-store".to_owned()),
                 ("content-security-policy", POLICY.to_owned()),

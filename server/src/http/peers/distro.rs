@@ -161,5 +161,5 @@ fn json_error(error: &serde_json::Error) -> ApiError {
 }
 
 fn octets(body: Vec<u8>) -> Response {
-    Response { status: 200, content_type: Some(OCTETS.to_owned()), body: body.into(), ..Response::default() }
+    Response { status: 200, content_type: Some(OCTETS.into()), body: body.into(), ..Response::default() }
 }

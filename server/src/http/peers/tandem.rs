@@ -1,9 +1,8 @@
 //! Endpoints for Tandem nodes. For other callers these paths do not exist.
 
 use std::sync::Arc;
-use std::time::Instant;
 
-use http::{HeaderValue, Method, header};
+use http::Method;
 use tandem_common::clock::now_ms;
 use tandem_common::peers::client::{CHANGES, DIGEST, WRITES};
 use tandem_common::peers::{headers, read_json};
@@ -66,7 +65,7 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let mut answers: Vec<Answered> = Vec::with_capacity(writes.len());
         let (peer, is_member) = (request.peer, request.is_member);
         let mut inner = Request { peer, is_member, ..Request::internal(node, Method::POST, "", Params::default()) };
-        inner.headers.insert(header::USER_AGENT, HeaderValue::from_static(headers::USER_AGENT));
+        inner.headers.set("user-agent", headers::USER_AGENT);
         for write in writes {
             if let Some(at) = write.answered {
                 answers.push((if note(node, write, at) { 200 } else { 404 }, String::new()));
@@ -91,7 +90,7 @@ fn note(node: &Node, beat: Write, at: i64) -> bool {
 
 /// Handles one write of a batch as the pipeline handles a single one. All writes of a batch reuse one `request`.
 async fn one_write(node: &Arc<Node>, request: &mut Request, write: Write) -> Response {
-    let began = Instant::now();
+    let stopwatch = metrics::Stopwatch::start();
     let (method, path, handler) = match write.kind {
         Kind::Beat => ("PUT", instance_beat::PATH, instance_beat::beat as Handler),
         Kind::Register => ("POST", instance::PATH, instance::register as Handler),
@@ -102,10 +101,9 @@ async fn one_write(node: &Arc<Node>, request: &mut Request, write: Write) -> Res
     path.clone_into(&mut request.path);
     request.raw_path.replace_range(node.settings.context_path.len().., path);
     request.params = write.params.into_iter().collect();
-    match HeaderValue::try_from(write.accept.as_str()) {
-        Ok(accept) => request.headers.insert(header::ACCEPT, accept),
-        Err(_) => request.headers.remove(header::ACCEPT),
-    };
+    if request.header("accept") != write.accept {
+        request.headers.set("accept", &write.accept);
+    }
     let accept = Accept(&write.accept);
     let answer = match forward::filter(node, request, None).await {
         // The members disagree about the owner. A forwarded write is never forwarded again.
@@ -115,7 +113,7 @@ async fn one_write(node: &Arc<Node>, request: &mut Request, write: Write) -> Res
             Err(error) => error_page::of_error(&error, accept),
         },
     };
-    metrics::request(method, path, answer.status, began.elapsed());
+    metrics::request(method, path, answer.status, stopwatch);
     answer
 }
 

@@ -108,7 +108,7 @@ async fn ask(
         request = request.header(*name, *value);
     }
     let (parts, ()) = request.body(()).unwrap().into_parts();
-    let head = Head::new(parts.method, &parts.uri.to_string(), parts.headers);
+    let head = Head::new(parts.method, &parts.uri.to_string(), parts.headers.iter().collect());
     let from: IpAddr = from.parse().unwrap();
     let router = Router::new(routes::all());
     let answer = pipeline::handle(node, &router, head, body.to_owned().into(), SocketAddr::new(from, 40_000)).await;

@@ -304,7 +304,7 @@ impl Network {
         let path = call.url.splitn(4, '/').nth(3).unwrap_or_default();
         let mut headers = call.headers.clone();
         headers.entry("host").or_insert(http::HeaderValue::from_static("node"));
-        let head = Head::new(call.method.clone(), &format!("/{path}"), headers);
+        let head = Head::new(call.method.clone(), &format!("/{path}"), headers.iter().collect());
         self.record(|| format!("#{number} {} > {to}: {} /{path}", name(from), call.method));
         let is_list = path.contains("/distro/datum") || path.contains("/distro/tandem/changes");
         if is_list {
