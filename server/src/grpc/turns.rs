@@ -1,7 +1,7 @@
 //! Shares the processors fairly between the addresses of clients.
 //!
 //! The runtime is fair between tasks, but one host can open thousands of connections with hundreds of calls each. Everybody
-//! else would wait behind them. So the tasks of an address take turns, and wait in a queue of their own.
+//! else would wait behind them. So the tasks of a busy address take turns, and wait in a queue of their own.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -12,10 +12,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
-/// After this much work for one address, the other tasks of the thread run first.
+/// An address is busy after this much work within a [`WINDOW`]. Until then it needs no turns, which cost wake-ups.
+const BUSY_AFTER: Duration = Duration::from_millis(15);
+const WINDOW: Duration = Duration::from_millis(200);
+/// After this much work for a busy address, the other tasks of the thread run first.
 const TIME_SLICE: Duration = Duration::from_millis(1);
 
 /// The turns of all addresses that have a connection.
@@ -34,18 +37,26 @@ impl TurnsByAddress {
     }
 }
 
-/// The turns of one address. It may use half of the worker threads at a time.
+/// The turns of one address. While it is busy, it may use half of the worker threads at a time.
 #[derive(Debug)]
 pub(super) struct Turns {
     threads: Semaphore,
-    /// The used part of the current time slice.
-    used: Mutex<Duration>,
+    used: Mutex<Used>,
+}
+
+/// The time that the work of an address has taken.
+#[derive(Debug)]
+struct Used {
+    window_began: Instant,
+    in_window: Duration,
+    in_slice: Duration,
 }
 
 impl Turns {
     fn new() -> Arc<Self> {
         let threads = Handle::current().metrics().num_workers().div_ceil(2);
-        Arc::new(Turns { threads: Semaphore::new(threads), used: Mutex::default() })
+        let used = Used { window_began: Instant::now(), in_window: Duration::ZERO, in_slice: Duration::ZERO };
+        Arc::new(Turns { threads: Semaphore::new(threads), used: Mutex::new(used) })
     }
 
     /// Starts work in a turn. After its first wait it needs no turn, because it may hold locks that other clients need.
@@ -67,16 +78,30 @@ impl Turns {
     }
 
     async fn poll_in_turn<T>(&self, work: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> Poll<T> {
-        let _turn = self.threads.acquire().await;
-        if *self.used.lock() >= TIME_SLICE {
-            // The turn is kept meanwhile, so that other tasks of this address move from the run queue to its own queue.
-            tokio::task::yield_now().await;
-            *self.used.lock() = Duration::ZERO;
-        }
+        let _turn = self.turn().await;
         let began = Instant::now();
         let polled = futures::poll!(work);
-        *self.used.lock() += began.elapsed();
+        let (took, mut used) = (began.elapsed(), self.used.lock());
+        if began >= used.window_began + WINDOW {
+            (used.window_began, used.in_window) = (began, Duration::ZERO);
+        }
+        used.in_window += took;
+        used.in_slice += took;
         polled
+    }
+
+    /// Waits for a turn, if the address is busy.
+    async fn turn(&self) -> Option<SemaphorePermit<'_>> {
+        if self.used.lock().in_window < BUSY_AFTER {
+            return None;
+        }
+        let turn = self.threads.acquire().await.ok();
+        if self.used.lock().in_slice >= TIME_SLICE {
+            // The turn is kept meanwhile, so that other tasks of this address move from the run queue to its own queue.
+            tokio::task::yield_now().await;
+            self.used.lock().in_slice = Duration::ZERO;
+        }
+        turn
     }
 }
 
@@ -102,7 +127,7 @@ mod tests {
             tokio::spawn(async move { turns.start(pin!(work)).await })
         };
         futures::future::try_join_all([1; 100].into_iter().chain([2]).map(call)).await.unwrap();
-        assert!(order.lock()[..10].contains(&2), "{order:?}");
+        assert!(order.lock()[..25].contains(&2), "{order:?}");
     }
 
     #[tokio::test]
