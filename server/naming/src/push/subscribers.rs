@@ -17,6 +17,8 @@ use crate::model::{ServiceId, validate};
 
 /// Memory of a subscriber besides its texts, in bytes: its places in the tables, with their overhead.
 const BYTES_BESIDE_TEXTS: usize = 512;
+/// Further memory of a subscriber with a connection, in bytes: its places in the tables of that connection.
+const BYTES_AT_CONNECTION: usize = 256;
 
 /// A subscriber of a service.
 #[derive(Debug, Clone)]
@@ -192,7 +194,8 @@ impl Subscriber {
     /// Memory of the subscriber, bytes. Its key repeats most of its texts.
     fn bytes(&self) -> usize {
         let texts: [&str; 5] = [&self.service.namespace, &self.service.name, &self.clusters, &self.agent, &self.app];
-        BYTES_BESIDE_TEXTS + 2 * texts.iter().map(|text| text.len()).sum::<usize>()
+        let at_connection = if self.connection.is_some() { BYTES_AT_CONNECTION } else { 0 };
+        BYTES_BESIDE_TEXTS + at_connection + 2 * texts.iter().map(|text| text.len()).sum::<usize>()
     }
 
     /// The text by which official Nacos distinguishes subscribers.
