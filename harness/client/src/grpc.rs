@@ -20,6 +20,12 @@ use crate::{Exchange, Instance};
 /// Difference between the HTTP port and the port for gRPC clients.
 pub const PORT_OFFSET: u16 = 1000;
 
+/// Path of all requests.
+pub const REQUEST_PATH: &str = "/Request/request";
+
+/// Path of the stream on which the server pushes.
+pub const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
+
 /// Timeout of a request, as in official clients.
 pub const ASK_LIMIT: Duration = Duration::from_secs(3);
 
@@ -201,7 +207,7 @@ impl GrpcClient {
             let answer = async {
                 let mut grpc = Grpc::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
                 grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-                let path = PathAndQuery::from_static("/Request/request");
+                let path = PathAndQuery::from_static(REQUEST_PATH);
                 let codec = ProstCodec::<Payload, Payload>::default();
                 grpc.unary(Request::new(question.payload()), path, codec).await
             };
@@ -222,7 +228,7 @@ impl GrpcClient {
             let queue = futures::stream::unfold(queue, |mut queue| async { Some((queue.recv().await?, queue)) });
             let mut grpc = Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
             grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-            let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
+            let path = PathAndQuery::from_static(STREAM_PATH);
             let codec = ProstCodec::<Payload, Payload>::default();
             grpc.streaming(Request::new(queue), path, codec).await.map(tonic::Response::into_inner)
         });

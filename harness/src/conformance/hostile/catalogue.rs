@@ -1,4 +1,4 @@
-//! The attacks, as data. What they have in common is in [`super::attack`]; here is only what each of them sends.
+//! The attacks, as data. [`super::attack`] runs them.
 
 use std::net::SocketAddr;
 
@@ -10,16 +10,16 @@ use super::attack::Send::{Each, Same};
 use super::attack::Then::{Drip, Hold, Read, ReadNothing, Reset};
 use super::attack::{Attack, Place};
 use super::message::{
-    CLIENT_REQUEST, FORM, JSON, call, datum, frame, get, grpc, grpc_client, grpc_headers, gzip_of_zeros, head, http2,
-    pipelined, with_body,
+    FORM, JSON, call, datum, frame, get, grpc, grpc_client, grpc_headers, gzip_of_zeros, head, http2, pipelined,
+    with_body,
 };
-use crate::client::grpc::Message;
+use crate::client::grpc::{Message, REQUEST_PATH};
 use crate::client::raft::GROUP;
 use crate::client::raft::message::{AppendEntriesRequest, RequestVoteRequest, WriteRequest};
 
 const MIB: usize = 1 << 20;
 
-/// What most attacks on the HTTP port have in common.
+/// Defaults for attacks on the HTTP port.
 const HTTP: Attack = Attack {
     name: "",
     does: "",
@@ -31,10 +31,10 @@ const HTTP: Attack = Attack {
     then: Read,
 };
 
-/// What most attacks on the consensus port have in common.
+/// Defaults for attacks on the consensus port.
 const RAFT: Attack = Attack { port: Raft, from: Member, ..HTTP };
 
-/// What most attacks on the port for gRPC clients have in common.
+/// Defaults for attacks on the port for gRPC clients.
 const GRPC: Attack = Attack { port: Grpc, connections: 16, ..HTTP };
 
 /// Every attack, in the order in which they are made.
@@ -565,7 +565,7 @@ pub const ATTACKS: &[Attack] = &[
         name: "grpc-rapid-reset",
         does: "calls that are cancelled at once",
         why: "CVE-2023-44487: each starts work, and none counts as open",
-        send: Same(|_| rapid_reset(CLIENT_REQUEST)),
+        send: Same(|_| rapid_reset(REQUEST_PATH)),
         ..GRPC
     },
     Attack {
@@ -581,7 +581,7 @@ pub const ATTACKS: &[Attack] = &[
         why: "each call holds a task and a buffer",
         connections: 1000,
         send: Same(|_| {
-            let calls = (0..250).flat_map(|at| call(2 * at + 1, CLIENT_REQUEST, &[0; 200], false));
+            let calls = (0..250).flat_map(|at| call(2 * at + 1, REQUEST_PATH, &[0; 200], false));
             http2().into_iter().chain(calls).collect()
         }),
         then: Hold,
@@ -594,7 +594,7 @@ pub const ATTACKS: &[Attack] = &[
         connections: 500,
         send: Each(|_, turn| {
             let tiny = frame(0, 0, 1, if turn % 2 == 0 { b"a" } else { b"" });
-            [http2(), call(1, CLIENT_REQUEST, &[], false), tiny.repeat(60_000)].concat()
+            [http2(), call(1, REQUEST_PATH, &[], false), tiny.repeat(60_000)].concat()
         }),
         then: Hold,
         ..GRPC

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-use crate::client::grpc::Message;
+use crate::client::grpc::{Message, REQUEST_PATH, STREAM_PATH};
 use crate::client::raft::message::Ask;
 
 /// Content type of a form.
@@ -69,9 +69,6 @@ pub fn gzip_of_zeros(count: usize) -> Vec<u8> {
     encoder.finish().unwrap_or_default()
 }
 
-/// Path of all requests of clients from 2.0 on.
-pub const CLIENT_REQUEST: &str = "/Request/request";
-
 /// The first bytes of an HTTP/2 client: the preface and empty settings.
 #[must_use]
 pub fn http2() -> Vec<u8> {
@@ -125,9 +122,9 @@ pub fn grpc<Q: Ask>(question: &Q, more: &[u8]) -> Vec<u8> {
 #[must_use]
 pub fn grpc_client(set_up: &str, requests: impl IntoIterator<Item = Message>) -> Vec<u8> {
     let set_up = Message::new("ConnectionSetupRequest", set_up.to_owned()).encode();
-    let mut bytes = [http2(), call(1, "/BiRequestStream/requestBiStream", &set_up, false)].concat();
+    let mut bytes = [http2(), call(1, STREAM_PATH, &set_up, false)].concat();
     for (stream, request) in (3..).step_by(2).zip(requests) {
-        bytes.extend(call(stream, CLIENT_REQUEST, &request.encode(), true));
+        bytes.extend(call(stream, REQUEST_PATH, &request.encode(), true));
     }
     bytes
 }
