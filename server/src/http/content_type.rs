@@ -190,6 +190,11 @@ mod tests {
     }
 
     #[test]
+    fn the_shortcut_for_the_jdk_agrees_with_the_parser() {
+        assert_eq!(Accept(JDK_DEFAULT).of_json(), Accept(&format!(" {JDK_DEFAULT}")).of_json());
+    }
+
+    #[test]
     fn all_lines_of_the_header_count() {
         let lines = ["text/html;q=0.1", "application/json"].map(|line| ("accept", line));
         assert_eq!(Accept(&header(&Headers::from_iter(lines))).of_text().as_deref(), Some(JSON));
