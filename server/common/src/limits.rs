@@ -116,6 +116,11 @@ impl Default for Limits {
     }
 }
 
+/// The beginning of a text: whole characters of at most this many bytes.
+pub fn truncated(text: &str, bytes_max: usize) -> &str {
+    text.get(..text.floor_char_boundary(bytes_max)).unwrap_or_default()
+}
+
 /// What the ports for clients share.
 #[derive(Debug)]
 pub struct Budgets {

@@ -13,6 +13,7 @@ use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
 use tandem_common::java::jackson::{self, bean};
+use tandem_common::limits::truncated;
 use tandem_config::key::ConfigKey;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::push::subscribers::{FOR_EVER, Subscriber};
@@ -147,10 +148,8 @@ impl Client {
             return;
         }
         let setup: Setup = jackson::read_bytes(&received.json).unwrap_or_default();
-        let label = |text: Option<String>| {
-            let text = text.unwrap_or_default();
-            text.split_at(text.floor_char_boundary(self.node.settings.limits.label_bytes)).0.to_owned()
-        };
+        let label_bytes = self.node.settings.limits.label_bytes;
+        let label = |text: Option<String>| truncated(&text.unwrap_or_default(), label_bytes).to_owned();
         let about = About {
             version: label(setup.version),
             app: label(setup.labels.and_then(|labels| labels.app)),

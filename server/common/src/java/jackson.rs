@@ -151,7 +151,7 @@ fn scalar<'de, T, D: Deserializer<'de>>(
 ) -> Result<T, D::Error> {
     let token = token(json)?;
     convert(token).ok_or_else(|| {
-        let shown = token.get(..token.floor_char_boundary(40)).unwrap_or_default();
+        let shown = crate::limits::truncated(token, 40);
         D::Error::invalid_value(Unexpected::Other(shown), &expected)
     })
 }

@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use parking_lot::Mutex;
 use tandem_common::budget::{Asker, Budget, Share};
 use tandem_common::java;
-use tandem_common::limits::Limits;
+use tandem_common::limits::{Limits, truncated};
 
 use super::connected::Connection;
 use crate::model::{ServiceId, validate};
@@ -132,7 +132,7 @@ impl Subscribers {
 
     /// The beginning of a text that is kept for operators.
     fn label<'a>(&self, text: &'a str) -> &'a str {
-        text.get(..text.floor_char_boundary(self.label_bytes)).unwrap_or_default()
+        truncated(text, self.label_bytes)
     }
 
     /// Whether the service may have subscribers. The answer may be true without any.
