@@ -115,6 +115,7 @@ fn http_seeds() -> Vec<Vec<u8>> {
             "POST /nacos/v1/ns/distro/tandem/writes",
             r#"[{"params":[["serviceName","s"],["ip","1.1.1.1"],["port","80"]],"accept":"*/*"}]"#,
         ),
+        ("POST /nacos/v1/ns/distro/tandem/beats", r#"[["public","DEFAULT_GROUP@@s","DEFAULT","1.1.1.1",80,1]]"#),
         ("POST /nacos/v1/core/cluster/report", report),
         ("POST /nacos/v1/core/cluster/server/leave", r#"["127.0.0.2:8848"]"#),
         ("POST /nacos/v1/core/ops/raft", r#"{"command":"transferLeader","value":"127.0.0.1:7848"}"#),

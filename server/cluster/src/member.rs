@@ -24,7 +24,7 @@ const TANDEM_STREAM: &str = "tandemStream";
 /// `extendInfo` key of Tandem nodes: whether the node has a log of persistent data, `true` or `false`.
 pub const HAS_LOG: &str = "tandemLog";
 /// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
-pub const STREAM_VERSION: u32 = 3;
+pub const STREAM_VERSION: u32 = 4;
 const RAFT_PORT: &str = "raftPort";
 const VERSION: &str = "version";
 /// `extendInfo` key with the time of the last report. In the own entry of a node, the time of the last change of its

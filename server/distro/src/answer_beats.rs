@@ -14,24 +14,28 @@
 //! The owner therefore has every beat at most a second late, and a client learns at its next beat that the owner does
 //! not know the instance. Our copy stays as it is: only the owner decides about life and death.
 //!
-//! A message says when each beat arrived. It may wait for long at an owner that is suspended, and a beat from before a
-//! removal must not restore the instance.
+//! A message is a `POST /v1/ns/distro/tandem/beats` with a JSON array of beats. The answer lists the positions of
+//! those that the owner refused. Each beat contains its time of arrival, because a message may wait for long at a
+//! suspended owner, and a beat from before a removal must not restore the instance.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use smol_str::ToSmolStr as _;
+use serde::{Deserialize, Serialize};
 use tandem_common::clock::now_ms;
+use tandem_common::peers::client::BEATS;
+use tandem_common::peers::{PeerError, read_json};
 use tandem_common::tasks;
 use tandem_naming::expiry::heart_beat_timeout;
 use tandem_naming::model::{InstanceKey, ServiceId};
-use tandem_naming::write::beat::BeatAnswer;
+use tandem_naming::write::beat::{self, BeatAnswer};
 use tokio::time::sleep;
 
 use super::Distro;
-use super::forward_writes::{BATCH_MAX, Kind, Write, send};
+use super::forward_writes::BATCH_MAX;
 
 /// Time between two messages to an owner.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -41,8 +45,21 @@ const TIMEOUT_MIN_MS: i64 = 10_000;
 const ATTEMPTS_MAX: u32 = 5;
 /// Instances that only the owner may answer for. When there are more, all are forgotten.
 const DOUBTFUL_MAX: usize = 10_000;
+/// How old a beat may be when it reaches the owner, and how far the clocks may differ, ms.
+const UNDER_WAY_MAX_MS: u64 = 5_000;
 
 type Named = (ServiceId, InstanceKey);
+
+/// A beat in a message: namespace, grouped service name, cluster, IP address, port, and arrival in ms since the epoch.
+#[derive(Serialize, Deserialize)]
+struct Beat<'a>(
+    #[serde(borrow)] Cow<'a, str>,
+    #[serde(borrow)] Cow<'a, str>,
+    #[serde(borrow)] Cow<'a, str>,
+    #[serde(borrow)] Cow<'a, str>,
+    i32,
+    i64,
+);
 
 /// Beats that were answered here.
 #[derive(Debug, Default)]
@@ -76,17 +93,19 @@ impl Distro {
         if self.answers.take_doubt(&named) {
             return None;
         }
+        let (id, key) = named;
+        let service = self.registry.get(&id)?;
         let answer = {
-            let (id, key) = &named;
-            let service = self.registry.get(id)?;
             let state = service.read();
-            let known = state.ephemeral.get(key)?;
+            let known = state.ephemeral.get(&key)?;
             let is_patient = heart_beat_timeout(known) >= TIMEOUT_MIN_MS;
-            if !known.healthy || !is_patient || state.persistent.contains_key(key) {
+            if !known.healthy || !is_patient || state.persistent.contains_key(&key) {
                 return None;
             }
             BeatAnswer::of(known)
         };
+        // Shares the name with the registry, so that the next request can reuse the memory of this one.
+        let named = (service.id().clone(), key);
         let mut owners = self.answers.owners.lock();
         match owners.get_mut(owner) {
             Some(untold) if untold.failures > 0 => return None,
@@ -98,6 +117,23 @@ impl Distro {
             }
         }
         Some(answer)
+    }
+
+    /// Notes beats that another node has answered (`POST /distro/tandem/beats`). Returns the positions of those that are
+    /// refused: this node does not know the instance or does not own its service, or the time is implausible.
+    ///
+    /// # Errors
+    /// When the message cannot be parsed.
+    pub fn receive_beats(&self, body: &[u8]) -> Result<Vec<usize>, serde_json::Error> {
+        let (beats, now): (Vec<Beat<'_>>, _) = (read_json(body)?, now_ms());
+        let note = |Beat(namespace, name, cluster, ip, port, at)| {
+            let (id, key) =
+                (ServiceId::new(namespace, name), InstanceKey { ip: ip.into(), port, cluster: cluster.into() });
+            at.abs_diff(now) <= UNDER_WAY_MAX_MS
+                && self.responsible(&id.name)
+                && beat::refresh(&self.registry, &id, &key, at).is_some()
+        };
+        Ok(beats.into_iter().enumerate().filter_map(|(position, beat)| (!note(beat)).then_some(position)).collect())
     }
 
     /// Leaves the next beat of this instance to the owner.
@@ -124,13 +160,15 @@ async fn tell(distro: Arc<Distro>, owner: String) {
             untold.beats.drain().collect()
         };
         for batch in beats.chunks(BATCH_MAX) {
-            let told = send(&distro, &owner, &batch.iter().map(light_beat).collect::<Vec<_>>()).await;
+            let told = send(&distro, &owner, batch).await;
             let mut owners = distro.answers.owners.lock();
             let untold = owners.entry(owner.clone()).or_default();
             match told {
-                Ok(answers) => {
+                Ok(refused) => {
                     untold.failures = 0;
-                    for (((id, key), _), _) in batch.iter().zip(answers).filter(|(_, (status, _))| *status != 200) {
+                    for ((id, key), _) in
+                        refused.into_iter().take(batch.len()).filter_map(|position| batch.get(position))
+                    {
                         distro.doubt(id.clone(), key.clone());
                     }
                 }
@@ -146,14 +184,11 @@ async fn tell(distro: Arc<Distro>, owner: String) {
     }
 }
 
-fn light_beat(((id, key), at): &(Named, i64)) -> Write {
-    let params = [
-        ("namespaceId", &*id.namespace),
-        ("serviceName", &*id.name),
-        ("clusterName", &*key.cluster),
-        ("ip", &*key.ip),
-        ("port", &*key.port.to_smolstr()),
-    ];
-    let params = params.map(|(name, value)| (name.into(), value.into())).into();
-    Write { kind: Kind::Beat, params, accept: String::new(), answered: Some(*at) }
+/// Sends one message. Returns the positions of the beats that the owner refused.
+async fn send(distro: &Distro, owner: &str, batch: &[(Named, i64)]) -> Result<Vec<usize>, PeerError> {
+    let beats = batch.iter().map(|((id, key), at)| {
+        let [namespace, name, cluster, ip] = [&*id.namespace, &id.name, &key.cluster, &key.ip].map(Cow::Borrowed);
+        Beat(namespace, name, cluster, ip, key.port, *at)
+    });
+    distro.client.batch(owner, BEATS, &beats.collect::<Vec<_>>()).await
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use tandem_common::peers::PeerError;
-use tandem_common::telemetry::metrics;
+use tandem_common::peers::client::WRITES;
 use tokio::sync::oneshot;
 
 use super::Distro;
@@ -21,10 +21,8 @@ use super::Distro;
 pub(super) const BATCH_MAX: usize = 500;
 /// Writes waiting for one peer. Further ones are forwarded one by one.
 const WAITING_MAX: usize = 10_000;
-/// Size of a usual write in a batch, bytes.
-const USUAL_BYTES: usize = 200;
-/// First version of the stream between Tandem nodes that has these batches.
-const SINCE: u32 = 3;
+/// First version of the stream between Tandem nodes that has batches of writes and of answered beats.
+const SINCE: u32 = 4;
 
 /// What a write does with an instance.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,9 +53,6 @@ pub struct Write {
     /// The `Accept` header of the request, which determines the form of errors.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub accept: String,
-    /// When the sender answered this beat itself, ms since the epoch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub answered: Option<i64>,
 }
 
 /// Status and body of the owner's answer.
@@ -73,7 +68,7 @@ struct Waiting {
 pub(super) struct Queues(Mutex<BTreeMap<SmolStr, Vec<Waiting>>>);
 
 impl Distro {
-    /// Whether a node accepts batches of writes.
+    /// Whether a node accepts batches of writes and of answered beats.
     pub fn takes_batches(&self, owner: &str) -> bool {
         self.members.stream_version(owner) >= Some(SINCE)
     }
@@ -160,11 +155,8 @@ async fn send_all(distro: Arc<Distro>, owner: SmolStr) {
     }
 }
 
-pub(super) async fn send(distro: &Distro, owner: &str, writes: &[Write]) -> Result<Vec<Answered>, PeerError> {
-    metrics::writes_forwarded(owner, writes.len());
-    let mut body = Vec::with_capacity(writes.len() * USUAL_BYTES);
-    serde_json::to_writer(&mut body, writes).map_err(|error| PeerError::Transport(error.to_string()))?;
-    let answered = distro.client.writes(owner, body).await?;
+async fn send(distro: &Distro, owner: &str, writes: &[Write]) -> Result<Vec<Answered>, PeerError> {
+    let answered: Vec<Answered> = distro.client.batch(owner, WRITES, writes).await?;
     if answered.len() == writes.len() {
         Ok(answered)
     } else {

@@ -175,7 +175,7 @@ async fn in_batch(node: &Arc<Node>, request: &Request, owner: &str) -> Option<Re
     if params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() >= QUERY_BYTES_MAX {
         return None;
     }
-    let write = Write { kind, params, accept: content_type::header(&request.headers), answered: None };
+    let write = Write { kind, params, accept: content_type::header(&request.headers) };
     let answered = node.distro.forward_write(owner, write).await?;
     Some(answered.map(|(status, body)| answer(status, body.into())))
 }

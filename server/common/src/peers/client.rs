@@ -6,19 +6,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Response};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::headers::PeerHeaders;
 use super::transport::{self, ANSWER_BYTES_MAX, AnswerBody, Call, PeerError, PeerHttp, too_large};
 use super::{forward_request, read_json};
+use crate::telemetry::metrics;
 
 /// Path for changes between Tandem nodes.
 pub const CHANGES: &str = "/v1/ns/distro/tandem/changes";
 /// Path for the question whether all lists of a Tandem node are equal at another one.
 pub const DIGEST: &str = "/v1/ns/distro/tandem/digest";
-/// Path for batches of writes and beats between Tandem nodes.
+/// Path for batches of writes that a Tandem node forwards to the owner.
 pub const WRITES: &str = "/v1/ns/distro/tandem/writes";
+/// Path for batches of beats that a Tandem node answered in place of the owner.
+pub const BEATS: &str = "/v1/ns/distro/tandem/beats";
 /// Header with the address of a Tandem node that calls another one.
 pub const TANDEM_NODE: &str = "tandem-node";
 /// Header with the ring of the sender, so that the receiver can check whether both agree on the owner.
@@ -28,8 +32,10 @@ pub const TANDEM_RING: &str = "tandem-ring";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a push.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout of a batch of writes: the 2 s of an official forward (§5.3), plus the time to report a failed connection.
-const WRITES_TIMEOUT: Duration = Duration::from_millis(2_200);
+/// Timeout of a batch: the 2 s of an official forward (§5.3), plus the time to report a failed connection.
+const BATCH_TIMEOUT: Duration = Duration::from_millis(2_200);
+/// Size of a usual item in a batch, bytes.
+const ITEM_BYTES: usize = 200;
 /// Timeout of checksums. The receiver answers only after it has pulled the lists that differ.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout of a whole snapshot.
@@ -194,13 +200,21 @@ impl PeerClient {
         self.post_to_tandem(peer, DIGEST, digest.to_owned().into(), ring, PULL_TIMEOUT).await
     }
 
-    /// Forwards a batch of writes to a Tandem node.
+    /// Sends a batch to a Tandem node. `path` is [`WRITES`] or [`BEATS`].
     ///
     /// # Errors
     /// If the peer did not answer.
-    pub async fn writes(&self, peer: &str, body: Vec<u8>) -> Result<Vec<(u16, String)>, PeerError> {
+    pub async fn batch<T: DeserializeOwned>(
+        &self,
+        peer: &str,
+        path: &str,
+        items: &[impl Serialize],
+    ) -> Result<T, PeerError> {
+        metrics::writes_forwarded(peer, items.len());
+        let mut body = Vec::with_capacity(items.len() * ITEM_BYTES);
+        serde_json::to_writer(&mut body, items).map_err(|error| PeerError::Transport(error.to_string()))?;
         let body = Bytes::from(body);
-        let send = || self.post_to_tandem(peer, WRITES, body.clone(), "", WRITES_TIMEOUT);
+        let send = || self.post_to_tandem(peer, path, body.clone(), "", BATCH_TIMEOUT);
         match send().await {
             // The peer closed a kept connection meanwhile. All forwarded requests set a state, so they may be repeated.
             Err(PeerError::Transport(_)) => send().await,

@@ -18,6 +18,6 @@ pub use transport::PeerError;
 ///
 /// # Errors
 /// What is wrong with the message.
-pub fn read_json<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, serde_json::Error> {
+pub fn read_json<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, serde_json::Error> {
     serde_json::from_str(str::from_utf8(body).map_err(<serde_json::Error as serde::de::Error>::custom)?)
 }

@@ -1,4 +1,4 @@
-//! The change stream between Tandem nodes (version 2): only the changes of a list are sent, not the whole list.
+//! The change stream between Tandem nodes: only the changes of a list are sent, not the whole list.
 //!
 //! Both sides announce the stream in their member metadata (`extendInfo.tandemStream`). With official nodes everything
 //! stays plain Distro.

@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use http::Method;
-use tandem_common::clock::now_ms;
-use tandem_common::peers::client::{CHANGES, DIGEST, WRITES};
+use tandem_common::peers::client::{BEATS, CHANGES, DIGEST, WRITES};
 use tandem_common::peers::{headers, read_json};
 use tandem_common::telemetry::metrics;
 use tandem_distro::forward_writes::{Answered, Kind, Write};
 use tandem_distro::receive::Sender;
-use tandem_naming::write::beat;
 
 use super::distro;
 use crate::http::api::{instance, instance_beat};
@@ -21,13 +19,10 @@ use crate::http::routes::{Answer, Caller, Handler, Route};
 use crate::http::{error_page, pipeline};
 use crate::node::Node;
 
-/// How old an answered beat may be when this node hears of it, and how far the clocks may differ, ms.
-const UNDER_WAY_MAX_MS: u64 = 5_000;
-
 /// The endpoints.
 pub(super) fn routes() -> Vec<Route> {
-    [("POST", CHANGES, changes as Handler), ("POST", DIGEST, digest), ("POST", WRITES, writes)]
-        .map(|(method, path, handler)| Route::local(method, path, handler).meant_for(Caller::Member))
+    [(CHANGES, changes as Handler), (DIGEST, digest), (WRITES, writes), (BEATS, beats)]
+        .map(|(path, handler)| Route::local("POST", path, handler).meant_for(Caller::Member))
         .to_vec()
 }
 
@@ -67,10 +62,6 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let mut inner = Request { peer, is_member, ..Request::internal(node, Method::POST, "", Params::default()) };
         inner.headers.set("user-agent", headers::USER_AGENT);
         for write in writes {
-            if let Some(at) = write.answered {
-                answers.push((if note(node, write, at) { 200 } else { 404 }, String::new()));
-                continue;
-            }
             let answer = one_write(node, &mut inner, write).await;
             answers.push((answer.status, String::from_utf8_lossy(&answer.body).into_owned()));
         }
@@ -78,14 +69,17 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Notes a beat that another node has answered. Returns false if that node must ask next time: this node does not know
-/// the instance or does not own its service, the message was under way for too long, or the clocks differ too much.
-fn note(node: &Node, beat: Write, at: i64) -> bool {
-    let named = instance_beat::named(&beat.params.into_iter().collect::<Params>());
-    let is_recent = at.abs_diff(now_ms()) <= UNDER_WAY_MAX_MS;
-    named
-        .filter(|(id, _)| is_recent && node.distro.responsible(&id.name))
-        .is_some_and(|(id, key)| beat::refresh(&node.registry, &id, &key, at).is_some())
+/// `POST distro/tandem/beats`.
+fn beats<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async move {
+        if peer(node, request).is_none() {
+            return Ok(no_such_api(request));
+        }
+        if let Some(refusal) = pipeline::unless_started(node).await {
+            return Ok(refusal);
+        }
+        Response::json(&node.distro.receive_beats(&request.body).map_err(|error| unreadable(&error))?)
+    })
 }
 
 /// Handles one write of a batch as the pipeline handles a single one. All writes of a batch reuse one `request`.

@@ -49,7 +49,7 @@ const FOR_CLIENTS: [(&str, &str); 33] = [
     ("PUT", "/v1/console/namespaces"),
     ("DELETE", "/v1/console/namespaces"),
 ];
-const FOR_MEMBERS: [(&str, &str); 13] = [
+const FOR_MEMBERS: [(&str, &str); 14] = [
     // Clients may call these as well, one at a time.
     ("GET", "/v1/ns/service/subscribers"),
     ("GET", "/v1/ns/distro/datum"),
@@ -59,6 +59,7 @@ const FOR_MEMBERS: [(&str, &str); 13] = [
     ("POST", "/v1/ns/distro/tandem/changes"),
     ("POST", "/v1/ns/distro/tandem/digest"),
     ("POST", "/v1/ns/distro/tandem/writes"),
+    ("POST", "/v1/ns/distro/tandem/beats"),
     ("POST", "/v1/ns/service/status"),
     ("POST", "/v1/core/cluster/report"),
     ("GET", "/v1/cs/communication/dataChange"),
@@ -181,7 +182,7 @@ async fn a_stranger_changes_no_list() {
     for headers in [[].as_slice(), &[("tandem-node", claims_to_be.as_str())]] {
         let answer = ask(node, STRANGER, ("PUT", "/v1/ns/distro/datum"), headers, &push).await;
         assert_eq!(answer, (200, "ok".to_owned()), "official members behind address translation go on");
-        for path in ["/v1/ns/distro/tandem/changes", "/v1/ns/distro/tandem/writes"] {
+        for path in ["/v1/ns/distro/tandem/changes", "/v1/ns/distro/tandem/writes", "/v1/ns/distro/tandem/beats"] {
             assert_eq!(ask(node, STRANGER, ("POST", path), headers, "[]").await.0, 501);
         }
     }

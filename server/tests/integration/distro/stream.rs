@@ -1,7 +1,7 @@
 //! Changes and forwarded writes between Tandem nodes, over real sockets.
 
-use tandem_common::peers::client::{CHANGES, TANDEM_NODE, WRITES};
-use tandem_distro::forward_writes::{Kind, Write};
+use tandem_common::peers::client::{BEATS, CHANGES, TANDEM_NODE, WRITES};
+use tandem_distro::forward_writes::Write;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::raw::call;
@@ -105,7 +105,7 @@ async fn a_peer_that_refuses_changes_gets_whole_lists() {
 #[tokio::test]
 async fn to_strangers_the_paths_do_not_exist() {
     let cluster = Cluster::start_with(vec![true, false]).await;
-    for path in [CHANGES, WRITES] {
+    for path in [CHANGES, WRITES, BEATS] {
         let path = format!("/nacos{path}");
         let member = format!("{TANDEM_NODE}: {}", cluster.addresses[1]);
         for (node, header) in [(0, "X: y"), (0, "tandem-node: 127.0.0.1:1"), (1, member.as_str())] {
@@ -277,16 +277,29 @@ async fn answered_beats_count_from_when_they_arrived() {
     register(cluster.node(1), &id, 1);
     let last_beat = || cluster.node(1).registry.get(&id).unwrap().read().ephemeral[0].last_beat;
     let before = last_beat();
-    for (ago_ms, status) in [(1_000, 200), (20_000, 404), (-20_000, 404)] {
-        let params = [("serviceName", &*id.name), ("ip", "10.0.0.1"), ("port", "1")];
-        let params = params.map(|(name, value)| (name.into(), value.into())).to_vec();
-        let beat = Write { kind: Kind::Beat, params, accept: String::new(), answered: Some(now_ms() - ago_ms) };
-        let body = serde_json::to_vec(&[beat]).unwrap();
-        let client = cluster.node(0).distro.client();
-        let answers = client.writes(&cluster.addresses[1].to_string(), body).await.unwrap();
-        assert_eq!(answers, [(status, String::new())], "{ago_ms}");
-        assert_eq!(last_beat(), before, "{ago_ms}");
+    let beats = [before - 1_000, before - 20_000, before + 20_000, i64::MIN, i64::MAX].map(|at| (&id, "10.0.0.1", at));
+    assert_eq!(refused_beats(&cluster, &beats).await, [1, 2, 3, 4]);
+    assert_eq!(last_beat(), before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_owner_refuses_answered_beats_of_instances_that_it_does_not_own() {
+    let cluster = Cluster::start(2).await;
+    let (own, copied) = (cluster.service_of(1, "own"), cluster.service_of(0, "copied"));
+    let (escaped, unknown) = (ServiceId::new("a \"b\" \\ 名", &*own.name), ServiceId::new("none", &*own.name));
+    for (node, id) in [(1, &own), (1, &escaped), (0, &copied)] {
+        register(cluster.node(node), id, 1);
     }
+    eventually("a copy", SOON, || seen(cluster.node(1), &copied).is_some()).await;
+    let ip = "10.0.0.1";
+    let beats = [(&own, ip), (&own, "10.0.0.2"), (&escaped, ip), (&unknown, ip), (&copied, ip)];
+    assert_eq!(refused_beats(&cluster, &beats.map(|(id, ip)| (id, ip, now_ms()))).await, [1, 3, 4]);
+}
+
+/// Tells the second node of beats (service, IP address, time). Returns the positions of those that it refuses.
+async fn refused_beats(cluster: &Cluster, beats: &[(&ServiceId, &str, i64)]) -> Vec<usize> {
+    let beats: Vec<_> = beats.iter().map(|(id, ip, at)| (&id.namespace, &id.name, "DEFAULT", ip, 1, at)).collect();
+    cluster.node(0).distro.client().batch(&cluster.addresses[1].to_string(), BEATS, &beats).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -25,6 +25,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tandem_common::peers::client::{BEATS, WRITES};
 use tandem_common::peers::transport::Call;
 use tandem_common::simulation::elapsed_ms;
 use tandem_naming::expiry::beat_grace::SETTLING_MS;
@@ -391,11 +392,13 @@ pub(super) fn shown(node: &Node, id: &ServiceId) -> Vec<Instance> {
     list
 }
 
-/// The clients of a request. A batch of writes has several.
+/// The clients of a request. A batch has several.
 fn clients_of(call: &Call) -> Vec<usize> {
-    let text = match call.url.ends_with(tandem_common::peers::client::WRITES) {
-        true => String::from_utf8_lossy(&call.body).replace("[\"port\",\"", "&port="),
-        false => call.url.clone(),
+    let with_ports_after = |prefix: &str| String::from_utf8_lossy(&call.body).replace(prefix, "&port=");
+    let text = match &call.url {
+        url if url.ends_with(WRITES) => with_ports_after("[\"port\",\""),
+        url if url.ends_with(BEATS) => with_ports_after(&format!("\"{CLIENT_IP}\",")),
+        url => url.clone(),
     };
     let number = |rest: &str| {
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
