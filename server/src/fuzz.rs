@@ -4,6 +4,7 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_auth::resource;
 use tandem_auth::token::Tokens;
@@ -11,6 +12,7 @@ use tandem_cluster::conf_syntax;
 use tandem_cluster::member::{Member, Outcome};
 use tandem_common::java::charset::Charset;
 use tandem_common::java::jackson;
+use tandem_common::peers::link;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::SigningKey;
 use tandem_distro::from_strangers;
@@ -151,6 +153,7 @@ fn text(bytes: &[u8]) {
     let _ = from_strangers::keys(bytes);
     let _ = jackson::read_bytes::<Member>(bytes);
     let _ = Outcome::of_answer(200, bytes);
+    let _ = link::read_answer(bytes).now_or_never();
     let _ = Command::read(bytes);
     let _ = archive::unpack(Cursor::new(bytes));
     let _ = Key::of(bytes);
@@ -181,6 +184,7 @@ fn text_seeds() -> Vec<Vec<u8>> {
         r#"{"type":"TCP"}"#,
         "CONSUMER.label.a = PROVIDER.label.a & CONSUMER.label.b = PROVIDER.label.b",
         "# members\n10.0.0.1:8848\n[::1]:8848,host\r\n",
+        "HTTP/1.1 200 \r\nTransfer-Encoding: chunked\r\nContent-Length: 2\r\n\r\n2\r\n[]\r\n0\r\n\r\n",
         "a=b,c=d",
         "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuYWNvcyIsImV4cCI6MTc5NzU2MDg1OX0.vNTAVG3j92st5LDijCgvjyJflU4zzRcqPfq58zLgu5w",
         "dev:*:config/* dev:G:config/a",

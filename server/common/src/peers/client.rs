@@ -231,8 +231,10 @@ impl PeerClient {
         limit: Duration,
     ) -> Result<T, PeerError> {
         let headers = self.as_tandem(&self.headers.tandem, Some(ring));
-        let answer = self.finish(self.call(Method::POST, peer, path, headers, body)?, limit).await?;
-        read_json(&answer).map_err(|error| PeerError::Transport(format!("unreadable answer: {error}")))
+        let answer = self.http.ask_tandem(self.call(Method::POST, peer, path, headers, body)?);
+        let (status, body) = timeout(limit, answer).await.map_err(|_| PeerError::Timeout)??;
+        read_json(&successful(status, body)?)
+            .map_err(|error| PeerError::Transport(format!("unreadable answer: {error}")))
     }
 
     /// Fetches the subscribers that a peer knows, `GET /service/subscribers?aggregation=false`. Official nodes omit the
@@ -337,14 +339,16 @@ pub fn encode(text: &str) -> String {
 }
 
 async fn body_of(answer: Response<AnswerBody>) -> Result<Bytes, PeerError> {
-    let status = answer.status();
-    let body = read(answer).await?;
-    // 304 counts as success for official senders.
-    if status.is_success() || status.as_u16() == 304 {
+    successful(answer.status().as_u16(), read(answer).await?)
+}
+
+/// The body of a successful answer. 304 counts as success for official senders.
+fn successful(status: u16, body: Bytes) -> Result<Bytes, PeerError> {
+    if matches!(status, 200..300 | 304) {
         return Ok(body);
     }
     let text = String::from_utf8_lossy(body.get(..body.len().min(200)).unwrap_or_default()).into_owned();
-    Err(PeerError::Status(status.as_u16(), text))
+    Err(PeerError::Status(status, text))
 }
 
 async fn read(answer: Response<AnswerBody>) -> Result<Bytes, PeerError> {

@@ -1,9 +1,10 @@
 //! HTTP calls with exactly the given headers. General-purpose clients add some of their own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, Method, Request, Response};
+use http::{HeaderMap, Method, Request, Response, Uri};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::client::legacy::connect::{HttpConnector, capture_connection};
@@ -11,12 +12,14 @@ use hyper_util::client::legacy::{Client, Error, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tower_service::Service as _;
 
+use super::link::{IdleLinks, Link};
 #[cfg(debug_assertions)]
 use crate::simulation;
 
 /// How long idle connections are kept. Tomcat may close them after 20 s.
-const POOL_IDLE: Duration = Duration::from_secs(15);
+pub(super) const POOL_IDLE: Duration = Duration::from_secs(15);
 /// How long the system repeats data that a peer does not acknowledge. Without this limit, a request that failed here
 /// would be delivered minutes later, when the peer is reachable again. A registration that was forwarded to a node
 /// behind a partition could then restore an instance that was deregistered elsewhere.
@@ -75,6 +78,8 @@ pub enum AnswerBody {
 #[derive(Debug, Clone)]
 pub struct PeerHttp {
     client: Client<HttpConnector, Full<Bytes>>,
+    connector: HttpConnector,
+    links: Arc<IdleLinks>,
     connect_timeout: Duration,
 }
 
@@ -90,8 +95,8 @@ impl PeerHttp {
             .pool_idle_timeout(POOL_IDLE)
             .pool_timer(hyper_util::rt::TokioTimer::new())
             .http1_title_case_headers(true)
-            .build(connector);
-        PeerHttp { client, connect_timeout }
+            .build(connector.clone());
+        PeerHttp { client, connector, links: Arc::default(), connect_timeout }
     }
 
     /// Checks whether a member accepts a connection within `limit`. Nothing is sent.
@@ -133,6 +138,26 @@ impl PeerHttp {
         let status = answer.status().as_u16();
         let body = timeout(silence, read(answer.into_body())).await.map_err(|_| PeerError::Timeout)??;
         Ok((status, body))
+    }
+
+    /// Sends a call to a Tandem node over a [`Link`], and returns status and body of the answer.
+    pub(super) async fn ask_tandem(&self, call: Call) -> Result<(u16, Bytes), PeerError> {
+        #[cfg(debug_assertions)]
+        if let Some(process) = simulation::current() {
+            let answer = process.call(call, self.connect_timeout).await?;
+            return Ok((answer.status().as_u16(), read(answer.into_body()).await?));
+        }
+        let target = call.url.trim_start_matches("http://");
+        let (address, path) = target.split_at(target.find('/').unwrap_or(target.len()));
+        let link = match self.links.take(address) {
+            Some(link) => link,
+            None => {
+                let url = Uri::try_from(&call.url).map_err(|error| described(&error, false))?;
+                let connected = self.connector.clone().call(url).await;
+                Link::new(address, connected.map_err(|error| described(&error, true))?.into_inner())
+            }
+        };
+        link.exchange(&call, path, &self.links).await.map_err(|error| described(&error, false))
     }
 
     /// As [`Self::begin`]. The head of the answer must arrive within `silence` after connecting.
@@ -205,13 +230,18 @@ pub fn too_large() -> PeerError {
 }
 
 fn of_hyper(error: Error) -> PeerError {
+    described(&error, error.is_connect())
+}
+
+/// Classifies an error by its innermost cause.
+fn described(error: &dyn std::error::Error, is_connecting: bool) -> PeerError {
     let mut text = error.to_string();
-    let mut cause: Option<&dyn std::error::Error> = std::error::Error::source(&error);
+    let mut cause = error.source();
     while let Some(one) = cause {
         if let Some(io) = one.downcast_ref::<std::io::Error>() {
             match io.kind() {
                 std::io::ErrorKind::ConnectionRefused => return PeerError::Refused,
-                std::io::ErrorKind::TimedOut if error.is_connect() => return PeerError::ConnectTimeout,
+                std::io::ErrorKind::TimedOut if is_connecting => return PeerError::ConnectTimeout,
                 _ => {}
             }
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use http::Method;
+use serde::Serialize;
 use tandem_common::peers::client::{BEATS, CHANGES, DIGEST, WRITES};
 use tandem_common::peers::{headers, read_json};
 use tandem_common::telemetry::metrics;
@@ -32,7 +33,7 @@ fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let Some(sender) = peer(node, request) else { return Ok(no_such_api(request)) };
         node.distro.loaded().await;
         match node.distro.receive_changes(&request.body, sender) {
-            Ok(answer) => Response::json(&answer),
+            Ok(applied) => answer(&applied),
             Err(error) => Err(unreadable(&error)),
         }
     })
@@ -42,7 +43,7 @@ fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 fn digest<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async move {
         let Some(sender) = peer(node, request) else { return Ok(no_such_api(request)) };
-        Response::json(&node.distro.has_digest(&request.body, sender))
+        answer(&node.distro.has_digest(&request.body, sender))
     })
 }
 
@@ -55,17 +56,17 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let writes: Vec<Write> = read_json(&request.body).map_err(|error| unreadable(&error))?;
         if let Some(refusal) = pipeline::unless_started(node).await {
             let text = String::from_utf8_lossy(&refusal.body).into_owned();
-            return Response::json(&vec![(refusal.status, text); writes.len()]);
+            return answer(&vec![(refusal.status, text); writes.len()]);
         }
         let mut answers: Vec<Answered> = Vec::with_capacity(writes.len());
         let (peer, is_member) = (request.peer, request.is_member);
         let mut inner = Request { peer, is_member, ..Request::internal(node, Method::POST, "", Params::default()) };
         inner.headers.set("user-agent", headers::USER_AGENT);
         for write in writes {
-            let answer = one_write(node, &mut inner, write).await;
-            answers.push((answer.status, String::from_utf8_lossy(&answer.body).into_owned()));
+            let one = one_write(node, &mut inner, write).await;
+            answers.push((one.status, String::from_utf8_lossy(&one.body).into_owned()));
         }
-        Response::json(&answers)
+        answer(&answers)
     })
 }
 
@@ -78,7 +79,7 @@ fn beats<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if let Some(refusal) = pipeline::unless_started(node).await {
             return Ok(refusal);
         }
-        Response::json(&node.distro.receive_beats(&request.body).map_err(|error| unreadable(&error))?)
+        answer(&node.distro.receive_beats(&request.body).map_err(|error| unreadable(&error))?)
     })
 }
 
@@ -115,6 +116,11 @@ async fn one_write(node: &Arc<Node>, request: &mut Request, write: Write) -> Res
 fn peer<'a>(node: &'a Arc<Node>, request: &'a Request) -> Option<Sender<'a>> {
     let sender = distro::sender(node, request);
     (node.settings.distro.peer_stream && sender != Sender::Official).then_some(sender)
+}
+
+/// An answer with its length, which costs both nodes less than chunks.
+fn answer(value: &impl Serialize) -> Result<Response, ApiError> {
+    Response::json(value).map(|response| Response { chunked: false, ..response })
 }
 
 fn no_such_api(request: &Request) -> Response {
