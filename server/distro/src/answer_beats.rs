@@ -78,7 +78,7 @@ impl Answers {
     }
 }
 
-/// What an owner was not told yet.
+/// The beats that an owner was not told of yet.
 #[derive(Debug, Default)]
 struct Untold {
     /// The last beat of each instance, ms since the epoch.
@@ -127,11 +127,10 @@ impl Distro {
     pub fn receive_beats(&self, body: &[u8]) -> Result<Vec<usize>, serde_json::Error> {
         let (beats, now): (Vec<Beat<'_>>, _) = (read_json(body)?, now_ms());
         let note = |Beat(namespace, name, cluster, ip, port, at)| {
-            let (id, key) =
-                (ServiceId::new(namespace, name), InstanceKey { ip: ip.into(), port, cluster: cluster.into() });
+            let key = InstanceKey { ip: ip.into(), port, cluster: cluster.into() };
             at.abs_diff(now) <= UNDER_WAY_MAX_MS
-                && self.responsible(&id.name)
-                && beat::refresh(&self.registry, &id, &key, at).is_some()
+                && self.responsible(&name)
+                && beat::refresh(&self.registry, &ServiceId::new(namespace, name), &key, at).is_some()
         };
         Ok(beats.into_iter().enumerate().filter_map(|(position, beat)| (!note(beat)).then_some(position)).collect())
     }

@@ -113,7 +113,7 @@ fn report(distro: &Arc<Distro>, calls: &mut OneCallPerPeer) {
 
 /// Checksums of the services that this node owns and that have instances, by namespace.
 fn checksums(distro: &Distro) -> Vec<Checksums> {
-    let mut namespaces: BTreeMap<Arc<str>, BTreeMap<String, String>> = BTreeMap::new();
+    let mut namespaces: BTreeMap<_, BTreeMap<String, String>> = BTreeMap::new();
     for service in distro.registry.services() {
         let id = service.id();
         if distro.responsible(&id.name) && service.read().all().next().is_some() {

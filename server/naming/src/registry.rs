@@ -1,10 +1,12 @@
 //! All services of this node. Every change goes through the registry, which announces it to the subscribers.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hashbrown::HashTable;
 use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock};
+use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
 
 use super::changes::{Announcer, Change, Changes};
@@ -32,8 +34,14 @@ pub struct Registry {
 struct Table {
     /// In order of first use. As in Nacos, a namespace stays known without services, unless there are more than
     /// [`MANY_NAMESPACES`].
-    namespaces: IndexMap<Arc<str>, Namespace>,
-    by_id: HashMap<ServiceId, Arc<Service>>,
+    namespaces: IndexMap<SmolStr, Namespace>,
+    by_id: HashTable<Arc<Service>>,
+}
+
+impl Table {
+    fn get(&self, id: &ServiceId) -> Option<&Arc<Service>> {
+        self.by_id.find(id.kept_hash(), |service| service.id() == id)
+    }
 }
 
 impl Registry {
@@ -60,12 +68,13 @@ impl Registry {
 
     /// The service with this identity.
     pub fn get(&self, id: &ServiceId) -> Option<Arc<Service>> {
-        self.table.read().by_id.get(id).cloned()
+        self.table.read().get(id).cloned()
     }
 
     /// The service with this namespace and grouped name.
     pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Service>> {
-        self.get(&ServiceId::new(namespace, name))
+        let is_named = |service: &Arc<Service>| service.id().namespace == namespace && *service.id().name == *name;
+        self.table.read().by_id.find(ServiceId::hash_of(namespace, name), is_named).cloned()
     }
 
     /// All services, sorted by name inside each namespace.
@@ -79,7 +88,7 @@ impl Registry {
     }
 
     /// All namespaces that were ever used, in order of first use.
-    pub fn namespaces(&self) -> Vec<Arc<str>> {
+    pub fn namespaces(&self) -> Vec<SmolStr> {
         self.table.read().namespaces.keys().cloned().collect()
     }
 
@@ -106,7 +115,8 @@ impl Registry {
             namespaces.entry(id.namespace.clone()).or_default().insert(id.name.clone(), Arc::clone(&service));
             service
         };
-        by_id.entry(id.clone()).or_insert_with(create).clone()
+        let entry = by_id.entry(id.kept_hash(), |service| service.id() == id, |service| service.id().kept_hash());
+        Arc::clone(entry.or_insert_with(create).get())
     }
 
     /// Changes a service, after creating it if needed, and announces the change that the closure returns. Use it for
@@ -161,7 +171,7 @@ impl Registry {
     /// after all.
     pub fn removed_from_absent(&self, id: &ServiceId, key: &InstanceKey) -> bool {
         let table = self.table.read();
-        let absent = !table.by_id.contains_key(id);
+        let absent = table.get(id).is_none();
         if absent {
             self.absent.lock().record(id, key.clone(), now_ms());
         }
@@ -196,7 +206,9 @@ impl Registry {
             service.mark_removed();
             self.absent.lock().keep(id, state.removals.clone(), now_ms());
             namespace.remove(&id.name);
-            by_id.remove(id);
+            if let Ok(entry) = by_id.find_entry(id.kept_hash(), |service| service.id() == id) {
+                entry.remove();
+            }
             drop(state);
             if namespace.is_empty() && namespaces.len() > MANY_NAMESPACES {
                 namespaces.swap_remove(&id.namespace);

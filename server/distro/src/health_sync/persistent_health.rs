@@ -90,11 +90,11 @@ fn has_persistent(distro: &Distro, id: &ServiceId) -> bool {
 
 /// Reports the services to a peer and returns its address. A lost report is repeated in the next round.
 async fn report(distro: Arc<Distro>, address: String, services: HashSet<ServiceId>) -> String {
-    let mut namespaces: BTreeMap<Arc<str>, BTreeMap<String, String>> = BTreeMap::new();
+    let mut namespaces: BTreeMap<_, BTreeMap<String, String>> = BTreeMap::new();
     for id in services {
         if let Some(service) = distro.registry.get(&id) {
             let checksum = service.view().checksum.clone();
-            namespaces.entry(id.namespace).or_default().insert(id.name.to_string(), checksum);
+            namespaces.entry(id.namespace.clone()).or_default().insert(id.name.to_string(), checksum);
         }
     }
     for (namespace, services) in namespaces {

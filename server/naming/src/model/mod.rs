@@ -2,7 +2,7 @@
 //!
 //! # Layout
 //! - `instance`: an instance and its identity
-//! - `service`: a service with its clusters and its two lists of instances
+//! - `service`: a service with its clusters and its two lists of instances; `service_id`: its identity
 //! - `instances`: a list of instances, which knows what changed
 //! - [`fingerprint`], [`checksum`]: equality of records and lists, for Tandem and for official nodes
 //! - [`removals`]: instances that were removed lately, so that an older list does not restore them
@@ -18,6 +18,7 @@ pub mod metadata;
 pub mod removals;
 pub mod selector;
 mod service;
+mod service_id;
 pub mod validate;
 
 pub use instance::{
@@ -26,4 +27,5 @@ pub use instance::{
 };
 pub use instances::{Difference, Instances};
 pub use metadata::Metadata;
-pub use service::{Cluster, HealthChecker, Selector, Service, ServiceId, ServiceState};
+pub use service::{Cluster, HealthChecker, Selector, Service, ServiceState};
+pub use service_id::{ServiceId, ServiceNames};

@@ -9,26 +9,10 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tandem_common::tasks;
 
 use super::removals::Removals;
-use super::{Instance, Instances, Metadata};
+use super::{Instance, Instances, Metadata, ServiceId};
 use crate::expiry::beat_grace::BeatGrace;
 use crate::read::service_checksum;
 use crate::read::view::ServiceView;
-
-/// Identity of a service on a node.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct ServiceId {
-    /// Namespace id, `public` by default.
-    pub namespace: Arc<str>,
-    /// Grouped name, `group@@service`.
-    pub name: Arc<str>,
-}
-
-impl ServiceId {
-    /// An identity of these two parts. `name` must already be grouped.
-    pub fn new(namespace: impl Into<Arc<str>>, name: impl Into<Arc<str>>) -> Self {
-        ServiceId { namespace: namespace.into(), name: name.into() }
-    }
-}
 
 /// A service. Its lock is held for a few assignments and never across an await.
 #[derive(Debug)]

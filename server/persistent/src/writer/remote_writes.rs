@@ -38,7 +38,7 @@ impl Writer {
         }
         let expected = request.extend_info.remove(EXPECTED);
         let subjects = command.keys().into_iter().map(|key| match Key::of(key) {
-            Key::Meta(id) | Key::List(id) => Record::Service(id.namespace, id.name),
+            Key::Meta(id) | Key::List(id) => Record::Service(id),
             Key::Switches => Record::Switches,
             Key::Other => Record::Other,
         });

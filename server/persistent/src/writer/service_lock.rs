@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tandem_naming::model::ServiceId;
 use tokio::sync::OwnedMutexGuard;
 
 /// Locks that are kept before unused ones are dropped.
@@ -14,8 +15,8 @@ const LOCKS_MAX: usize = 1_000;
 pub(super) enum Record {
     /// All switches, which are one record.
     Switches,
-    /// A service, by namespace and name.
-    Service(Arc<str>, Arc<str>),
+    /// A service.
+    Service(ServiceId),
     /// Any other record.
     Other,
 }

@@ -162,7 +162,7 @@ impl Writer {
         id: &ServiceId,
         write: &Write<'_>,
     ) -> Result<(Result<(), NamingError>, Outcome), Failure> {
-        let _lock = self.locks.of(Record::Service(id.namespace.clone(), id.name.clone())).await;
+        let _lock = self.locks.of(Record::Service(id.clone())).await;
         let route = self.route().await?;
         let base = self.data.base(id);
         let scratch = Arc::new(Scratch::new(id, base.here.clone(), base.persisted()));
@@ -255,7 +255,7 @@ impl Writer {
     }
 
     pub(super) async fn attempt_removal(&self, id: &ServiceId) -> Result<(), Failure> {
-        let _lock = self.locks.of(Record::Service(id.namespace.clone(), id.name.clone())).await;
+        let _lock = self.locks.of(Record::Service(id.clone())).await;
         let route = self.route().await?;
         let base = self.data.base(id);
         let list = self.data.value(&list_key(id)).and_then(|value| record::list(&value).ok()).unwrap_or_default();

@@ -112,7 +112,7 @@ pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
         let namespace = params.spring_optional("namespaceId", "");
         let expression = catalog::expression(&format!(".*{}.*", params.spring_optional("expr", "")));
         let responsible_only = params.spring_bool("responsibleOnly")?;
-        let mut namespaces: Vec<Arc<str>> =
+        let mut namespaces: Vec<_> =
             if java::is_blank(namespace) { node.registry.namespaces() } else { vec![namespace.into()] };
         java::hash_order(&mut namespaces, false, |name| name.to_string());
         let mut json = JsonBuffer::new();
@@ -174,7 +174,7 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
         }
         let mut namespaces = node.registry.namespaces();
         java::hash_order(&mut namespaces, false, |name| name.to_string());
-        let all: Vec<(Arc<str>, Vec<Arc<Service>>)> = namespaces
+        let all: Vec<(_, Vec<Arc<Service>>)> = namespaces
             .into_iter()
             .map(|namespace| {
                 let mut services = node.registry.namespace(&namespace).unwrap_or_default();

@@ -151,7 +151,7 @@ impl World {
     /// faults, this goes unnoticed: a lost registration comes back with the next beat of its client. Only the stream
     /// can tell the next owner.
     async fn succession(&self) -> Result<(), Violation> {
-        let (hosts, name) = (self.hosts(), service(0).name);
+        let (hosts, name) = (self.hosts(), service(0).name.clone());
         let Some((owner, _)) = hosts.iter().find(|(_, host)| host.node.distro.responsible(&name)) else {
             return Ok(());
         };
