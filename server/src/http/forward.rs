@@ -81,22 +81,29 @@ pub async fn filter(node: &Arc<Node>, request: &Request, sent_name: Option<&str>
         }
         return refused(400, &format!("receive invalid redirect request from peer {peer}"));
     }
-    let Some(owner) = node.members.owner(name) else { return Filtered::Here };
-    if let Some(answer) = in_place_of(&owner, node, request) {
+    let ring = node.members.ring();
+    let Some(owner) = ring.owner(name) else { return Filtered::Here };
+    if let Some(answer) = in_place_of(owner, node, request) {
         return Filtered::Answered(as_forwarded(answer));
     }
+    // Boxed, so that requests that stay here need no room for it.
+    Box::pin(ask_owner(node, request, sent_name, owner)).await
+}
+
+/// Forwards a request to the owner, in a batch or alone.
+async fn ask_owner(node: &Arc<Node>, request: &Request, sent_name: Option<&str>, owner: &str) -> Filtered {
     let began = now_ms();
-    let answer = match in_batch(node, request, &owner).await {
+    let answer = match in_batch(node, request, owner).await {
         Some(answer) => answer,
-        // Boxed, so that other requests need no room for it.
-        None => Box::pin(forward_request(node, request, sent_name, &owner)).await,
+        // Boxed, so that writes in a batch need no room for it.
+        None => Box::pin(forward_request(node, request, sent_name, owner)).await,
     };
-    if is_finished_here(node, request, &owner, &answer) {
+    if is_finished_here(node, request, owner, &answer) {
         return Filtered::AlsoHere;
     }
-    let answer = answer.unwrap_or_else(|error| failed(&owner, &error, &request.path));
+    let answer = answer.unwrap_or_else(|error| failed(owner, &error, &request.path));
     if answer.status == 200 {
-        remember_removal(node, request, &owner, began);
+        remember_removal(node, request, owner, began);
         wait_until_applied(node, request).await;
     }
     Filtered::Answered(answer)
@@ -169,8 +176,7 @@ async fn in_batch(node: &Arc<Node>, request: &Request, owner: &str) -> Option<Re
     if !is_plain || !node.distro.takes_batches(owner) {
         return None;
     }
-    let params: Vec<(SmolStr, SmolStr)> =
-        own_parameters(request).map(|(name, value)| (name.into(), value.into())).collect();
+    let params = own_parameters(request);
     // Large requests are rare and need not wait for a batch.
     if params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() >= QUERY_BYTES_MAX {
         return None;
@@ -231,8 +237,10 @@ fn is_form(request: &Request) -> bool {
 }
 
 /// The parameters of the client, without those that only control a request.
-fn own_parameters(request: &Request) -> impl Iterator<Item = (&str, &str)> {
-    request.params.iter().filter(|(name, _)| !matches!(*name, "nofix" | "_method"))
+fn own_parameters(request: &Request) -> Vec<(SmolStr, SmolStr)> {
+    let mut params: Vec<_> = request.params.0.iter().map(|param| (param.name.clone(), param.value.clone())).collect();
+    params.retain(|(name, _)| !matches!(name.as_str(), "nofix" | "_method"));
+    params
 }
 
 /// All parameters of query and form, once each. Official values replace those of the client for `encoding` and `nofix`.

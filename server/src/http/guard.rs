@@ -161,7 +161,8 @@ pub(super) async fn user(node: &Node, request: &Request) -> Result<User, Denied>
         asker: Asker { address, is_member: false },
         is_operator: speaks_as_member(node, request),
     };
-    node.auth()?.identify(credentials).await
+    // Boxed, so that requests without a login need no room for it.
+    Box::pin(node.auth()?.identify(credentials)).await
 }
 
 #[cfg(test)]
