@@ -28,6 +28,7 @@ use tandem_naming::model::{Instance, ServiceId, ServiceState};
 use tandem_naming::push::subscribers::{Subscriber, Subscribers};
 use tandem_naming::push::{Push, PushCount};
 use tandem_naming::registry::Registry;
+use tandem_naming::write::instances;
 use tandem_server::http::server;
 use tandem_server::node::Node;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -41,10 +42,12 @@ const REPETITIONS: [u32; 2] = [20, 60];
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/instructions.toml");
 /// Repeats a task so many times.
 type Program = fn(i32) -> LocalBoxFuture<'static, Outcome<()>>;
-const TASKS: [(&str, Program); 11] = [
+const TASKS: [(&str, Program); 13] = [
     ("register in a service of 10", |times| register(10, times).boxed_local()),
     ("register in a service of 1000", |times| register(1000, times).boxed_local()),
     ("register in a service of 1000, and replicate", |times| replicate(1000, times).boxed_local()),
+    ("deregister and register in a service of 10, and replicate", |times| come_and_go(10, times).boxed_local()),
+    ("deregister and register in a service of 1000, and replicate", |times| come_and_go(1000, times).boxed_local()),
     ("beat", |times| beat(times).boxed_local()),
     ("list 1000 instances after a change", |times| list(1000, times, true).boxed_local()),
     ("list 1000 instances again", |times| list(1000, times, false).boxed_local()),
@@ -253,6 +256,21 @@ async fn replicate(size: usize, times: i32) -> Outcome<()> {
                 ((), Change { ephemeral_local: true, ..Change::default() })
             },
         );
+        seen.next().await;
+    }
+    Ok(())
+}
+
+/// Always removes the first instance of the list, which is the worst case: all others move up.
+async fn come_and_go(size: usize, times: i32) -> Outcome<()> {
+    let [owner, peer] = pair().await?;
+    let mut seen = peer.registry.subscribe();
+    fill(&owner.registry, &id(), size);
+    seen.next().await;
+    for number in (0..size).cycle().take(usize::try_from(times)?) {
+        instances::deregister(&owner.registry, &owner.consistency, &id(), &instance(number).key(), true)?;
+        seen.next().await;
+        instances::register(&owner.registry, &owner.consistency, &id(), instance(number))?;
         seen.next().await;
     }
     Ok(())

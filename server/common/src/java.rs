@@ -78,7 +78,8 @@ pub fn double_text(value: f64) -> SmolStr {
     }
     let magnitude = value.abs();
     if magnitude == 0.0 || (1e-3..1e7).contains(&magnitude) {
-        return with_fraction(format!("{value}")).into();
+        // The debug form has a fraction digit, and no exponent in this range.
+        return smol_str::format_smolstr!("{value:?}");
     }
     exponent_form(format!("{value:e}")).into()
 }

@@ -175,29 +175,35 @@ impl Distro {
 
     /// How far a list from this peer is trusted; see the table in `merge`.
     pub(super) fn trust(&self, id: &ServiceId, sender: Sender<'_>) -> Trust {
-        let ring = self.members.ring();
-        let owner = ring.owner(&id.name);
-        match sender {
-            Sender::Official if self.responsible(&id.name) => Trust::Stranger,
-            Sender::Official if owner.is_some_and(|owner| self.members.may_be_tandem(owner)) => Trust::Stranger,
-            Sender::Official => Trust::Owner { sends_removals: false },
-            Sender::Tandem { address, .. } if self.responsible(&id.name) => {
-                match self.ownership_transfer.former_owner(&id.name) {
-                    Some(former) if former.settled && former.address == address => {
-                        Trust::FormerOwner { moved_at: former.moved_at }
-                    }
-                    _ => Trust::Copy,
-                }
-            }
-            Sender::Tandem { address, ring: theirs } => {
-                // The sender may have learned only now that it is not the owner, and may have been wrong before.
-                let agrees = theirs.is_empty() || Ring::owner_by_text(theirs, &id.name) == Some(address);
-                let trusted =
-                    owner == Some(address) && agrees && !self.ownership_transfer.is_transferring(address, id, &ring);
+        match (sender, self.is_from_owner(id, sender)) {
+            (Sender::Official, true) => Trust::Owner { sends_removals: false },
+            (Sender::Official, false) => Trust::Stranger,
+            (Sender::Tandem { address, .. }, true) => {
                 // A node of unknown kind may turn out to have the stream.
                 let sends_removals =
                     !self.members.has_reported(address) || self.members.stream_version(address).is_some();
-                if trusted { Trust::Owner { sends_removals } } else { Trust::Copy }
+                Trust::Owner { sends_removals }
+            }
+            (Sender::Tandem { address, .. }, false) => match self.ownership_transfer.former_owner(&id.name) {
+                Some(former) if former.settled && former.address == address && self.responsible(&id.name) => {
+                    Trust::FormerOwner { moved_at: former.moved_at }
+                }
+                _ => Trust::Copy,
+            },
+        }
+    }
+
+    /// Whether the sender counts as the owner of this service. Official nodes do not name themselves in a push.
+    pub(super) fn is_from_owner(&self, id: &ServiceId, sender: Sender<'_>) -> bool {
+        let ring = self.members.ring();
+        let owner = ring.owner(&id.name);
+        match sender {
+            _ if self.responsible(&id.name) => false,
+            Sender::Official => !owner.is_some_and(|owner| self.members.may_be_tandem(owner)),
+            Sender::Tandem { address, ring: theirs } => {
+                // The sender may have learned only now that it is not the owner, and may have been wrong before.
+                let agrees = theirs.is_empty() || Ring::owner_by_text(theirs, &id.name) == Some(address);
+                owner == Some(address) && agrees && !self.ownership_transfer.is_transferring(address, id, &ring)
             }
         }
     }

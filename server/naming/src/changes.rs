@@ -19,6 +19,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::model::ServiceId;
 
+/// An empty inbox has room for at most this many services.
+const ROOM_MAX: usize = 1024;
+
 /// The changes of a service since the last read of a subscriber; merged with `|`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Change {
@@ -59,6 +62,17 @@ struct Inbox {
     needs: Box<Needs>,
     pending: Mutex<IndexMap<ServiceId, Change>>,
     wake: Notify,
+}
+
+impl Inbox {
+    /// Takes all entries, and leaves room for as many: a busy node would otherwise grow the table anew for every read.
+    fn take(&self) -> IndexMap<ServiceId, Change> {
+        let mut pending = self.pending.lock();
+        match pending.len() {
+            0 => IndexMap::new(),
+            taken => std::mem::replace(&mut pending, IndexMap::with_capacity(taken.min(ROOM_MAX))),
+        }
+    }
 }
 
 impl fmt::Debug for Inbox {
@@ -136,7 +150,7 @@ impl Changes {
         }
         loop {
             let notified = self.inbox.wake.notified();
-            let taken = std::mem::take(&mut *self.inbox.pending.lock());
+            let taken = self.inbox.take();
             if !taken.is_empty() {
                 self.resting_until = (!self.rest.is_zero()).then(|| Instant::now() + self.rest);
                 return taken.into_iter().collect();

@@ -83,6 +83,11 @@ impl JsonBuffer {
         JsonBuffer { out: Vec::new(), keeps_wide: true }
     }
 
+    /// Makes room for so many more bytes.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.out.reserve(bytes);
+    }
+
     /// Number of bytes so far.
     pub fn len(&self) -> usize {
         self.out.len()

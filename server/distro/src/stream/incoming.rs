@@ -1,38 +1,45 @@
 //! Handles messages of the stream: validates them against the local lists and applies them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::Deserialize;
-use smol_str::SmolStr;
+use smallvec::SmallVec;
 use tandem_common::clock::now_ms;
 use tandem_common::peers;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::instances::received;
 use tandem_naming::model::fingerprint::{Digest, Fingerprint};
 use tandem_naming::model::validate::cluster_name_syntax;
-use tandem_naming::model::{Instance, InstanceKey, ServiceId, ServiceState};
+use tandem_naming::model::{Instance, InstanceKey, Instances, ServiceId, ServiceState};
 
 use super::super::Distro;
 use super::super::merge::{self, Trust};
 use super::super::receive::Sender;
 use super::Answer;
 
+/// A list that mostly has one item, which needs no allocation.
+type Few<T> = SmallVec<[T; 1]>;
+
 /// A message, as it is sent.
 #[derive(Deserialize)]
-pub(super) struct Message {
+pub(super) struct Message<'a> {
     session: String,
     sequence: u64,
-    services: Vec<Entry>,
+    #[serde(borrow)]
+    services: Vec<Entry<'a>>,
 }
 
 /// The list of one service: complete, or as changes to an earlier list.
 #[derive(Deserialize)]
-struct Entry {
-    namespace: SmolStr,
-    name: SmolStr,
-    put: Vec<Instance>,
+struct Entry<'a> {
+    #[serde(borrow)]
+    namespace: Cow<'a, str>,
+    #[serde(borrow)]
+    name: Cow<'a, str>,
+    put: Few<Instance>,
     since: Option<Since>,
     /// Recent removals. In a message of changes, the removals since the last message.
     #[serde(default)]
@@ -62,7 +69,7 @@ struct Since {
     /// Digest of the list after the changes.
     result: Digest,
     /// The records that are no longer in the list, including those that were replaced.
-    removed: Vec<Fingerprint>,
+    removed: Few<Fingerprint>,
 }
 
 /// The current sessions of the peers.
@@ -84,7 +91,7 @@ impl Distro {
     /// # Errors
     /// When the message cannot be parsed.
     pub fn receive_changes(&self, body: &[u8], sender: Sender<'_>) -> Result<Answer, serde_json::Error> {
-        let message: Message = peers::read_json(body)?;
+        let message: Message<'_> = peers::read_json(body)?;
         let address = match sender {
             Sender::Tandem { address, .. } => address,
             Sender::Official => "",
@@ -108,28 +115,29 @@ impl Distro {
 
     /// Whether the service moves from this peer to this node, as far as this node knows. While the ring changes, the
     /// peer may still be the owner. A node that has just started knows no other owner.
-    fn was_responsible(&self, id: &ServiceId, trust: Trust, sender: Sender<'_>) -> bool {
+    fn was_responsible(&self, id: &ServiceId, sender: Sender<'_>) -> bool {
         let Sender::Tandem { address, .. } = sender else { return false };
         let former = self.ownership_transfer.former_owner(&id.name).map(|former| former.address);
-        matches!(trust, Trust::Owner { .. })
+        self.is_from_owner(id, sender)
             || former.is_none_or(|former| former == address || former == self.members.self_address())
     }
 
     /// Applies one entry. Returns false if its changes do not fit the local list.
-    fn take(&self, entry: Entry, sender: Sender<'_>) -> bool {
+    fn take(&self, entry: Entry<'_>, sender: Sender<'_>) -> bool {
         let now = now_ms();
-        let id = ServiceId::new(entry.namespace, entry.name);
-        let put: Vec<Instance> = entry.put.into_iter().map(received).collect();
+        let service = self.registry.find(&entry.namespace, &entry.name);
+        let id = service.as_ref().map_or_else(|| ServiceId::new(entry.namespace, entry.name), |it| it.id().clone());
+        let put: Few<Instance> = entry.put.into_iter().map(received).collect();
         let removals: Vec<_> = entry.removals.into_iter().map(Removal::into_key).collect();
-        let trust = match self.trust(&id, sender) {
-            // A peer with the stream sends its removals.
-            Trust::FormerOwner { .. } => Trust::Copy,
-            trust => trust,
-        };
-        let beats_since = entry.beats_since.filter(|_| self.was_responsible(&id, trust, sender));
+        let beats_since = entry.beats_since.filter(|_| self.was_responsible(&id, sender));
         let Some(since) = entry.since else {
+            let trust = match self.trust(&id, sender) {
+                // A peer with the stream sends its removals.
+                Trust::FormerOwner { .. } => Trust::Copy,
+                trust => trust,
+            };
             self.received(&id);
-            let merged = self.apply(&id, put, removals, trust);
+            let merged = self.apply(&id, put.into_vec(), removals, trust);
             // Noted once more: a message to a peer that was written meanwhile may or may not contain the change.
             self.received(&id);
             if let (Some(since), Some(service)) = (beats_since, self.registry.get(&id)) {
@@ -143,10 +151,11 @@ impl Distro {
             }
             return true;
         };
-        let Some(service) = self.registry.get(&id) else { return false };
+        let Some(service) = service else { return false };
+        let is_from_owner = self.is_from_owner(&id, sender);
         // A service that is being removed is empty, and changes never start from an empty list.
         let applied = self.registry.update(&service, |state| {
-            let applied = apply_changes(state, put, &since, &entry.beats, trust, now);
+            let applied = apply_changes(state, put, &removals, &since, &entry.beats, is_from_owner, now);
             if applied != Applied::Not {
                 // These instances are no longer in the list.
                 merge::remove(state, removals, now);
@@ -182,10 +191,11 @@ enum Applied {
 /// Applies all changes or none.
 fn apply_changes(
     state: &mut ServiceState,
-    put: Vec<Instance>,
+    put: Few<Instance>,
+    removals: &[(InstanceKey, i64)],
     since: &Since,
     beats: &HashMap<Fingerprint, i64>,
-    trust: Trust,
+    is_from_owner: bool,
     now: i64,
 ) -> Applied {
     if !state.has_datum {
@@ -202,7 +212,7 @@ fn apply_changes(
         return Applied::Before;
     }
     // If the list must be merged, changes to it are of no use.
-    if digest != since.base || !matches!(trust, Trust::Owner { .. }) {
+    if digest != since.base || !is_from_owner {
         return Applied::Not;
     }
     let has_duplicates = put.len() > 1 && put.iter().map(Instance::key).collect::<HashSet<_>>().len() < put.len();
@@ -214,29 +224,43 @@ fn apply_changes(
     // Without the records that are only replaced, these are the instances that are no longer in the list.
     let mut gone: BTreeSet<Fingerprint> = since.removed.iter().copied().collect();
     let replaces = |one: &Instance| state.ephemeral.fingerprint(&one.key()).is_none_or(|known| gone.remove(&known));
-    let fits = put.iter().all(replaces)
-        && (gone.is_empty()
-            || state.ephemeral.fingerprinted().filter(|(one, _)| gone.contains(one)).count() == gone.len());
+    let fits = put.iter().all(replaces);
+    let Some(gone) = keys_of(&gone, &state.ephemeral, removals) else { return Applied::Not };
     let usable = |one: &Instance| !one.ip.is_empty() && cluster_name_syntax(&one.cluster_name).is_ok();
     // The sender then sends the whole list, which is merged.
     let removed_here = put.iter().any(|one| state.removals.covers(one));
     if result != since.result || !fits || removed_here || !put.iter().all(usable) {
         return Applied::Not;
     }
-    if !gone.is_empty() {
-        state.ephemeral.retain(|fingerprint, _| !gone.contains(&fingerprint));
-    }
+    state.ephemeral.remove_all(&gone);
     for mut instance in put {
         let key = instance.key();
-        state.ensure_cluster(&key.cluster);
         instance.last_beat = merge::plausible(instance.last_beat, now);
         if let Some(known) = state.ephemeral.get(&key) {
             // As with whole lists, the later beat counts, because this node may have received one itself.
             instance.last_beat = instance.last_beat.max(known.last_beat);
+        } else {
+            // A cluster that has instances is never removed.
+            state.ensure_cluster(&key.cluster);
         }
         state.removals.outdated(&key);
         state.ephemeral.insert(instance);
     }
     state.last_modified = now;
     Applied::Changed
+}
+
+/// The keys of the records with these fingerprints. `None` if the list lacks one of them. The list is searched only if
+/// the removals of the message do not name all of them.
+fn keys_of(
+    fingerprints: &BTreeSet<Fingerprint>,
+    list: &Instances,
+    removals: &[(InstanceKey, i64)],
+) -> Option<HashSet<InstanceKey>> {
+    let is_wanted = |key: &&InstanceKey| list.fingerprint(key).is_some_and(|one| fingerprints.contains(&one));
+    let mut keys: HashSet<_> = removals.iter().map(|(key, _)| key).filter(is_wanted).cloned().collect();
+    if keys.len() < fingerprints.len() {
+        keys.extend(list.fingerprinted().filter(|(one, _)| fingerprints.contains(one)).map(|(_, one)| one.key()));
+    }
+    (keys.len() == fingerprints.len()).then_some(keys)
 }

@@ -1,7 +1,7 @@
 //! Tracks the lists that one peer has, and writes the next message to it.
 //!
 //! For each list it keeps the digest and the number of its next change. The list itself remembers what changed since
-//! ([`tandem_naming::model::Instances`]). It is read at the moment when the message is written.
+//! ([`tandem_naming::model::Instances`]). The list is read at the moment when the message is written.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,6 +13,9 @@ use tandem_naming::registry::Registry;
 use tokio::time::Instant;
 
 use super::Answer;
+
+/// Size of a usual entry in a message, bytes.
+const ENTRY_BYTES: usize = 400;
 
 /// The list of a service that the peer has.
 #[derive(Debug)]
@@ -64,9 +67,9 @@ pub(crate) struct Message {
 /// The result of a message.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The peer applied the message, except for these services. It must get their whole lists.
+    /// The peer applied the message, except for these services, whose whole lists must be sent.
     Applied(Vec<ServiceId>),
-    /// The peer ignored the message, because its session had ended. It must be sent again in the new session.
+    /// The peer ignored the message, because its session had ended. The message must be sent again in the new session.
     Reopened,
 }
 
@@ -96,10 +99,12 @@ impl Outgoing {
         content: impl Fn(&ServiceId) -> Content,
         received: impl Fn(&ServiceId) -> Option<Instant>,
     ) -> (Message, usize) {
-        let mut message = Message::default();
+        let expected = pending.size_hint().0.min(services_max);
+        let mut message = Message { entries: Vec::with_capacity(expected), ..Message::default() };
         let mut settled = 0;
         self.sequence += 1;
         let mut json = JsonBuffer::for_members();
+        json.reserve(expected * ENTRY_BYTES);
         json.raw("{\"session\":").string(&self.session);
         json.raw(&format!(",\"sequence\":{},\"services\":[", self.sequence));
         for id in pending {

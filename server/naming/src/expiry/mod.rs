@@ -306,9 +306,7 @@ impl Expiry {
                     gone.insert(instance.key());
                 }
             });
-            if !gone.is_empty() {
-                state.ephemeral.retain(|_, one| !gone.contains(&one.key()));
-            }
+            state.ephemeral.remove_all(&gone);
             found_unhealthy.retain(|key| state.ephemeral.get(key).is_some_and(|one| !one.healthy));
             state.last_modified = now;
             ((), change)

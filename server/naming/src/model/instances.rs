@@ -19,6 +19,9 @@ use super::{Instance, InstanceId, InstanceKey};
 /// How many changes a list remembers, besides a quarter of its length. A peer that lacks more gets the whole list.
 const CHANGES_MIN: usize = 4;
 
+/// Up to this many instances are removed one by one. For more, building the index of the list anew costs less.
+const SHIFTS_MAX: usize = 8;
+
 /// Every list counts its changes from another number, so that a number never belongs to two lists.
 static LISTS: AtomicU64 = AtomicU64::new(1);
 
@@ -285,6 +288,15 @@ impl Instances {
         Some(removed.instance)
     }
 
+    /// Removes these instances. The others keep their order.
+    pub fn remove_all(&mut self, keys: &HashSet<InstanceKey>) {
+        if keys.len() <= SHIFTS_MAX {
+            keys.iter().for_each(|key| drop(self.shift_remove(key)));
+        } else {
+            self.retain(|_, one| !keys.contains(&one.key()));
+        }
+    }
+
     /// Removes the instances for which `stays` is false.
     pub fn retain(&mut self, mut stays: impl FnMut(Fingerprint, &Instance) -> bool) {
         let mut gone = Vec::new();
@@ -349,6 +361,7 @@ mod tests {
             3 => drop(list.change(&key, |one| one.healthy = !one.healthy)),
             4 => list.change_all(|one| one.enabled = one.port != port),
             5 => list.retain(|_, one| one.port != port),
+            6 => list.remove_all(&(port..port + 6 * i32::from(weight)).map(|it| instance(it, 0).key()).collect()),
             _ => drop(list.beat(&key, 7)),
         }
     }
@@ -356,7 +369,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_list_knows_itself_and_its_last_changes(
-            steps in prop::collection::vec((0..7u8, 0..6i32, 0..3u8), 1..40),
+            steps in prop::collection::vec((0..8u8, 0..6i32, 0..3u8), 1..40),
             seen_after in 0..40usize,
         ) {
             let mut list = Instances::default();

@@ -79,7 +79,8 @@ impl Removals {
 
     /// Removals from sequence number `first` on, each with the last beat that it covers.
     pub fn since(&self, first: u64) -> impl Iterator<Item = (&InstanceKey, i64)> {
-        self.removed.iter().filter(move |(_, known)| known.number >= first).map(|(key, known)| (key, known.until))
+        let earlier = self.removed.partition_point(|_, known| known.number < first);
+        self.removed.get_range(earlier..).into_iter().flatten().map(|(key, known)| (key, known.until))
     }
 
     /// The sequence number of the next removal.
