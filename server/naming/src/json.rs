@@ -99,12 +99,14 @@ impl JsonBuffer {
     }
 
     /// Writes text that is already JSON.
+    #[inline]
     pub fn raw(&mut self, json: &str) -> &mut Self {
         self.out.extend_from_slice(json.as_bytes());
         self
     }
 
     /// Writes bytes that are already JSON.
+    #[inline]
     pub fn raw_bytes(&mut self, json: &[u8]) -> &mut Self {
         self.out.extend_from_slice(json);
         self
@@ -201,6 +203,7 @@ impl JsonBuffer {
     }
 
     /// Writes `true` or `false`.
+    #[inline]
     pub fn bool(&mut self, value: bool) -> &mut Self {
         self.raw(if value { "true" } else { "false" })
     }

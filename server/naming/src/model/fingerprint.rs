@@ -9,13 +9,9 @@ use std::fmt;
 use std::num::NonZeroU64;
 
 use serde::de::{Deserialize, Deserializer, Error as _};
-use smallvec::SmallVec;
 use twox_hash::XxHash3_64;
 
 use super::{Instance, InstanceId, ServiceId, USUAL_ID};
-
-/// The bytes that are hashed. Those of a usual record need no allocation.
-type Hashed = SmallVec<[u8; 256]>;
 
 /// Fingerprint of an instance. It is equal if all replicated fields are equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -24,7 +20,7 @@ pub struct Fingerprint(NonZeroU64);
 impl Fingerprint {
     /// The fingerprint of this record.
     pub fn of(instance: &Instance) -> Self {
-        let mut bytes = Hashed::new();
+        let mut bytes = Vec::with_capacity(256);
         bytes.extend_from_slice(&instance.port.to_le_bytes());
         // All NaN values are equal after replication.
         let weight = if instance.weight.is_nan() { f64::NAN } else { instance.weight };
@@ -53,7 +49,7 @@ impl Fingerprint {
 
     /// The fingerprint of a whole list with this digest.
     pub fn of_list(id: &ServiceId, list: Digest) -> Self {
-        let mut bytes = Hashed::new();
+        let mut bytes = Vec::with_capacity(128);
         append(&mut bytes, id.namespace.as_bytes());
         append(&mut bytes, id.name.as_bytes());
         bytes.extend_from_slice(&(list.count as u64).to_le_bytes());
@@ -67,7 +63,7 @@ impl Fingerprint {
 }
 
 /// Appends a part with its length, so that different records never produce the same bytes.
-fn append(bytes: &mut Hashed, part: &[u8]) {
+fn append(bytes: &mut Vec<u8>, part: &[u8]) {
     let short = u8::try_from(part.len()).unwrap_or(u8::MAX);
     bytes.push(short);
     if short == u8::MAX {
@@ -76,16 +72,10 @@ fn append(bytes: &mut Hashed, part: &[u8]) {
     bytes.extend_from_slice(part);
 }
 
-/// Writes 16 hexadecimal digits. Every replicated change has three such numbers, and `{:016x}` is much slower.
-fn write_hex(formatter: &mut fmt::Formatter<'_>, value: u64) -> fmt::Result {
-    let digits: [u8; 16] = std::array::from_fn(|place| b"0123456789abcdef"[(value >> (60 - 4 * place)) as usize % 16]);
-    formatter.write_str(str::from_utf8(&digits).map_err(|_| fmt::Error)?)
-}
-
 /// The form in messages, for this type and [`Digest`].
 impl fmt::Display for Fingerprint {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_hex(formatter, self.0.get())
+        write!(formatter, "{:016x}", self.0)
     }
 }
 
@@ -134,8 +124,7 @@ impl<'de> Deserialize<'de> for Digest {
 
 impl fmt::Display for Digest {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}-", self.count)?;
-        write_hex(formatter, self.sum)
+        write!(formatter, "{}-{:016x}", self.count, self.sum)
     }
 }
 
