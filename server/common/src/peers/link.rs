@@ -1,7 +1,7 @@
 //! Connections for calls between Tandem nodes, of which a busy node makes thousands a second.
 //!
 //! hyper runs each connection in a task of its own, so a call passes between two tasks several times. Here the calling task
-//! writes the request and reads the answer itself. That saves a twentieth of the processor time of a cluster that takes
+//! writes the request and reads the answer itself. Links save a twentieth of the processor time of a cluster that takes
 //! registrations at full speed.
 
 use std::io;
@@ -91,7 +91,7 @@ pub struct Answer {
     keeps_alive: bool,
 }
 
-/// Reads one answer. Its body has a length, comes in chunks, or ends with the connection.
+/// Reads one answer. The body has a length, comes in chunks, or ends with the connection.
 ///
 /// # Errors
 /// If the answer is malformed, breaks off, or is larger than [`ANSWER_BYTES_MAX`].
