@@ -17,12 +17,11 @@ mod up;
 
 use std::process::ExitCode;
 
-use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
-use crate::{guard, network, spelling};
+use crate::{guard, network};
 
 pub use launch_args::LaunchArgs;
 
@@ -77,16 +76,7 @@ impl Command {
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     end_with_the_reader();
-    let cli = match Cli::try_parse() {
-        Ok(cli) => cli,
-        Err(asked) if !asked.use_stderr() || asked.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            asked.exit()
-        }
-        Err(wrong) => {
-            eprintln!("tandem: {}", spelling::sentence(&wrong));
-            return ExitCode::from(COULD_NOT_RUN);
-        }
-    };
+    let cli: Cli = tandem_cli::parse_or_exit(std::env::args_os());
     if matches!(cli.command, Command::Guard) {
         return exit_code(guard::watch().map(|()| ExitCode::SUCCESS));
     }

@@ -11,11 +11,11 @@ use crate::cluster::reference::cache_dir;
 
 /// The folders of `compat` that commands read.
 static FOLDERS: [(&str, Dir<'_>); 2] = [
-    ("cases", include_dir!("$CARGO_MANIFEST_DIR/../compat/cases")),
-    ("recordings", include_dir!("$CARGO_MANIFEST_DIR/../compat/recordings")),
+    ("cases", include_dir!("$CARGO_MANIFEST_DIR/compat/cases")),
+    ("recordings", include_dir!("$CARGO_MANIFEST_DIR/compat/recordings")),
 ];
 
-const DIFFERENCES: (&str, &str) = ("DIFFERENCES.md", include_str!("../../compat/DIFFERENCES.md"));
+const DIFFERENCES: (&str, &str) = ("DIFFERENCES.md", include_str!("../compat/DIFFERENCES.md"));
 
 /// The given folder, or `compat` of the checkout in which the program runs, or else the program's own copy.
 ///

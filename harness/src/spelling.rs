@@ -1,5 +1,7 @@
 //! Finds the nearest known spelling of an unknown word.
 
+pub use tandem_cli::sentence;
+
 /// The known word that `wrong` was most likely meant to be; nothing when none is near.
 pub fn nearest<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let wrong = wrong.to_lowercase();
@@ -33,21 +35,6 @@ pub fn with_hint(error: impl std::fmt::Display) -> anyhow::Error {
     let place = before.lines().next().map(|it| format!("{}: ", it.trim())).unwrap_or_default();
     let what = told.split(", expected").next().unwrap_or(told);
     anyhow::anyhow!("{place}unknown {what}{hint}")
-}
-
-/// Describes an invalid command line in one sentence, with the likely intention.
-pub fn sentence(error: &clap::Error) -> String {
-    let text = error.to_string();
-    let told = text.lines().map(str::trim).filter(|it| !it.is_empty());
-    let mut sentence = String::new();
-    for line in told.take_while(|it| !it.starts_with("Usage:") && !it.starts_with("For more information")) {
-        match line.strip_prefix("tip: ").map(|tip| tip.rsplit_once(" exists: ").map_or(tip, |(_, right)| right)) {
-            Some(right) if right.starts_with('\'') => sentence.push_str(&format!("; did you mean {right}?")),
-            Some(tip) => sentence.push_str(&format!("; {tip}")),
-            None => sentence.push_str(&format!(" {line}")),
-        }
-    }
-    sentence.trim_start_matches(" error: ").to_owned()
 }
 
 #[cfg(test)]

@@ -15,7 +15,6 @@ use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
 use anyhow::Context;
-use clap::Parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tandem_common::listener;
 use tandem_common::settings::flags::Flags;
@@ -48,14 +47,7 @@ const MALLOC_SETTINGS: [(&str, &str); 2] = [
 ];
 
 fn main() -> ExitCode {
-    let flags = match Flags::try_parse() {
-        Ok(flags) => flags,
-        Err(asked) if !asked.use_stderr() => asked.exit(),
-        Err(wrong) => {
-            eprintln!("tandem-server: {}", one_sentence(&wrong));
-            return ExitCode::from(EXIT_NOT_STARTED);
-        }
-    };
+    let flags: Flags = tandem_cli::parse_or_exit(std::env::args_os());
     // Names or values that are not text are not meant for this program.
     let environment: BTreeMap<_, _> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
@@ -72,21 +64,6 @@ fn main() -> ExitCode {
             ExitCode::from(failure)
         }
     }
-}
-
-/// Describes an invalid command line in one sentence, with the likely intention.
-fn one_sentence(error: &clap::Error) -> String {
-    let text = error.to_string();
-    let told = text.lines().map(str::trim).filter(|it| !it.is_empty());
-    let mut sentence = String::new();
-    for line in told.take_while(|it| !it.starts_with("Usage:") && !it.starts_with("For more information")) {
-        match line.strip_prefix("tip: ").map(|tip| tip.rsplit_once(" exists: ").map_or(tip, |(_, right)| right)) {
-            Some(right) if right.starts_with('\'') => sentence.push_str(&format!("; did you mean {right}?")),
-            Some(tip) => sentence.push_str(&format!("; {tip}")),
-            None => sentence.push_str(&format!(" {line}")),
-        }
-    }
-    sentence.trim_start_matches(" error: ").to_owned()
 }
 
 fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<()> {
@@ -158,6 +135,7 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     node.start().await?;
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
+        commit = tandem_cli::COMMIT,
         address = node.settings.address(),
         grpc_port,
         mode = if node.settings.standalone { "standalone" } else { "cluster" },

@@ -41,7 +41,7 @@ pub(crate) struct Artifact {
 /// A file in `compat/reference`.
 macro_rules! pinned_file {
     ($version:literal, $name:literal) => {
-        include_str!(concat!("../../../compat/reference/", $version, "/", $name))
+        include_str!(concat!("../../compat/reference/", $version, "/", $name))
     };
 }
 

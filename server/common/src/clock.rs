@@ -26,7 +26,7 @@ static JUMPED_AT: AtomicI64 = AtomicI64::new(0);
 
 /// Now, ms since the epoch.
 pub fn now_ms() -> i64 {
-    #[cfg(debug_assertions)]
+    #[cfg(feature = "simulation")]
     if let Some(now) = crate::simulation::now_ms() {
         return now;
     }
@@ -59,9 +59,18 @@ pub fn jumped_at() -> i64 {
     JUMPED_AT.load(Ordering::Relaxed)
 }
 
+/// A random factor between 0.8 and 1.2, which keeps nodes from retrying at the same moment.
+pub fn jitter() -> f64 {
+    #[cfg(feature = "simulation")]
+    if let Some(process) = crate::simulation::current() {
+        return process.jitter();
+    }
+    rand::random_range(0.8..1.2)
+}
+
 /// Compares this clock with the system clock, for ever.
 pub async fn watch() {
-    #[cfg(debug_assertions)]
+    #[cfg(feature = "simulation")]
     if crate::simulation::now_ms().is_some() {
         return std::future::pending().await;
     }

@@ -1,4 +1,5 @@
-//! Bugs that tests plant on purpose, to check that the simulation finds them. Releases contain none.
+//! Bugs that tests plant on purpose, to check that the simulation finds them. Only the feature `simulation` compiles
+//! them.
 
 /// A planted bug in the replication of ephemeral instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,11 +20,11 @@ pub enum Flaw {
     DropsRetry,
 }
 
-#[cfg(debug_assertions)]
+#[cfg(feature = "simulation")]
 pub use crate::simulation::is_broken;
 
 /// Whether a test planted this bug.
-#[cfg(not(debug_assertions))]
+#[cfg(not(feature = "simulation"))]
 pub const fn is_broken(_: Flaw) -> bool {
     false
 }

@@ -9,7 +9,8 @@
 //! - [`telemetry`]: log and metrics
 //! - [`clock`]: the clock for timestamps
 //! - [`java`]: behaviour of Java that is visible on the wire
-//! - `simulation`, [`flaw`]: several nodes in one process, and bugs that tests plant; releases contain neither
+//! - `simulation`, [`flaw`]: several nodes in one process, and bugs that tests plant; only with the feature
+//!   `simulation`
 
 pub mod budget;
 pub mod clock;
@@ -19,7 +20,7 @@ pub mod limits;
 pub mod listener;
 pub mod peers;
 pub mod settings;
-#[cfg(debug_assertions)]
+#[cfg(feature = "simulation")]
 pub mod simulation;
 pub mod tasks;
 pub mod telemetry;

@@ -60,12 +60,12 @@ pub fn on_all_processors<T: Send>(items: Vec<T>, handle: impl Fn(T) + Sync) {
 
 /// Assigns work to the node of the current task. A process is one node, except in simulations, which have several nodes
 /// and stop, pause and kill them separately.
-#[cfg(not(debug_assertions))]
+#[cfg(not(feature = "simulation"))]
 pub fn on_this_node<F: Future>(work: F) -> F {
     work
 }
 
-#[cfg(debug_assertions)]
+#[cfg(feature = "simulation")]
 pub use crate::simulation::on_this_node;
 
 /// The background tasks of one node. Clones share them.

@@ -361,17 +361,9 @@ impl Peer {
         let pause = (RETRY_MIN * 2u32.saturating_pow(self.failures.min(10))).min(self.distro.settings.sync_retry_delay);
         self.failures += 1;
         // Random pauses keep several nodes from calling a returning peer at the same moment.
-        let pause = pause.mul_f64(jitter());
+        let pause = pause.mul_f64(tandem_common::clock::jitter());
         if tokio::time::timeout(pause, self.membership.changed()).await.is_ok() {
             self.failures = 0;
         }
     }
-}
-
-fn jitter() -> f64 {
-    #[cfg(debug_assertions)]
-    if let Some(process) = tandem_common::simulation::current() {
-        return process.jitter();
-    }
-    rand::random_range(0.8..1.2)
 }

@@ -18,6 +18,5 @@ mod membership;
 mod naming_differences;
 mod peer_stream;
 mod process;
-#[cfg(debug_assertions)]
 mod simulation;
 mod wire;

@@ -30,7 +30,7 @@ named! {
 
 macro_rules! sources {
     ($($folder:literal: $($file:literal),+);+) => {
-        vec![$($(($file, include_str!(concat!("../../../../compat/clients/", $folder, "/", $file)).into())),+),+]
+        vec![$($(($file, include_str!(concat!("../../../compat/clients/", $folder, "/", $file)).into())),+),+]
     };
 }
 

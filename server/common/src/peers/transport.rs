@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tower_service::Service as _;
 
 use super::link::{IdleLinks, Link};
-#[cfg(debug_assertions)]
+#[cfg(feature = "simulation")]
 use crate::simulation;
 
 /// How long idle connections are kept. Tomcat may close them after 20 s.
@@ -69,7 +69,7 @@ pub enum AnswerBody {
     /// The body arrives from the network.
     Wire(Incoming),
     /// The whole body, from a simulated node.
-    #[cfg(debug_assertions)]
+    #[cfg(feature = "simulation")]
     Whole(Bytes),
 }
 
@@ -104,7 +104,7 @@ impl PeerHttp {
     /// # Errors
     /// If it does not.
     pub async fn reach(&self, address: &str, limit: Duration) -> Result<(), PeerError> {
-        #[cfg(debug_assertions)]
+        #[cfg(feature = "simulation")]
         if let Some(process) = simulation::current() {
             return process.reach(address, limit).await;
         }
@@ -120,7 +120,7 @@ impl PeerHttp {
     /// # Errors
     /// If there was no answer.
     pub async fn begin(&self, call: Call) -> Result<Response<AnswerBody>, PeerError> {
-        #[cfg(debug_assertions)]
+        #[cfg(feature = "simulation")]
         if let Some(process) = simulation::current() {
             return process.call(call, self.connect_timeout).await;
         }
@@ -142,7 +142,7 @@ impl PeerHttp {
 
     /// Sends a call to a Tandem node over a [`Link`], and returns status and body of the answer.
     pub(super) async fn ask_tandem(&self, call: Call) -> Result<(u16, Bytes), PeerError> {
-        #[cfg(debug_assertions)]
+        #[cfg(feature = "simulation")]
         if let Some(process) = simulation::current() {
             let answer = process.call(call, self.connect_timeout).await?;
             return Ok((answer.status().as_u16(), read(answer.into_body()).await?));
@@ -162,7 +162,7 @@ impl PeerHttp {
 
     /// As [`Self::begin`]. The head of the answer must arrive within `silence` after connecting.
     async fn begin_within(&self, call: Call, silence: Duration) -> Result<Response<AnswerBody>, PeerError> {
-        #[cfg(debug_assertions)]
+        #[cfg(feature = "simulation")]
         if let Some(process) = simulation::current() {
             let answer = timeout(self.connect_timeout + silence, process.call(call, self.connect_timeout)).await;
             return answer.map_err(|_| PeerError::Timeout)?;
@@ -202,11 +202,14 @@ fn request(call: Call) -> Result<Request<Full<Bytes>>, PeerError> {
 /// # Errors
 /// If it breaks off or is larger than [`ANSWER_BYTES_MAX`].
 pub async fn read(body: AnswerBody) -> Result<Bytes, PeerError> {
-    #[cfg(debug_assertions)]
+    #[cfg(feature = "simulation")]
     if let AnswerBody::Whole(body) = body {
         return Ok(body);
     }
-    #[cfg_attr(not(debug_assertions), expect(irrefutable_let_patterns, reason = "only simulated answers are whole"))]
+    #[cfg_attr(
+        not(feature = "simulation"),
+        expect(irrefutable_let_patterns, reason = "only simulated answers are whole")
+    )]
     let AnswerBody::Wire(mut body) = body else {
         return Err(PeerError::Transport("an answer without a body".to_owned()));
     };

@@ -5,12 +5,12 @@ use clap::Parser;
 use super::layers::{Layers, Origin, SettingsError};
 use super::{environment, keys};
 
-/// A Nacos 1.4 node: speaks the client API, the UDP push and, between members, Distro and reports.
+/// A Nacos node for HTTP and gRPC clients: standalone, in a cluster of its own, or as a member of a Nacos 1.4 cluster.
 ///
 /// Takes the official node's own configuration. Later sources win: built-in defaults, HOME/conf/application.properties
 /// and custom.properties, environment variables, flags.
 #[derive(Debug, Clone, Default, Parser)]
-#[command(name = "tandem-server", version, after_long_help = after_help())]
+#[command(name = "tandem-server", version, disable_help_subcommand = true, after_long_help = after_help())]
 pub struct Flags {
     /// Directory with conf/ and data/
     #[arg(long, value_name = "DIR")]
@@ -39,7 +39,7 @@ pub struct Flags {
     /// Log level: error, warn, info, debug, trace, or one per module such as info,tandem_distro=debug
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<String>,
-    /// Ask the running node with these settings, on this host, whether it serves clients; exit with 0 if so
+    /// Check whether the node that runs on this host with these settings is ready; exit with 0 if so
     #[arg(long)]
     pub health: bool,
     /// Set any property, as with java

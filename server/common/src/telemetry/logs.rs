@@ -42,7 +42,9 @@ pub fn start(settings: &LogSettings) {
     let levels: Targets = settings.level.parse().unwrap_or_else(|_| Targets::new().with_default(tracing::Level::INFO));
     let layer = match settings.json {
         true => fmt::layer().json().flatten_event(true).boxed(),
-        false => fmt::layer().with_ansi(std::io::stdout().is_terminal()).boxed(),
+        // The default is colour, unless `NO_COLOR` is set.
+        false if std::io::stdout().is_terminal() => fmt::layer().boxed(),
+        false => fmt::layer().with_ansi(false).boxed(),
     };
     if tracing_subscriber::registry().with(layer.with_filter(levels)).try_init().is_ok() {
         std::panic::set_hook(Box::new(|panic| tracing::error!("panic: {panic}")));

@@ -1,0 +1,69 @@
+//! What the command lines of `tandem` and `tandem-server` share: the version, shell completions, and errors of one
+//! sentence.
+
+use std::ffi::OsString;
+use std::io::Write as _;
+
+use clap::error::ErrorKind;
+use clap::{Arg, Command, Parser, value_parser};
+use clap_complete::Shell;
+
+/// The commit that the program was built from, or `unknown`. `TANDEM_COMMIT` sets it for a build without `.git`.
+pub const COMMIT: &str = env!("COMMIT");
+
+/// What `--version` prints after the name of the program.
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("SHORT_COMMIT"), ")");
+
+/// Exit code for an invalid command line.
+const EXIT_USAGE: i32 = 2;
+
+const COMPLETIONS: &str = "completions";
+
+/// The grammar of a program, with what both programs have in addition.
+pub fn command<P: Parser>() -> Command {
+    let shell = Arg::new("shell").value_name("SHELL").required(true).value_parser(value_parser!(Shell));
+    P::command()
+        .version(VERSION)
+        .subcommand(Command::new(COMPLETIONS).about("Print the completion script for a shell").arg(shell))
+}
+
+/// Parses a command line, which begins with the name of the program. Help, the version, completions and an invalid
+/// command line are printed, and end the process.
+pub fn parse_or_exit<P: Parser>(words: impl IntoIterator<Item = OsString>) -> P {
+    let parsed = command::<P>().try_get_matches_from(words).and_then(|matches| {
+        if let Some(shell) = matches.subcommand_matches(COMPLETIONS).and_then(|it| it.get_one("shell")) {
+            // A reader that has gone, as in `| head`, is no error.
+            let _ = std::io::stdout().write_all(&completions(*shell, command::<P>()));
+            std::process::exit(0);
+        }
+        P::from_arg_matches(&matches)
+    });
+    parsed.unwrap_or_else(|error| {
+        if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+            error.exit();
+        }
+        eprintln!("{}: {}", P::command().get_name(), sentence(&error));
+        std::process::exit(EXIT_USAGE)
+    })
+}
+
+fn completions(shell: Shell, mut command: Command) -> Vec<u8> {
+    let (name, mut script) = (command.get_name().to_owned(), Vec::new());
+    clap_complete::generate(shell, &mut command, name, &mut script);
+    script
+}
+
+/// Describes an invalid command line in one sentence, with the likely intention.
+pub fn sentence(error: &clap::Error) -> String {
+    let text = error.to_string();
+    let told = text.lines().map(str::trim).filter(|it| !it.is_empty());
+    let mut sentence = String::new();
+    for line in told.take_while(|it| !it.starts_with("Usage:") && !it.starts_with("For more information")) {
+        match line.strip_prefix("tip: ").map(|tip| tip.rsplit_once(" exists: ").map_or(tip, |(_, right)| right)) {
+            Some(right) if right.starts_with('\'') => sentence.push_str(&format!("; did you mean {right}?")),
+            Some(tip) => sentence.push_str(&format!("; {tip}")),
+            None => sentence.push_str(&format!(" {line}")),
+        }
+    }
+    sentence.trim_start_matches(" error: ").to_owned()
+}
