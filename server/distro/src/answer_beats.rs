@@ -29,6 +29,7 @@ use tandem_common::clock::now_ms;
 use tandem_common::peers::client::BEATS;
 use tandem_common::peers::{PeerError, read_json};
 use tandem_common::tasks;
+use tandem_common::telemetry::metrics;
 use tandem_naming::expiry::heart_beat_timeout;
 use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::write::beat::{self, BeatAnswer};
@@ -189,5 +190,6 @@ async fn send(distro: &Distro, owner: &str, batch: &[(Named, i64)]) -> Result<Ve
         let [namespace, name, cluster, ip] = [&*id.namespace, &id.name, &key.cluster, &key.ip].map(Cow::Borrowed);
         Beat(namespace, name, cluster, ip, key.port, *at)
     });
+    metrics::writes_forwarded(owner, batch.len());
     distro.client.batch(owner, BEATS, &beats.collect::<Vec<_>>()).await
 }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::WRITES;
+use tandem_common::telemetry::metrics;
 use tokio::sync::oneshot;
 
 use super::Distro;
@@ -156,6 +157,7 @@ async fn send_all(distro: Arc<Distro>, owner: SmolStr) {
 }
 
 async fn send(distro: &Distro, owner: &str, writes: &[Write]) -> Result<Vec<Answered>, PeerError> {
+    metrics::writes_forwarded(owner, writes.len());
     let answered: Vec<Answered> = distro.client.batch(owner, WRITES, writes).await?;
     if answered.len() == writes.len() {
         Ok(answered)

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 mod auth;
+mod command_line;
 mod config;
 mod connection;
 mod container_start;
@@ -18,5 +19,6 @@ mod membership;
 mod naming_differences;
 mod peer_stream;
 mod process;
+mod released;
 mod simulation;
 mod wire;

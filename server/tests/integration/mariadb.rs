@@ -1,4 +1,5 @@
-//! A real MariaDB for tests that need one; they are skipped where it is not installed.
+//! A real MariaDB for tests that need one; they are skipped where it is not installed, or fail with
+//! `TANDEM_REQUIRE_DATABASE=1`.
 
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -25,12 +26,14 @@ impl Drop for MariaDb {
 impl MariaDb {
     /// Why there is none, if so.
     pub(crate) fn start() -> Result<Self, String> {
+        let is_required = std::env::var_os("TANDEM_REQUIRE_DATABASE").is_some_and(|it| it == "1");
         let found = |name: &str| {
             ["/usr/sbin", "/usr/bin", "/usr/local/bin"]
                 .iter()
                 .map(|dir| std::path::Path::new(dir).join(name))
                 .find(|path| path.exists())
                 .ok_or_else(|| format!("no {name} on this machine (Debian: mariadb-server)"))
+                .inspect_err(|why| assert!(!is_required, "TANDEM_REQUIRE_DATABASE=1, but there is {why}"))
         };
         let (install, daemon) = (found("mariadb-install-db")?, found("mariadbd")?);
         let dir = tempfile::tempdir().unwrap();

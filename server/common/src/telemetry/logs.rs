@@ -9,6 +9,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt};
 
+use super::log_targets::with_current_names;
 use crate::settings::keys;
 use crate::settings::{LogSettings, Note};
 
@@ -46,7 +47,7 @@ pub fn start(settings: &LogSettings) {
         false if std::io::stdout().is_terminal() => fmt::layer().boxed(),
         false => fmt::layer().with_ansi(false).boxed(),
     };
-    if tracing_subscriber::registry().with(layer.with_filter(levels)).try_init().is_ok() {
+    if tracing_subscriber::registry().with(layer.with_filter(with_current_names(&levels))).try_init().is_ok() {
         std::panic::set_hook(Box::new(|panic| tracing::error!("panic: {panic}")));
     }
 }

@@ -25,8 +25,9 @@ const SYNC_LAG: &str = "tandem_sync_lag_seconds";
 const SYNC_FAILURES: &str = "tandem_sync_failures_total";
 const SYNC_BYTES: &str = "tandem_sync_bytes_total";
 const SYNC_INSTANCES: &str = "tandem_sync_instances_total";
-const WRITES_FORWARDED: &str = "tandem_writes_forwarded_total";
-const WRITE_BATCHES: &str = "tandem_write_batches_total";
+/// Two counters, each under both of its released names.
+const WRITES_FORWARDED: [&str; 2] = ["tandem_writes_forwarded_total", "tandem_beats_handed_on_total"];
+const WRITE_BATCHES: [&str; 2] = ["tandem_write_batches_total", "tandem_beat_batches_total"];
 const BEATS: &str = "tandem_beats_total";
 const MEMBERS: &str = "tandem_members";
 
@@ -104,8 +105,10 @@ fn describe() {
     describe_counter!(SYNC_FAILURES, "Messages with changes that a peer did not acknowledge");
     describe_counter!(SYNC_BYTES, "Bytes of changes and lists that a peer acknowledged");
     describe_counter!(SYNC_INSTANCES, "Instances in the changes and lists that a peer acknowledged");
-    describe_counter!(WRITES_FORWARDED, "Writes and beats forwarded to the owner in batches, between Tandem nodes");
-    describe_counter!(WRITE_BATCHES, "Batches of forwarded writes and beats");
+    for (writes, batches) in WRITES_FORWARDED.into_iter().zip(WRITE_BATCHES) {
+        describe_counter!(writes, "Writes and heartbeats forwarded to the owner in batches, between Tandem nodes");
+        describe_counter!(batches, "Batches of forwarded writes and heartbeats");
+    }
     describe_counter!(BEATS, "Beats received from clients and from members that forward them");
     describe_gauge!(MEMBERS, "Members by state, as this node sees them");
     for (module, name, value) in MONITORS {
@@ -166,8 +169,13 @@ pub fn sync_sent(peer: &str, bytes: usize, instances: usize) {
 
 /// Counts a batch of writes that is forwarded to a peer.
 pub fn writes_forwarded(peer: &str, writes: usize) {
-    counter!(WRITES_FORWARDED, "peer" => peer.to_owned()).increment(writes as u64);
-    counter!(WRITE_BATCHES, "peer" => peer.to_owned()).increment(1);
+    if HANDLE.get().is_none() {
+        return;
+    }
+    for (of_writes, of_batches) in WRITES_FORWARDED.into_iter().zip(WRITE_BATCHES) {
+        counter!(of_writes, "peer" => peer.to_owned()).increment(writes as u64);
+        counter!(of_batches, "peer" => peer.to_owned()).increment(1);
+    }
 }
 
 /// Counts a message that a peer did not acknowledge.

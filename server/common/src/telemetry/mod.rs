@@ -5,6 +5,7 @@
 //! - [`metrics`]: figures for Prometheus
 //! - `process`: figures of the process
 
+mod log_targets;
 pub mod logs;
 pub mod metrics;
 mod process;

@@ -175,9 +175,10 @@ fn matching(registry: &Registry, query: &PageQuery) -> Vec<Arc<Service>> {
 fn services(html: &mut String, node: &Arc<Node>, query: &PageQuery) {
     let found = matching(&node.registry, query);
     let instances: usize = found.iter().map(|it| it.read().all().count()).sum();
+    let plural = if instances == 1 { "" } else { "s" };
     let _ = writeln!(
         html,
-        "<section><h2>Services <small>{} with {instances} instances</small></h2>\
+        "<section><h2>Services <small>{} with {instances} instance{plural}</small></h2>\
          <form><input type=\"hidden\" name=\"still\" value=\"1\"><input name=\"search\" value=\"{}\"\
          \x20placeholder=\"part of a name\" aria-label=\"Part of a name\">\
          <button>Search</button></form><div class=\"scroll\"><table><thead><tr><th>Service</th><th>Namespace</th>\
