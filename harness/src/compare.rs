@@ -167,7 +167,7 @@ impl Runner<'_> {
 
     async fn conformance(&mut self) -> Result<()> {
         let Some(limit) = self.plan.profile.conformance else { return Ok(()) };
-        self.progress.line("conformance: the same calls at every kind of node");
+        self.progress.line("conformance: the same requests at every kind of node");
         let work = tokio::time::timeout(limit, self.parts.conformance(&self.plan.targets));
         let outcome = tokio::select! {
             outcome = work => outcome,
@@ -180,7 +180,7 @@ impl Runner<'_> {
                     areas.values().for_each(|it| all.merge(it));
                     let judged = all.pass + all.kept + all.fail + all.error;
                     self.progress
-                        .line(&format!("{target} answers {} of {judged} calls as the reference does", all.pass));
+                        .line(&format!("{target} matches the reference in {} of {judged} responses", all.pass));
                 }
                 self.record.conformance(done.conformance, done.skipped);
             }

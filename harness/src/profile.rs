@@ -79,11 +79,11 @@ impl Planned {
 /// The names a user can choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum ProfileName {
-    /// Nine minutes on two idle cores.
+    /// Minutes: a few samples of each measurement, without warm-up.
     Quick,
-    /// 45 minutes for three targets.
+    /// Up to 75 minutes: each target alone, started three times and warmed up.
     Standard,
-    /// About three hours.
+    /// Hours: more samples and rounds, and four fault scenarios.
     Full,
 }
 

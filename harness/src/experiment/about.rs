@@ -20,9 +20,9 @@ pub struct About {
     pub(crate) title: &'static str,
     /// Completes "TARGET … VALUE at p50".
     pub(crate) does: &'static str,
-    /// Word for a smaller value, e.g. `sooner`.
+    /// Word for a smaller value, e.g. `lower`.
     pub(crate) smaller: &'static str,
-    /// Word for a larger value, e.g. `later`.
+    /// Word for a larger value, e.g. `higher`.
     pub(crate) larger: &'static str,
     /// The main statistic of the experiment.
     pub(crate) stat: &'static str,
@@ -38,8 +38,8 @@ impl About {
         name: "",
         title: "",
         does: "",
-        smaller: "sooner",
-        larger: "later",
+        smaller: "lower",
+        larger: "higher",
         stat: "p50",
         shape: Shape::Curve,
         method: "",

@@ -34,7 +34,7 @@ pub const NAME: &str = "burst-convergence";
 pub(crate) const ABOUT: About = About {
     name: NAME,
     title: "Burst convergence",
-    does: "has every node agree after a burst of registrations in",
+    does: "converges after a burst of registrations in",
     shape: Shape::Bars,
     method: "Many instances are registered at once, spread over the nodes. The value is the time from the last \
         acknowledgement until every node shows all of them.",

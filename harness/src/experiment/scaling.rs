@@ -44,11 +44,9 @@ const TRAFFIC_DELAY: Duration = Duration::from_secs(3);
 const SETTLE_LIMIT: Duration = Duration::from_secs(30);
 
 const ABOUT: About = About {
-    smaller: "faster",
-    larger: "slower",
     stat: "p99",
-    method: "The same calls while the number of services, of instances per service, or of nodes grows: latency at a low \
-        rate, then processor time of all nodes together for each 1,000 calls at full speed, and resident memory of each \
+    method: "The same requests while the number of services, of instances per service, or of nodes grows: latency at a low \
+        rate, then CPU time of all nodes together per 1,000 requests at full speed, and resident memory of each \
         node.",
     ..About::TIME
 };

@@ -13,7 +13,7 @@ pub const NAME: &str = "startup";
 pub(crate) const ABOUT: About = About {
     name: NAME,
     title: "Start-up",
-    does: "is ready in",
+    does: "has a start-up time of",
     shape: Shape::Bars,
     method: "From the start of the first process until every node takes writes and they show on all nodes.",
     ..About::TIME
@@ -31,7 +31,7 @@ pub fn observe(cluster: &Cluster) -> Vec<Observation> {
     if !cluster.cpu_seconds.is_empty() {
         let values = Round::of(cluster.cpu_seconds.iter().map(|it| it * 1000.0));
         let mut row = Observation::new(NAME, "ms", values).with("clock", "processor, per node");
-        row.notes.push("the system counts processor time in steps of 10 ms".to_owned());
+        row.notes.push("the system counts CPU time in steps of 10 ms".to_owned());
         observations.push(row);
     }
     observations

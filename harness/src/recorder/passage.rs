@@ -1,4 +1,4 @@
-//! Forwards the consensus port of a member that listens on a single address. The port is opened on the member's public
+//! Forwards the Raft port of a member that listens on a single address. The port is opened on the member's public
 //! address, and the bytes are not parsed.
 
 use std::io::ErrorKind;
@@ -26,7 +26,7 @@ pub(super) async fn run(wire: Wire) {
         Ok(listener) => listener,
         Err(error) if error.kind() == ErrorKind::AddrInUse => return,
         Err(error) => {
-            tracing::warn!(address = %known_as, %error, "cannot open the consensus port of a recorded member");
+            tracing::warn!(address = %known_as, %error, "cannot open the Raft port of a recorded member");
             return;
         }
     };

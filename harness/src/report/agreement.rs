@@ -31,7 +31,7 @@ pub(super) fn table(results: &Results) -> Table {
 
 fn cells(it: &Agreement) -> [String; 6] {
     let mut operations = format::count(it.acknowledged);
-    let unclear = [(it.indefinite, "without a clear answer"), (it.refused, "refused"), (it.left_out, "left out")];
+    let unclear = [(it.indefinite, "without a clear response"), (it.refused, "refused"), (it.left_out, "left out")];
     for (count, what) in unclear.into_iter().filter(|(count, _)| *count > 0) {
         let _ = write!(operations, ", {} {what}", format::count(count));
     }

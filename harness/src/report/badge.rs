@@ -52,7 +52,7 @@ pub(super) fn badges(runs: &[Results]) -> Vec<Badge> {
             badges.push(Badge {
                 name: format!("{}-nacos-{}-api", name_of(&target), slug(&version)),
                 label: format!("Nacos {version} API"),
-                value: format!("{} recorded calls", score::share(&counts)),
+                value: format!("{} recorded requests", score::share(&counts)),
                 level: level(u64::from(counts.pass), score::tried(&counts)),
             });
         }

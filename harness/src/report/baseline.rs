@@ -153,14 +153,14 @@ fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
     same("the profile", &new.run.profile, &old.run.profile)?;
     let judged = old.conformance.as_ref().is_some_and(|it| !it.cases.is_empty());
     if old.ratios.is_empty() && !judged && old.faults.is_empty() && processor_times(old).next().is_none() {
-        let reason = "the baseline holds neither API cases, fault scenarios, ratios nor processor time. Latencies of \
+        let reason = "the baseline holds neither API cases, fault scenarios, ratios nor CPU time. Latencies of \
                       different runs are never compared: measure a second target in both runs";
         return Err(Unaligned(reason.to_owned()));
     }
     // Ratios depend on the machine, answers do not.
     if !old.ratios.is_empty() {
-        same("the processor", &new.run.host.cpu, &old.run.host.cpu)?;
-        same("the number of processors", &new.run.host.cores.to_string(), &old.run.host.cores.to_string())?;
+        same("the CPU", &new.run.host.cpu, &old.run.host.cpu)?;
+        same("the number of cores", &new.run.host.cores.to_string(), &old.run.host.cores.to_string())?;
     }
     let targets = |it: &Results| {
         let mut names: Vec<&str> = it.targets.iter().map(|it| it.target.as_str()).collect();
@@ -343,7 +343,7 @@ fn compare_processor_time(comparison: &mut Comparison, new: &Results, old: &Resu
     for row in processor_times(old) {
         let mut same = processor_times(new).filter(|it| (&it.target, &it.experiment) == (&row.target, &row.experiment));
         let figure = Figure {
-            what: format!("{} processor time per 1,000 calls, {}", row.experiment, row.target),
+            what: format!("{} CPU time per 1,000 requests, {}", row.experiment, row.target),
             before: range(row),
             after: same.next().map(range),
             tolerance: PROCESSOR_TIME_TOLERANCE.max(tolerance),

@@ -37,7 +37,7 @@ pub(super) fn parts(it: &Coverage) -> [String; 3] {
         0 => format!("no {what}"),
         judged => format!("{} of {} {what}", format::count(tally.alike), format::count(judged)),
     };
-    [of(&it.recorded, "recorded calls"), of(&it.field, "field cases"), of(&it.generated, "generated requests")]
+    [of(&it.recorded, "recorded requests"), of(&it.field, "field cases"), of(&it.generated, "generated requests")]
 }
 
 fn tally(outcomes: impl Iterator<Item = Outcome>) -> Tally {
@@ -111,7 +111,7 @@ mod tests {
         ];
         let all = coverage(&results);
         let it = all.iter().find(|it| it.target == "t").unwrap();
-        assert_eq!(coverage_text(it), "1 of 2 recorded calls; 1 of 2 field cases; 98 of 100 generated requests");
+        assert_eq!(coverage_text(it), "1 of 2 recorded requests; 1 of 2 field cases; 98 of 100 generated requests");
         assert_eq!(it.recorded.kept, 1);
         results.random.clear();
         assert!(coverage_text(&coverage(&results)[0]).ends_with("; no generated requests"));

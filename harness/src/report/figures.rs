@@ -8,7 +8,7 @@ use indexmap::IndexSet;
 use super::catalogue;
 use super::format;
 use crate::experiment::about::{About, Shape};
-use crate::experiment::load::MEASURE;
+use crate::experiment::load::{MEASURE, PROCESSOR_TIME_OF};
 use crate::results::{Measurement, Ratio, Results};
 use crate::stats::{Distribution, Round, Variant};
 
@@ -78,11 +78,13 @@ impl Standing {
         (self.value > 1.0) == catalogue::larger_is_better(unit)
     }
 
-    /// The ratio as a factor above one with its interval and its word: `650`, `610–700`, `sooner`. Without a clear
+    /// The ratio as a factor above one with its interval and its word: `650`, `610–700`, `lower`. Without a clear
     /// difference, the ratio stays as it is and has no word.
     pub(super) fn parts(&self, group: &Group) -> (String, String, Option<&'static str>) {
-        let (smaller, larger) =
-            if group.unit == "1/s" { ("less", "more") } else { (group.experiment.smaller, group.experiment.larger) };
+        let (smaller, larger) = match group.unit.as_str() {
+            "1/s" => ("lower", "higher"),
+            _ => (group.experiment.smaller, group.experiment.larger),
+        };
         let (word, [value, low, high]) = match (self.clear(), self.value < 1.0) {
             (false, _) => (None, [self.value, self.low, self.high]),
             (true, true) => (Some(smaller), [1.0 / self.value, 1.0 / self.high, 1.0 / self.low]),
@@ -91,10 +93,10 @@ impl Standing {
         (format::factor(value), format!("{}–{}", format::factor(low), format::factor(high)), word)
     }
 
-    /// `650 times sooner than X (interval 610–700)`.
+    /// `650× lower than X (interval 610–700)`.
     pub(super) fn words(&self, group: &Group, reference: &str) -> String {
         match self.parts(group) {
-            (value, interval, Some(word)) => format!("{value} times {word} than {reference} (interval {interval})"),
+            (value, interval, Some(word)) => format!("{value}× {word} than {reference} (interval {interval})"),
             (value, interval, None) => {
                 format!("no measurable difference from {reference} (ratio {value}, interval {interval})")
             }
@@ -193,6 +195,14 @@ impl Group {
     /// The figure `stat` of `target` with its unit.
     pub(super) fn shown(&self, target: &str, stat: &str) -> String {
         self.of(target).map_or_else(|| format::NONE.to_owned(), |it| it.shown(stat, &self.unit))
+    }
+
+    /// [`Group::shown`] with the number of failed requests.
+    pub(super) fn cell(&self, target: &str, stat: &str) -> String {
+        match self.of(target).map_or(0, |it| it.errors) {
+            0 => self.shown(target, stat),
+            errors => format!("{}, {errors} failed", self.shown(target, stat)),
+        }
     }
 
     /// Variant and statistic, e.g. `rate 500/s, p99`.
@@ -304,28 +314,41 @@ pub(super) struct Row {
 
 /// The figures of all targets, two statistics per measurement.
 pub(super) fn table<'a>(groups: impl Iterator<Item = &'a Group>, targets: &[String]) -> Vec<Row> {
-    let cell = |group: &Group, target: &String, stat: &str| {
-        let Some(series) = group.of(target) else { return format::NONE.to_owned() };
-        let value = series.shown(stat, &group.unit);
-        if series.errors == 0 { value } else { format!("{value}, {} failed", series.errors) }
-    };
     let rows = groups.flat_map(|group| {
         // For a few values, the 99th percentile equals the maximum.
         let stats = if group.shape() == Shape::Curve { ["p50", "p99"] } else { ["p50", "max"] };
         stats.map(|stat| Row {
             title: group.title(),
             stat,
-            cells: targets.iter().map(|target| cell(group, target, stat)).collect(),
+            cells: targets.iter().map(|target| group.cell(target, stat)).collect(),
         })
     });
     rows.collect()
 }
 
+/// Labels of `results.json` that reports word differently, with their values.
+const LABELS: [(&str, &str, &str); 11] = [
+    ("clock", "wall", "wall time"),
+    ("clock", "processor, per node", "CPU time per node"),
+    ("from", "first request", "from the first request"),
+    ("heartbeats", "latency", "heartbeat latency"),
+    ("mode", "saturation", "saturation"),
+    ("processor", "of all nodes", "CPU usage of all nodes"),
+    (PROCESSOR_TIME_OF, "servers", "server CPU time per 1,000 requests"),
+    (PROCESSOR_TIME_OF, "generator", "generator CPU time per 1,000 requests"),
+    ("responsible", "writer", "written at the owner"),
+    ("state", "idle and empty", "idle and empty"),
+    ("state", "at the end of a round", "after load"),
+];
+
 /// `rate 500/s, service size 10` from `{"rate":"500/s","service_size":"10"}`.
 pub(super) fn variant_words(variant: &BTreeMap<String, String>) -> String {
-    let words: Vec<String> =
-        variant.iter().map(|(key, value)| format!("{} {value}", key.replace(['_', '-'], " "))).collect();
-    words.join(", ")
+    let words = variant.iter().map(|(key, value)| match LABELS.iter().find(|it| it.0 == key && it.1 == value) {
+        Some((.., words)) => (*words).to_owned(),
+        None if key == "connections" => format!("{value} connections"),
+        None => format!("{} {value}", key.replace(['_', '-'], " ")),
+    });
+    words.collect::<Vec<_>>().join(", ")
 }
 
 /// All targets in the results: the declared targets first, then targets that only occur in measurements or cases.

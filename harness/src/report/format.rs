@@ -189,10 +189,10 @@ pub fn one_line(text: &str, limit: usize) -> String {
 
 /// The first `limit` lines, shortened, and the number of the others. `all` is the number of all lines, where that is more
 /// than are given.
-pub(super) fn first_lines(lines: &[String], limit: usize, all: usize) -> Vec<String> {
+pub(super) fn first_lines(lines: &[impl AsRef<str>], limit: usize, all: usize) -> Vec<String> {
     let more = lines.len().max(all).saturating_sub(limit);
     let more = (more > 0).then(|| format!("… and {} more", count(more as u64)));
-    lines.iter().take(limit).map(|it| one_line(it, 400)).chain(more).collect()
+    lines.iter().take(limit).map(|it| one_line(it.as_ref(), 400)).chain(more).collect()
 }
 
 /// Description of the run's machine on one line.
@@ -200,7 +200,7 @@ pub(super) fn host(host: &Host) -> String {
     format!(
         "{}, {}, {}, Linux {}",
         host.cpu,
-        plural(host.cores as u64, "processor", "processors"),
+        plural(host.cores as u64, "core", "cores"),
         value(host.memory_bytes as f64, "bytes"),
         host.kernel
     )

@@ -9,7 +9,7 @@ use super::terminal::aligned;
 use crate::results::{Hostile, Results};
 
 /// Description of the method.
-pub(super) const METHOD: &str = "One host attacks a node while a client from another one goes on with beats, lists and \
+pub(super) const METHOD: &str = "One host attacks a node while a client from another one goes on with heartbeats, lists and \
                                  changes at 50 calls per second. The figures are what that client saw, from the beginning \
                                  of the attack until the node was normal again; a failed call counts with 3 s. Real Nacos \
                                  is shown and not judged.";

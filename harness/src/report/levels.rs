@@ -12,12 +12,12 @@ use crate::conformance::difference::REFUSED;
 use crate::results::{CaseResult, Conformance, Level, Outcome, Tally};
 
 /// Description of the three levels for readers.
-pub(super) const METHOD: &str = "Recorded calls answered as the reference does, looked at ever more closely. Meaning: a \
+pub(super) const METHOD: &str = "Responses that equal those of the reference, at three levels. Meaning: a \
     client would notice nothing. Text: the same status and body, to the byte. Wire: headers, framing and reason phrase \
     as well.";
 
 /// Description of the list of reasons.
-pub(super) const ORDER: &str = "What official clients notice comes first. \"Wins\" is the number of calls that are alike \
+pub(super) const ORDER: &str = "What official clients notice comes first. \"Wins\" is the number of responses that match \
     as soon as this difference alone is gone.";
 
 /// Maximum number of example ids per reason.
@@ -127,7 +127,7 @@ impl Levels {
     pub(super) fn rows(&self) -> Vec<(&'static str, [String; 3])> {
         let rows = [
             ("official clients", &self.clients),
-            ("official clients, to be refused", &self.refused),
+            ("official clients, to be rejected", &self.refused),
             ("consoles, operators, members", &self.others),
         ];
         rows.into_iter().filter(|(_, it)| it[0].judged > 0).map(|(who, it)| (who, it.each_ref().map(share))).collect()
@@ -138,7 +138,7 @@ impl Levels {
         let line = |(who, cells): (&str, [String; 3])| {
             let cells: Vec<_> =
                 Level::ALL.iter().zip(cells).map(|(it, cell)| format!("{} {cell}", it.name())).collect();
-            format!("calls of {who}: {}", cells.join(", "))
+            format!("requests of {who}: {}", cells.join(", "))
         };
         self.rows().into_iter().map(line).collect()
     }
@@ -162,7 +162,7 @@ impl Reason {
 
     /// `meaning, wins 190: GET /nacos/v1/ns/instance/list: no `hosts.port` (in 212 calls, e.g. A012, A013)`.
     pub fn text(&self) -> String {
-        let calls = format::plural(self.cases as u64, "call", "calls");
+        let calls = format::plural(self.cases as u64, "request", "requests");
         let (level, wins, examples) = (self.level.name(), self.wins, self.examples.join(", "));
         format!("{level}, wins {wins}: {} (in {calls}, e.g. {examples})", self.place_and_what())
     }
@@ -205,9 +205,9 @@ mod tests {
         let counts = "meaning 3 of 4 (75 %), text 2 of 4 (50 %), wire 1 of 4 (25 %)";
         let others = "meaning 0 of 1 (0 %), text 0 of 1 (0 %), wire 0 of 1 (0 %)";
         let rows = [
-            format!("calls of official clients: {counts}"),
-            "calls of official clients, to be refused: meaning 1 of 1 (100 %), text 1 of 1 (100 %), wire 1 of 1 (100 %)".into(),
-            format!("calls of consoles, operators, members: {others}"),
+            format!("requests of official clients: {counts}"),
+            "requests of official clients, to be rejected: meaning 1 of 1 (100 %), text 1 of 1 (100 %), wire 1 of 1 (100 %)".into(),
+            format!("requests of consoles, operators, members: {others}"),
         ];
         assert_eq!(all.text(), rows);
         let reasons: Vec<_> = all.reasons.iter().map(Reason::text).collect();

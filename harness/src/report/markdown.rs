@@ -79,7 +79,7 @@ fn head(out: &mut String, results: &Results, score: Option<&Score<'_>>) {
     let names: Vec<String> = figures::target_names(results).iter().map(|it| escape(it)).collect();
     let _ = writeln!(out, "# Tandem: {}\n", names.join(", "));
     for warning in verdict::warnings(results, score) {
-        let _ = writeln!(out, "> **Careful.** {}\n", escape(&warning));
+        let _ = writeln!(out, "> **Warning.** {}\n", escape(&warning));
     }
     let host = format::host(&run.host);
     let what = format!(
@@ -205,7 +205,7 @@ fn areas(out: &mut String, results: &Results, score: &Score<'_>) {
     let mut rows: Vec<_> =
         score.areas.iter().map(|(area, it)| row(&escape(area), it.iter().map(cell).collect())).collect();
     rows.push(row(
-        "**all recorded calls**",
+        "**all recorded requests**",
         (0..score.targets.len()).map(|column| cell(&score.total(column))).collect(),
     ));
     rows.push(row("**field cases**", score.targets.iter().map(field).collect()));
@@ -222,7 +222,7 @@ fn by_level(out: &mut String, results: &Results) {
         return;
     }
     let _ = writeln!(out, "{}\n", levels::METHOD);
-    let columns = [("Target", false), ("Calls of", false), ("Meaning", true), ("Text", true), ("Wire", true)];
+    let columns = [("Target", false), ("Requests of", false), ("Meaning", true), ("Text", true), ("Wire", true)];
     let rows = all.iter().flat_map(|it| it.rows().into_iter().map(|row| (&it.target, row)));
     let row = |(target, (who, cells)): (&String, (&str, [String; 3]))| {
         [target.clone(), who.to_owned()].into_iter().chain(cells).collect()

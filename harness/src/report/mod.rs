@@ -21,12 +21,14 @@
 //!   - `hostile`: attacks and their effect on a normal client
 //! - `verdict`: the sentences at the top
 //! - `baseline`: comparison with an earlier run
-//! - `html`, `plot`, `markdown`, `junit`: the report formats; `terminal`: the summary at the end of a run
+//! - `html`, `plot`, `markdown`, `junit`: the report formats
+//! - `brief`, `terminal`: the headline figures, or all of them, at the end of a run
 //! - `site`, `badge`: a folder with many runs for publication
 
 mod agreement;
 mod badge;
 mod baseline;
+mod brief;
 mod catalogue;
 mod clients;
 mod coverage;
@@ -58,6 +60,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 
 pub use baseline::{Comparison, Move, Unaligned, against};
+pub use brief::brief;
 pub use clients::clients_text;
 pub use coverage::{coverage, coverage_of, coverage_text};
 pub use format::one_line;
@@ -65,7 +68,7 @@ pub use hostile::hostile_text;
 pub use levels::levels_of;
 pub use random::random_text;
 pub use schema::schema;
-pub use site::{Published, publish};
+pub use site::{Published, publish, reservations};
 pub use store::{RESULTS_FILE, load, write_results};
 pub use terminal::summary;
 

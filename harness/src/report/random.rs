@@ -16,7 +16,7 @@ pub(super) fn table(results: &Results) -> Table {
             ("Target", false),
             ("Verdict", false),
             ("Operations", false),
-            ("Answers compared", true),
+            ("Responses compared", true),
             ("Sequences that differ", true),
             ("Kept on purpose", false),
             ("Seed", true),
@@ -31,7 +31,7 @@ fn cells(it: &Random) -> [String; 7] {
     [
         it.target.clone(),
         outcome(it).to_owned(),
-        format!("{} calls in {sequences}", format::count(it.operations)),
+        format!("{} requests in {sequences}", format::count(it.operations)),
         format::count(it.compared),
         format::count(it.differing),
         if kept.is_empty() { format::NONE.to_owned() } else { kept.join(", ") },
@@ -63,7 +63,7 @@ fn outcome(it: &Random) -> &'static str {
 pub fn random_text(it: &Random) -> String {
     let [target, outcome, operations, compared, _, kept, seed] = cells(it);
     format!(
-        "{target} beside {}: {operations}, {compared} answers compared, {} differ without excuse; kept on \
+        "{target} beside {}: {operations}, {compared} responses compared, {} differ without excuse; kept on \
          purpose: {kept}; seen once and not again: {}; cut short: {}; seed {seed}; {}\nverdict: {outcome}",
         it.reference,
         format::plural(it.differing, "sequence", "sequences"),
@@ -82,7 +82,7 @@ mod tests {
         let run = Random { sequences: 2, operations: 80, ..Random::default() };
         assert_eq!(outcome(&run), "pass");
         assert_eq!(outcome(&Random::default()), "error");
-        assert_eq!(outcome(&Random { errors: vec!["no answer".to_owned()], ..run.clone() }), "error");
+        assert_eq!(outcome(&Random { errors: vec!["no response".to_owned()], ..run.clone() }), "error");
         assert_eq!(outcome(&Random { differing: 1, ..run.clone() }), "fail");
         assert!(random_text(&run).ends_with("verdict: pass"));
     }

@@ -172,12 +172,12 @@ pub(super) fn share(counts: &Counts) -> String {
     format!("{} of {}", format::count(u64::from(counts.pass)), format::count(tried(counts)))
 }
 
-/// `4 differ, 3 could not be judged, 7 kept differences, 2 not tried`; empty when everything passed.
+/// `4 differ, 3 could not be judged, 7 differ on purpose, 2 not tried`; empty when everything passed.
 pub(super) fn shortfall(counts: &Counts) -> String {
     let parts = [
         (counts.fail, "differ", "differs"),
         (counts.error, "could not be judged", "could not be judged"),
-        (counts.kept, "kept differences", "kept difference"),
+        (counts.kept, "differ on purpose", "differs on purpose"),
         (counts.skip, "not tried", "not tried"),
     ];
     let words: Vec<String> = parts

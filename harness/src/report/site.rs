@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 
 use super::html::site as pages;
-use super::{badge, store};
+use super::{badge, store, verdict};
 use crate::results::Results;
 
 /// Folder of the published runs.
@@ -66,6 +66,16 @@ pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
     // Written last, because this page links to all others.
     write(dir, pages::OVERVIEW, &pages::overview(&all, &badges)?)?;
     Ok(Published { index: dir.join(pages::OVERVIEW), runs: all.len() })
+}
+
+/// The reasons why the figures of a run are weak or cannot be repeated. Empty for a run that is fit to be published.
+pub fn reservations(results: &Results) -> Vec<String> {
+    let mut reasons = verdict::warnings(results, None);
+    let commit = &results.run.git_commit;
+    if commit == "unknown" || commit.ends_with("-dirty") {
+        reasons.push("The run names no clean commit, so it cannot be repeated.".to_owned());
+    }
+    reasons
 }
 
 /// The published runs, newest first.

@@ -46,7 +46,7 @@ pub(super) fn verdicts(results: &Results, groups: &[Group], score: Option<&Score
                 generated(results, &target),
                 attacks(results, &target),
                 faults(results, &target),
-                is_reference.then(|| "is what the others are compared with".to_owned()),
+                is_reference.then(|| "is the reference".to_owned()),
             ]
             .into_iter()
             .flatten()
@@ -91,16 +91,16 @@ fn answers(results: &Results, score: Option<&Score<'_>>, target: &str) -> Option
     };
     let meaning = levels::levels_of(target, conformance).and_then(|it| it.meaning());
     let mut words = match meaning {
-        _ if conformance.reference == target => format!("repeats its own answer in {share}"),
-        None => format!("answers {share} as {} does", conformance.reference),
+        _ if conformance.reference == target => format!("repeats its own response in {share}"),
+        None => format!("matches {} in {share}", conformance.reference),
         Some(meaning) => format!(
-            "answers {meaning} calls of official clients so that they notice no difference from {}; it answers {share} \
-             to the byte",
+            "is equivalent to {} in {meaning} requests of official clients; it matches it byte for byte in \
+             {share}",
             conformance.reference
         ),
     };
     if conformance.informative.iter().any(|it| it == target) {
-        words.push_str(": another version, held to nothing");
+        words.push_str(": another version, shown for information");
         return Some(words);
     }
     let shortfall = score::shortfall(&counts);
@@ -116,10 +116,10 @@ fn agreement(results: &Results, target: &str) -> Option<String> {
     let after = format!("after {} random operations", format::count(it.acknowledged));
     Some(match (it.outcome, it.agreed_after_ms) {
         (Outcome::Error | Outcome::Skip, _) => format!("could not be judged on whether its nodes agree {after}"),
-        (_, None) => format!("does not have its nodes agree {after}"),
-        (Outcome::Pass, Some(ms)) => format!("has all nodes agree within {} {after}", format::value(ms, "ms")),
+        (_, None) => format!("does not converge {after}"),
+        (Outcome::Pass, Some(ms)) => format!("converges within {} {after}", format::value(ms, "ms")),
         (Outcome::Fail | Outcome::Kept, Some(_)) => {
-            format!("has not all nodes hold the same {after}: see what was wrong")
+            format!("has nodes that differ {after}")
         }
     })
 }
@@ -127,12 +127,9 @@ fn agreement(results: &Results, target: &str) -> Option<String> {
 /// Whether generated sequences of calls found a difference.
 fn generated(results: &Results, target: &str) -> Option<String> {
     let it = results.random.iter().find(|it| it.target == target)?;
-    let among = format!("{} generated calls", format::count(it.operations));
+    let among = format!("{} generated requests", format::count(it.operations));
     Some(match it.differing {
-        0 => format!(
-            "answers {among} in {} as the reference does",
-            format::plural(it.sequences, "sequence", "sequences")
-        ),
+        0 => format!("matches the reference in {among} of {}", format::plural(it.sequences, "sequence", "sequences")),
         differing => {
             format!("differs in {} among {among}", format::plural(differing, "sequence", "sequences"))
         }
@@ -144,7 +141,7 @@ fn attacks(results: &Results, target: &str) -> Option<String> {
     let made: Vec<_> = results.hostile.iter().filter(|it| it.target == target).collect();
     let judged = made.first()?.outcome.is_some();
     let (does, held) = match judged {
-        true => ("serves others well during", made.iter().filter(|it| it.outcome == Some(Outcome::Pass)).count()),
+        true => ("keeps serving clients during", made.iter().filter(|it| it.outcome == Some(Outcome::Pass)).count()),
         false => ("survives", made.iter().filter(|it| it.survived).count()),
     };
     Some(format!("{does} {held} of {}", format::plural(made.len() as u64, "attack", "attacks")))
@@ -159,7 +156,7 @@ fn faults(results: &Results, target: &str) -> Option<String> {
     let held = of_target.iter().filter(|it| it.outcome == Outcome::Pass).count() as u64;
     let unknown = of_target.iter().filter(|it| matches!(it.outcome, Outcome::Error | Outcome::Skip)).count() as u64;
     let mut words =
-        format!("holds in {} of {} fault scenarios", format::count(held), format::count(of_target.len() as u64));
+        format!("passes {} of {} fault scenarios", format::count(held), format::count(of_target.len() as u64));
     if unknown > 0 {
         words.push_str(&format!(", {} could not be judged", format::count(unknown)));
     }
@@ -186,7 +183,7 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
     }
     if run.load.cpu_steal_share > STEAL_SHARE_MAX {
         warnings.push(format!(
-            "Other virtual machines took {} of the processor time.",
+            "Other virtual machines took {} of the CPU time.",
             format::percent((run.load.cpu_steal_share * 1000.0) as u64, 1000)
         ));
     }
@@ -194,14 +191,18 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
         warnings.push(format!(
             "The machine was busy before the run began: load average {} on {}.",
             format::number(run.load.load_average_before),
-            format::plural(run.host.cores as u64, "processor", "processors")
+            format::plural(run.host.cores as u64, "core", "cores")
         ));
+    }
+    let has_jvm = results.targets.iter().any(|it| it.nodes.iter().all(|node| node.kind == "nacos"));
+    if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
+        warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile standard.".to_owned());
     }
     if let Some(conformance) = &results.conformance
         && conformance.reference.starts_with("recordings")
     {
         warnings.push(format!(
-            "The real server was not there: answers were compared with {}, not with a live reference.",
+            "Real Nacos was not available: responses were compared with {}, not with a live reference.",
             conformance.reference
         ));
     }

@@ -28,7 +28,7 @@ impl std::fmt::Display for By {
             Self::Answers(level) => write!(f, "conformance ({})", level.name()),
             Self::Expectations => f.write_str("expectations"),
             Self::Baseline => f.write_str("baseline (answers)"),
-            Self::ProcessorTime => f.write_str("baseline (processor time)"),
+            Self::ProcessorTime => f.write_str("baseline (CPU time)"),
         }
     }
 }
@@ -187,7 +187,7 @@ pub(super) static BUGS: [Bug; 17] = [
         flaw: Flaw::Pretend(500, ""),
     },
     Bug {
-        what: "a query takes the processor time of three",
+        what: "a query takes the CPU time of three",
         by: By::ProcessorTime,
         nodes: ALL,
         requests: &["GET "],

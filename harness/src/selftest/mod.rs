@@ -66,7 +66,7 @@ pub async fn run(compat: &Path, options: &LaunchOptions, only: &str) -> Result<V
     let mut trials = vec![Trial { bug: None, complaints: Vec::new() }];
     // Processor time is measured alone, the rest side by side.
     for bug in costly {
-        options.progress.status("measuring processor time");
+        options.progress.status("measuring CPU time");
         add(&mut trials, &[bug], costs::complaints(&node, bug).await?);
     }
     options.progress.status("running all other bugs side by side");

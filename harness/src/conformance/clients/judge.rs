@@ -133,7 +133,7 @@ fn verdict(visit: &Visit, reference: Option<&Visit>, step: &Step) -> (Outcome, S
         Err(unable) => return (unable.outcome, unable.reason.clone()),
     };
     if visit.with_logins && [BEATS, ACKS.name, NOTHING_LEFT.name].contains(&step.name) {
-        return (Outcome::Skip, "the harness does not look at servers with logins".to_owned());
+        return (Outcome::Skip, "the harness does not look at servers with authentication".to_owned());
     }
     match step.name {
         name if name == PUSH.name => push(visit),

@@ -40,12 +40,12 @@ pub const NAME: &str = "agreement-latency";
 pub(crate) const ABOUT: About = About {
     name: NAME,
     title: "Agreement after random operations",
-    does: "has all nodes agree after random operations in",
+    does: "converges after random operations in",
     shape: Shape::Bars,
-    method: "Clients register, change, beat, deregister and let expire, at random and at every node, each instance \
-        in order and many at once. The value is the time from the last acknowledgement until every node's whole \
-        content, the lists it replicates and those it serves, is the same and is what the clients were told. It \
-        is then watched for two verify rounds; agreement that does not stay gives no value.",
+    method: "Clients register, update, send heartbeats, deregister and let instances expire, at random and at every \
+        node. The value is the time from the last acknowledgement until all nodes replicate and serve the same lists, \
+        and these match what was acknowledged. The nodes are then watched for two rounds of checksums; agreement that \
+        does not last gives no value.",
     ..About::TIME
 };
 

@@ -33,8 +33,8 @@ pub(crate) const ABOUT: About = About {
     does: "shows a change at another node in",
     method: "For every node, every other and every node that may be responsible for the service: the clock starts \
         at the acknowledgement of the change, for `unhealthy` and `expired` at that of the last heartbeat (which \
-        counts for two seconds, and whose instance is removed after three), and stops when a look at the other \
-        node, every 25 ms, first shows it right.",
+        counts for two seconds, and whose instance is removed after three), and stops when a query at the other \
+        node, every 25 ms, first shows it.",
     ..About::TIME
 };
 

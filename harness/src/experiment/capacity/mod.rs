@@ -55,12 +55,12 @@ pub(crate) const ABOUT: About = About {
 pub(crate) const ABOUT_AT_SIZE: About = About {
     name: AT_SIZE,
     title: "Live instances",
-    does: "answers heartbeats of live instances in",
+    does: "has a heartbeat latency of",
     smaller: "less",
     larger: "more",
     stat: "p99",
     method: "At each number of instances that the search for the capacity tried: latency of the heartbeats from the \
-        moment they were due, processor time of all nodes together, and resident memory of each node.",
+        moment they were due, CPU time of all nodes together, and resident memory of each node.",
     ..About::TIME
 };
 

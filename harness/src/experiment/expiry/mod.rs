@@ -51,7 +51,7 @@ pub(crate) const ABOUT: About = About {
     title: "Expiry and health",
     does: "shows a change of health in",
     method: "Instances stop sending heartbeats at staggered times, and ports that the servers check are closed and \
-        opened. The clock starts at the last acknowledged beat, or when the port was closed or opened, and stops \
+        opened. The clock starts at the last acknowledged heartbeat, or when the port was closed or opened, and stops \
         when a read of a node's true health or a pushed list first shows the change.",
     ..About::TIME
 };

@@ -38,17 +38,18 @@ use crate::stats::Round;
 pub(crate) const SYNC: About = About {
     name: "sync-latency",
     title: "Sync latency",
-    does: "makes an acknowledged write visible on the other nodes in",
+    does: "has a sync latency of",
     method: "An instance is registered at one node. The clock starts when that node acknowledges it and stops, for \
-        each other node apart, when a query there first shows it.",
+        each other node, when a query there first shows it.",
     ..About::TIME
 };
 pub(crate) const DEREGISTER: About = About {
     name: "deregister-latency",
     title: "Deregister latency",
-    does: "removes a deregistered instance from the other nodes in",
+    does: "has a deregister latency of",
     method: "An instance that every node shows is deregistered at one node. The clock starts at the \
-        acknowledgement and stops, for each other node apart, when a query there no longer shows it.",
+        acknowledgement and stops, for \
+        each other node, when a query there no longer shows it.",
     ..About::TIME
 };
 pub(crate) const READ_AFTER_WRITE: About = About {
@@ -56,25 +57,25 @@ pub(crate) const READ_AFTER_WRITE: About = About {
     title: "Reads after persistent writes",
     does: "shows an acknowledged persistent write in",
     method: "A persistent instance of a fresh service is registered at one node. The clock starts at the \
-        acknowledgement and stops, for the node written to and for each other apart, when a query there first \
+        acknowledgement and stops, for the node written to and for each other node, when a query there first \
         shows it.",
     ..About::TIME
 };
 pub(crate) const PUSH: About = About {
     name: "push-latency",
     title: "Push latency",
-    does: "pushes a change to subscribers in",
+    does: "has a push latency of",
     method: "A subscriber of every node listens for UDP pushes. The clock starts when a registration is \
-        acknowledged and stops when a packet that lists the instance is in hand, at the node written to and at the \
+        acknowledged and stops when a packet that lists the instance arrives, at the node written to and at the \
         others.",
     ..About::TIME
 };
 pub(crate) const PUSH_GRPC: About = About {
     name: "grpc-push-latency",
     title: "Push latency of gRPC clients",
-    does: "tells a change to subscribers that speak gRPC in",
-    method: "A subscriber of every node has a gRPC connection, as clients from 2.0 on. The clock starts when a \
-        registration over HTTP is acknowledged and stops when a message that lists the instance is in hand, at the node \
+    does: "has a gRPC push latency of",
+    method: "A subscriber of every node has a gRPC connection, as Nacos 2.x clients do. The clock starts when a \
+        registration over HTTP is acknowledged and stops when a message that lists the instance arrives, at the node \
         written to and at the others.",
     ..About::TIME
 };

@@ -78,7 +78,7 @@ struct Board<'a> {
 pub(super) fn page(runs: &[Results]) -> Page {
     Page {
         frame: Frame::new(
-            "Every API call, and whether it is answered to the byte as the real server answers it.".to_owned(),
+            "Every API request, and whether its response equals that of real Nacos byte for byte.".to_owned(),
             Some(Site::page(VERSIONS)),
         ),
         boards: boards(runs).iter().map(board_view).collect(),

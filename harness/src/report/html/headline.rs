@@ -41,7 +41,7 @@ pub(super) fn tiles(results: &Results, groups: &[Group], score: Option<&Score<'_
 
 /// The judged targets with their columns. Other versions of Nacos are excluded, and so is the reference if there are
 /// other targets.
-pub(super) fn subjects(results: &Results, score: &Score<'_>) -> Vec<(usize, String)> {
+pub(in crate::report) fn subjects(results: &Results, score: &Score<'_>) -> Vec<(usize, String)> {
     let reference = results.conformance.as_ref().map(|it| it.reference.as_str());
     let held = score.targets.iter().cloned().enumerate().zip(&score.informative);
     let all: Vec<(usize, String)> = held.filter(|(_, is_informative)| !**is_informative).map(|(it, _)| it).collect();
@@ -62,19 +62,16 @@ fn compatible(results: &Results, score: &Score<'_>) -> Option<Tile> {
         more.push(format!("{} not tried", format::count(u64::from(counts.skip))));
     }
     more.extend(others.iter().take(MORE_MAX).map(|(column, target)| {
-        format!("{}: {} recorded calls", format::one_line(target, 80), score::share(&score.total(*column)))
+        format!("{}: {} recorded requests", format::one_line(target, 80), score::share(&score.total(*column)))
     }));
     let name = format::one_line(&first.1, 80);
     let levels = results.conformance.as_ref().and_then(|it| levels::levels_of(&first.1, it));
     let (figure, words) = match levels.and_then(|it| it.meaning()) {
         Some(meaning) => {
-            more.insert(0, format!("to the byte: {} recorded calls", score::share(&counts)));
-            (meaning, format!("calls of official clients are answered by {name} with the meaning of {reference}"))
+            more.insert(0, format!("byte for byte: {} recorded requests", score::share(&counts)));
+            (meaning, format!("requests of official clients get an equivalent response from {name} and {reference}"))
         }
-        None => (
-            score::share(&counts),
-            format!("recorded API calls are answered by {name} to the byte as {reference} does"),
-        ),
+        None => (score::share(&counts), format!("recorded requests get the same bytes from {name} and {reference}")),
     };
     Some(Tile { label: "How compatible", figure, kind: "", words, more, link: "#compatibility" })
 }
@@ -144,7 +141,7 @@ fn noticed(results: &Results) -> Option<Tile> {
         label: "What clients notice",
         figure: format!("{} %", worst(&fault)),
         words: format!(
-            "of requests got no answer from the first server asked, at the worst moment of {}; some got none for {} in all",
+            "of requests got no response from the first server, at the worst moment of {}; some got none for {} in all",
             format::one_line(&fault.scenario, 80),
             format::value(affected * (second.at_ms - first.at_ms), "ms")
         ),
@@ -172,7 +169,7 @@ fn again(results: &Results) -> Option<Tile> {
         (Some(longest), Some(half)) => (
             value(longest),
             format!(
-                "at the longest from the heal of a fault until all nodes of {name} agree, in {}; half within {}",
+                "at most from the end of a fault until all nodes of {name} agree, in {}; median {}",
                 format::plural(times.len() as u64, "scenario", "scenarios"),
                 value(half)
             ),
@@ -189,7 +186,7 @@ fn again(results: &Results) -> Option<Tile> {
         _ => return None,
     };
     Some(Tile {
-        label: "How soon again",
+        label: "Recovery time",
         figure,
         kind: "",
         words,
@@ -241,19 +238,23 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
     let mut more = Vec::new();
     let (held, tried) = faults(results);
     if tried > 0 {
-        more.push(format!("{} of {} fault scenarios held", format::count(held), format::count(tried)));
+        more.push(format!("{} of {} fault scenarios passed", format::count(held), format::count(tried)));
     } else {
         more.push("no fault scenario in this run".to_owned());
     }
     if !results.skipped.is_empty() {
-        more.push(format!("{} not tried", format::plural(results.skipped.len() as u64, "thing", "things")));
+        more.push(format!(
+            "{} skipped",
+            format::plural(results.skipped.len() as u64, "part of the run", "parts of the run")
+        ));
     }
     let Some(subject) = score.and_then(|it| subjects(results, it).into_iter().next()) else {
         return Tile {
             label: "What breaks",
             figure: if tried > 0 { format::count(tried - held) } else { format::NONE.to_owned() },
             kind: if tried > held { "worse" } else { "even" },
-            words: if tried > 0 { "fault scenarios did not hold" } else { "no API call and no fault was tried" }.into(),
+            words: if tried > 0 { "fault scenarios did not pass" } else { "no API request and no fault was tried" }
+                .into(),
             more,
             link: if tried > 0 { "#faults" } else { "#skipped" },
         };
@@ -266,7 +267,7 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
     }
     let open = unexplained.len() as u64;
     let kept = kept.len() as u64;
-    let calls = if open == 1 { "API call differs unexplained" } else { "API calls differ unexplained" };
+    let calls = if open == 1 { "API request differs unexplained" } else { "API requests differ unexplained" };
     Tile {
         label: "What breaks",
         figure: format::count(open),

@@ -5,7 +5,7 @@
 mod boards;
 mod faults;
 mod figure;
-mod headline;
+pub(super) mod headline;
 mod matrix;
 mod scaling;
 pub(super) mod site;

@@ -107,7 +107,7 @@ fn lead(runs: &[Results]) -> Option<(Results, Vec<Other>)> {
         && let Some(judged) = newest_judged(runs).first()
     {
         (results.conformance, results.coverage) = (judged.conformance.clone(), judged.coverage.clone());
-        others.push(Other { what: "Answers", run: run_view(judged), part: "#compatibility" });
+        others.push(Other { what: "Responses", run: run_view(judged), part: "#compatibility" });
     }
     if results.faults.is_empty()
         && let Some(broken) = runs.iter().find(|it| !it.faults.is_empty())

@@ -1,10 +1,11 @@
 //! Tests the reports of a made-up run.
 
 mod baseline;
+mod brief;
 mod browser;
+mod figures;
 pub(crate) mod fixture;
 mod page;
-mod readme;
 mod schema;
 mod site;
 mod store;
@@ -95,7 +96,7 @@ fn the_verdict_states_figure_ratio_and_interval() {
     let said: Vec<String> =
         super::verdict::verdicts(&results, &groups, Some(&score)).into_iter().map(|it| it.sentence()).collect();
     assert!(said[0].contains("649 times sooner than 3xnacos@1.4.1 (interval 610–699)"), "{}", said[0]);
-    assert!(said[0].contains("answers 108 of 110 recorded calls"), "{}", said[0]);
+    assert!(said[0].contains("answers 108 of 110 recorded requests"), "{}", said[0]);
     assert!(said[0].contains("1 differs, 1 kept difference, 1 not tried;"), "{}", said[0]);
     assert!(said[1].contains("; it is what the others are compared with"), "{}", said[1]);
     assert!(said[2].contains("no measurable difference from 3xnacos@1.4.1"), "{}", said[2]);

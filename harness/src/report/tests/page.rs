@@ -77,7 +77,7 @@ fn a_run_of_faults_says_how_soon_all_agreed_again_and_not_how_soon_they_had_star
     let page = page(&results);
     assert!(page.contains("How soon again") && page.contains("agree, in 1 scenario; half within 840 ms"));
     assert!(page.contains("no agreement in 1") && page.contains("no agreement within 75"));
-    assert!(page.contains("What clients notice") && page.contains("of requests got no answer"));
+    assert!(page.contains("What clients notice") && page.contains("of requests got no response"));
     assert!(!page.contains("How fast"));
 }
 
@@ -145,7 +145,7 @@ fn the_page_stays_small_when_everything_fails_at_length() {
     }
     let page = page(&results);
     assert!(page.len() < 8 << 20, "{} bytes", page.len());
-    assert!(page.contains("more failures are shown without their answers"));
+    assert!(page.contains("more failures are shown without their responses"));
 }
 
 #[test]

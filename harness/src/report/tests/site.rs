@@ -68,7 +68,7 @@ fn the_first_page_takes_answers_and_faults_from_other_runs_when_the_main_run_has
     let index = std::fs::read_to_string(dir.path().join("index.html")).unwrap().replace("&#x2f;", "/");
     let link = |run: &Results, part: &str| format!("<a class=\"tile\" href=\"runs/{}/index.html{part}\"", run.run.id);
     assert!(index.contains(&link(&measured, "#latency")), "the speed of the main run");
-    assert!(index.contains(&link(&judged, "#compatibility")), "the answers of the other run");
+    assert!(index.contains(&link(&judged, "#compatibility")), "the responses of the other run");
 }
 
 #[test]

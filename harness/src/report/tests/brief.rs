@@ -1,0 +1,35 @@
+//! Tests of the short summary of `compare`.
+
+use std::path::Path;
+
+use super::fixture;
+use crate::report::brief;
+use crate::results::{Outcome, Results, Skipped};
+
+fn lines(results: &Results) -> Vec<String> {
+    brief(results, Path::new("out")).lines().map(str::to_owned).collect()
+}
+
+#[test]
+fn a_run_reads_at_a_glance() {
+    insta::assert_snapshot!("brief", lines(&super::figures::published()).join("\n"));
+}
+
+#[test]
+fn many_failures_fit_into_25_lines_and_are_counted() {
+    let mut results = fixture::sample();
+    results.conformance.iter_mut().flat_map(|it| &mut it.cases).for_each(|it| it.outcome = Outcome::Fail);
+    let skipped = |number| Skipped { what: format!("part {number}"), reason: "two\nlines \u{1b}[31m".into() };
+    results.skipped = (0..100).map(skipped).collect();
+    let lines = lines(&results);
+    assert_eq!(lines.len(), 25, "{lines:#?}");
+    assert!(lines.iter().any(|it| it.starts_with("Failed: ") && it.contains("API cases at ")), "{lines:#?}");
+    assert!(lines[23].starts_with("… and ") && lines[24].starts_with("Report: out/report.html"), "{lines:#?}");
+    assert!(!lines.concat().contains('\u{1b}') && !lines.contains(&"Failed: nothing".to_owned()));
+}
+
+#[test]
+fn a_run_without_api_cases_says_so() {
+    let results = Results { conformance: None, ..fixture::sample() };
+    assert_eq!(lines(&results)[0], "Compatibility: not measured");
+}
