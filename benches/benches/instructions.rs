@@ -1,8 +1,8 @@
 //! How many instructions each frequent task of a node takes. Unlike times, these counts are the same on a busy machine.
 //!
 //! ```text
-//! cargo bench --workspace --profile dev --bench instructions              # fails if a task takes 5 % more than stored
-//! cargo bench --workspace --profile dev --bench instructions -- --save    # stores the counts in instructions.toml
+//! cargo bench -p tandem-benches --bench instructions              # fails if a task takes 5 % more than stored
+//! cargo bench -p tandem-benches --bench instructions -- --save    # stores the counts in instructions.toml
 //! ```
 //!
 //! The program starts itself under valgrind, once for few and once for many repetitions of a task. The difference is
@@ -65,9 +65,10 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).filter(|one| one != "--bench").collect();
     let done = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["--task", task, times] => run(task, times),
+        _ if cfg!(debug_assertions) => Err("the stored counts are of optimised code; leave out --profile".into()),
         ["--save"] => count().and_then(|counts| Ok(std::fs::write(STORED, toml::to_string(&counts)?)?)),
         [] => count().and_then(|counts| compare(&counts)),
-        _ => Err("usage: cargo bench --workspace --profile dev --bench instructions [-- --save]".into()),
+        _ => Err("usage: cargo bench -p tandem-benches --bench instructions [-- --save]".into()),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -20,31 +20,51 @@ const EXIT_USAGE: i32 = 2;
 const COMPLETIONS: &str = "completions";
 
 /// The grammar of a program, with what both programs have in addition.
-pub fn command<P: Parser>() -> Command {
+fn command<P: Parser>() -> Command {
     let shell = Arg::new("shell").value_name("SHELL").required(true).value_parser(value_parser!(Shell));
     P::command()
         .version(VERSION)
         .subcommand(Command::new(COMPLETIONS).about("Print the completion script for a shell").arg(shell))
 }
 
-/// Parses a command line, which begins with the name of the program. Help, the version, completions and an invalid
-/// command line are printed, and end the process.
+/// What a valid command line asks for.
+#[derive(Debug)]
+pub enum Parsed<P> {
+    /// The program's own work.
+    Run(P),
+    /// The completion script for a shell.
+    Completions(Shell),
+}
+
+/// Parses a command line, which begins with the name of the program.
+///
+/// # Errors
+/// When it is invalid, or asks for help or the version.
+pub fn parse<P: Parser>(words: impl IntoIterator<Item = OsString>) -> Result<Parsed<P>, clap::Error> {
+    let matches = command::<P>().try_get_matches_from(words)?;
+    match matches.subcommand_matches(COMPLETIONS).and_then(|it| it.get_one("shell")) {
+        Some(shell) => Ok(Parsed::Completions(*shell)),
+        None => P::from_arg_matches(&matches).map(Parsed::Run),
+    }
+}
+
+/// Like [`parse`], but prints help, the version, completions or the error, and then ends the process.
 pub fn parse_or_exit<P: Parser>(words: impl IntoIterator<Item = OsString>) -> P {
-    let parsed = command::<P>().try_get_matches_from(words).and_then(|matches| {
-        if let Some(shell) = matches.subcommand_matches(COMPLETIONS).and_then(|it| it.get_one("shell")) {
+    match parse(words) {
+        Ok(Parsed::Run(parsed)) => parsed,
+        Ok(Parsed::Completions(shell)) => {
             // A reader that has gone, as in `| head`, is no error.
-            let _ = std::io::stdout().write_all(&completions(*shell, command::<P>()));
-            std::process::exit(0);
+            let _ = std::io::stdout().write_all(&completions(shell, command::<P>()));
+            std::process::exit(0)
         }
-        P::from_arg_matches(&matches)
-    });
-    parsed.unwrap_or_else(|error| {
-        if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-            error.exit();
+        Err(help) if !help.use_stderr() || help.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help.exit()
         }
-        eprintln!("{}: {}", P::command().get_name(), sentence(&error));
-        std::process::exit(EXIT_USAGE)
-    })
+        Err(wrong) => {
+            eprintln!("{}: {}", P::command().get_name(), sentence(&wrong));
+            std::process::exit(EXIT_USAGE)
+        }
+    }
 }
 
 fn completions(shell: Shell, mut command: Command) -> Vec<u8> {

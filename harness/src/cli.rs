@@ -11,13 +11,16 @@ mod live;
 mod measure;
 mod random;
 mod record;
+mod released;
 mod report;
 mod time;
 mod up;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use tandem_cli::Parsed;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
@@ -28,9 +31,21 @@ pub use launch_args::LaunchArgs;
 /// Exit code for a run that could not take place.
 const COULD_NOT_RUN: u8 = 2;
 
-/// Drives the same load, faults and API calls at Tandem and at real Nacos, and reports how they differ.
+const EXAMPLES: &str = "\
+Examples:
+  tandem compare                               Tandem beside real Nacos, with a report
+  tandem bench latency 3xtandem 3xnacos@1.4.1  one measurement
+  tandem conform http://127.0.0.1:8848         API compatibility of a server that holds no data of value
+  tandem fault kill-and-restart 3xtandem       a fault under load
+
+Targets: [Nx]tandem, [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into one cluster;
+or a running cluster, http://HOST:PORT[/CONTEXT],...
+
+Exit codes: 0 passed, 1 a check failed, 2 could not run.";
+
+/// Drives the same load, faults and API requests at Tandem and at real Nacos, and reports how they differ.
 #[derive(Debug, Parser)]
-#[command(name = "tandem", version)]
+#[command(name = "tandem", after_help = EXAMPLES)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -45,17 +60,17 @@ enum Command {
     /// Measure one thing alone: latency, push, burst, load, capacity, scaling, persistent, expiry, agreement or config
     #[command(subcommand)]
     Bench(bench::Bench),
-    /// Compare every recorded API call with real Nacos, to the byte
+    /// Compare every recorded API request with real Nacos, byte for byte
     Conform(conform::Conform),
-    /// Break clusters the same way under load, and judge what each of them keeps
+    /// Break clusters the same way under load, and check what each of them guarantees
     Fault(fault::FaultArgs),
     /// Judge the recorded histories of a run again
     Judge(judge::JudgeArgs),
-    /// Render a recorded run again; with a baseline, say what moved
+    /// Render a recorded run again; with a baseline, list what changed
     Report(report::Args),
-    /// Record what a real server answers to every case
+    /// Record the responses of a real server to every case
     Record(record::RecordArgs),
-    /// Say what this machine has for each part of the harness, and test the harness itself
+    /// Show what this machine has for each part of the harness, and test the harness itself
     Doctor(doctor::DoctorArgs),
     /// Give everything back when the harness is killed.
     #[command(name = guard::SUBCOMMAND, hide = true)]
@@ -76,7 +91,11 @@ impl Command {
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     end_with_the_reader();
-    let cli: Cli = tandem_cli::parse_or_exit(std::env::args_os());
+    let line = released::translate(std::env::args_os());
+    if let Some(hint) = &line.hint {
+        eprintln!("tandem: note: {hint}");
+    }
+    let cli: Cli = tandem_cli::parse_or_exit(line.words);
     if matches!(cli.command, Command::Guard) {
         return exit_code(guard::watch().map(|()| ExitCode::SUCCESS));
     }
@@ -93,6 +112,23 @@ pub fn main() -> ExitCode {
     // A fetch or build that was interrupted must not hold up the end; the guard gives back what it leaves.
     runtime.shutdown_background();
     exit_code(result)
+}
+
+/// Checks a command line with its targets and scenarios, and runs nothing. It begins with the name of the program.
+///
+/// # Errors
+/// When the program would reject the command line.
+pub fn validate(line: impl IntoIterator<Item = OsString>) -> anyhow::Result<()> {
+    match tandem_cli::parse::<Cli>(released::translate(line).words) {
+        Ok(Parsed::Run(Cli { command: Command::Fault(args) })) => args.chosen().map(drop),
+        Err(error) if error.use_stderr() => Err(anyhow::Error::msg(tandem_cli::sentence(&error))),
+        _ => Ok(()),
+    }
+}
+
+/// Whether a command line has today's form, and not that of an earlier release.
+pub fn is_current(line: impl IntoIterator<Item = OsString>) -> bool {
+    released::translate(line).hint.is_none()
 }
 
 /// Ends the process quietly when nobody reads its output any more, as in `tandem fault --list | head`. The standard

@@ -167,7 +167,7 @@ impl ReferenceSource {
             Self::NacosHome { dir, version } => format!("Nacos {version} from {}", dir.display()),
             Self::Docker { image } => format!("the official image {image}"),
             Self::Maven { versions } => format!("a JDK and Maven artifacts, versions {}", versions.join(", ")),
-            Self::Recordings { dir } => format!("none; only recorded answers in {}", dir.display()),
+            Self::Recordings { dir } => format!("none; only recorded responses in {}", dir.display()),
             Self::None => "none".to_owned(),
         }
     }
@@ -377,17 +377,13 @@ fn check_recordings() -> Row {
     const NAME: &str = "recordings";
     match recordings_dir() {
         Some(dir) => ok(NAME, dir.display().to_string()),
-        None => missing(NAME, "compat/recordings is not here; conformance without real Nacos needs a checkout of it"),
+        None => missing(NAME, "they cannot be unpacked; set TANDEM_CACHE to a writable directory"),
     }
 }
 
-/// `compat/recordings` of the checkout this runs in, when it holds any.
+/// The recordings of the checkout in which this runs, or else the program's own copy.
 fn recordings_dir() -> Option<PathBuf> {
-    let start = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).or_else(|| std::env::current_dir().ok())?;
-    start
-        .ancestors()
-        .map(|dir| dir.join("compat/recordings"))
-        .find(|dir| std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()))
+    Some(crate::compat::folder(None).ok()?.join("recordings"))
 }
 
 #[cfg(test)]

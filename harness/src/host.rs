@@ -91,13 +91,10 @@ fn load_average() -> f64 {
     text.split_whitespace().next().and_then(|it| it.parse().ok()).unwrap_or(0.0)
 }
 
-/// Commit of the checkout this program was built from, with `-dirty` when tracked files differ from it; `unknown` for a
-/// program that was installed elsewhere.
+/// The commit that this program was built from. When cargo runs it, `-dirty` marks a checkout with changed files.
 pub fn git_commit() -> String {
-    // Cargo says where the checkout is, which need not be where it puts programs.
     let checkout = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
-    let beside = std::env::current_exe().ok().and_then(|program| program.parent().map(Path::to_owned));
-    [checkout, beside].into_iter().flatten().find_map(|it| commit_of(&it)).unwrap_or_else(|| "unknown".to_owned())
+    checkout.and_then(|it| commit_of(&it)).unwrap_or_else(|| tandem_cli::COMMIT.to_owned())
 }
 
 fn commit_of(directory: &Path) -> Option<String> {

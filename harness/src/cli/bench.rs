@@ -29,13 +29,13 @@ pub(super) enum Bench {
     Load(load::LoadArgs),
     /// The highest number of live instances that a cluster serves
     Capacity(capacity::CapacityArgs),
-    /// Growth of latency, processor time and memory with instances, services and nodes
+    /// Growth of latency, CPU time and memory with instances, services and nodes
     Scaling(scaling::ScalingArgs),
     /// Persistent writes under load, and the time until nodes show them
     Persistent(persistent::PersistentArgs),
     /// Time until every node shows that heartbeats stopped, or that a checked port closed
     Expiry(expiry::ExpiryArgs),
-    /// Time until all nodes hold the same after random operations, and whether they go on to
+    /// Time until all nodes hold the same after random operations, and whether they stay equal
     Agreement(agreement::AgreementArgs),
     /// Time until listeners at every node have a published configuration, in clusters with a MariaDB
     Config(config::ConfigArgs),

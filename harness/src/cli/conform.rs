@@ -30,7 +30,7 @@ use crate::report;
 use crate::results::{CaseResult, Conformance, Counts, Level, Outcome, Skipped};
 use crate::spelling;
 
-/// Compare every recorded API call with real Nacos, byte by byte.
+/// Compare every recorded API request with real Nacos, byte by byte.
 ///
 /// Exits with 1 when an answer differs and the difference is not listed as intended. Real Nacos of another version than
 /// `--as` is shown beside the other targets to reveal changes between versions; it does not affect the exit code.
@@ -39,7 +39,7 @@ pub(super) struct Conform {
     /// Servers to judge, without a count. For example tandem, nacos@1.3.0, http://host:8848
     #[arg(value_name = "TARGET", default_value = "tandem")]
     targets: Vec<TargetSpec>,
-    /// Version of Nacos the target is held to
+    /// Version of Nacos that the target is compared with
     #[arg(long = "as", value_name = "VERSION", default_value = VERSION)]
     version: String,
     /// Topology: one server, a cluster of three, both, or one target between two real nodes
@@ -58,22 +58,21 @@ pub(super) struct Conform {
         conflicts_with_all = ["topology", "areas", "recordings_only", "version"]
     )]
     clients: Vec<Sdk>,
-    /// Start servers that want a login from the official clients
+    /// Enable authentication at the servers, so that the official clients log in
     #[arg(long, requires = "clients")]
     logins: bool,
-    /// How closely answers are held to the reference: exit with 1 for differences that count at this level
+    /// Strictness of the comparison: exit with 1 for differences that count at this level
     #[arg(long, value_enum, default_value_t = Level::Wire)]
     level: Level,
     /// Compare with the recordings, without starting real Nacos
     #[arg(long)]
     recordings_only: bool,
-    /// Only areas with this text in their name; several separated by commas. Other areas are still called, because
-    /// cases build on each other (not with `--topology mixed`). `grpc` has the messages of clients from 2.0 on, beside
-    /// real 2.3.2 and 3.1.0. `hostile` attacks the target instead while a normal
-    /// client uses it, and then real Nacos
+    /// Only areas with this text in their name; several separated by commas. Other areas are still sent, because
+    /// cases build on each other (not with `--topology mixed`). `grpc` compares gRPC messages with real 2.3.2 and 3.1.0.
+    /// `hostile` attacks the target instead while a normal client uses it, and then real Nacos
     #[arg(long = "area", value_name = "AREA", value_delimiter = ',')]
     areas: Vec<String>,
-    /// Only the cases with these ids, with the request and both answers; the others are still called, because cases
+    /// Only the cases with these ids, with the request and both responses; the others are still sent, because cases
     /// build on each other
     #[arg(long = "case", value_name = "ID", value_delimiter = ',', conflicts_with_all = ["areas", "clients"])]
     cases: Vec<String>,
@@ -105,7 +104,7 @@ const REASONS_MAX: usize = 12;
 enum Shape {
     /// One server
     Standalone,
-    /// Three servers, asked at the first
+    /// Three servers; requests go to the first
     Cluster,
     /// Both, one after the other
     All,
@@ -184,7 +183,7 @@ pub(super) async fn run(args: Conform) -> Result<ExitCode> {
 /// Generated calls instead of the recorded ones.
 async fn generated(args: &Conform, operations: u64) -> Result<ExitCode> {
     if !matches!(args.topology, Shape::Standalone) {
-        bail!("--random asks one server, so it cannot be run with --topology");
+        bail!("--random tests one server, so it cannot be run with --topology");
     }
     let around = random::Around {
         subjects: subjects(&args.targets)?,
@@ -365,7 +364,7 @@ fn print(verdicts: &Verdicts, verbose: bool) {
     }
 }
 
-/// Prints the request and both answers of each case.
+/// Prints the request and both responses of each case.
 fn print_answers(conformance: &Conformance) {
     for case in &conformance.cases {
         println!("\n{} {}", case.id, case.request);
@@ -374,7 +373,7 @@ fn print_answers(conformance: &Conformance) {
         for (who, answer) in [(reference, &case.expected), (case.target.as_str(), &case.observed)] {
             match answer {
                 Some(answer) => println!("  {who}: {} {}", answer.status, answer.body),
-                None => println!("  {who}: no answer"),
+                None => println!("  {who}: no response"),
             }
         }
     }
@@ -386,7 +385,7 @@ fn line(area: &str, counts: &Counts) {
     println!("  {area:<22} {pass:>5} of {judged:>5}, {kept} kept, {skip} skipped");
 }
 
-/// `  1,190 of 1,213 recorded calls; 21 of 23 field cases; …; 23 kept differences, 0 unexplained`.
+/// `  1,190 of 1,213 recorded requests; 21 of 23 field cases; …; 23 kept differences, 0 unexplained`.
 fn summary(target: &str, conformance: &Conformance) -> String {
     let covered = report::coverage_of(target, Some(conformance), &[]);
     let cases = conformance.cases.iter().filter(|case| case.target == target);

@@ -16,7 +16,7 @@ use crate::nemesis::{Clocks, find_library};
 use crate::network;
 use crate::profile::Profile;
 use crate::results::unseen_bugs;
-use crate::scenario::{Action, Scenario};
+use crate::scenario::{Action, Scenario, Setting};
 use crate::spelling;
 
 /// Break clusters the same way under load, and judge what each of them keeps.
@@ -38,6 +38,9 @@ pub(super) struct FaultArgs {
     /// Length of the random phase, for example 5m (only for scenarios that have one)
     #[arg(long, value_name = "TIME", value_parser = duration)]
     duration: Option<Duration>,
+    /// Change a key of the scenarios, such as load.rate=50 or step.1.for=2; may be repeated
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    settings: Vec<Setting>,
     /// Put all nodes on this machine's loopback. The harness then does not pass on their packets, which slows down a large
     /// load; faults of links, disks and clocks are skipped
     #[arg(long)]
@@ -51,25 +54,29 @@ pub(super) struct FaultArgs {
 
 impl FaultArgs {
     /// The scenarios and targets of the command line.
-    fn chosen(&self) -> Result<(Vec<Scenario>, Vec<TargetSpec>)> {
-        let known = Scenario::all(&compat::folder(self.run.compat.as_deref())?.join("cases/faults"))?;
-        let (mut scenarios, mut targets) = (Vec::new(), Vec::new());
+    pub(super) fn chosen(&self) -> Result<(Vec<Scenario>, Vec<TargetSpec>)> {
+        let known = compat::toml_files(&compat::folder(self.run.compat.as_deref())?.join("cases/faults"))?;
+        let names = || known.iter().filter_map(|file| file.file_stem()?.to_str());
+        let (mut files, mut targets) = (Vec::new(), Vec::new());
         for word in &self.words {
-            let named = known.iter().find(|it| it.name == *word);
+            let named = known.iter().find(|file| file.file_stem().is_some_and(|it| it == word.as_str()));
             match (named, word.parse::<TargetSpec>()) {
-                (Some(scenario), _) => scenarios.push(scenario.clone()),
-                _ if word.ends_with(".toml") => scenarios.push(Scenario::read(Path::new(word))?),
+                (Some(_), _) if self.all => bail!("--all runs every scenario of this project, so name none"),
+                (Some(file), _) => files.push(file.clone()),
+                _ if word.ends_with(".toml") => files.push(word.into()),
                 (_, Ok(target)) => targets.push(target),
-                (_, Err(error)) => match spelling::nearest(word, known.iter().map(|it| it.name.as_str())) {
+                _ if Path::new(word).is_file() => files.push(word.into()),
+                (_, Err(error)) => match spelling::nearest(word, names()) {
                     Some(name) => bail!("there is no scenario {word:?}; did you mean {name:?}?"),
                     None => bail!("{word:?} is no scenario (--list shows them), and {error}"),
                 },
             }
         }
-        ensure!(!self.all || scenarios.is_empty(), "--all runs every scenario of this project, so name none");
-        if self.all || self.list && scenarios.is_empty() {
-            scenarios = known;
+        if self.all || self.list && files.is_empty() {
+            files.splice(..0, known);
         }
+        let mut scenarios: Vec<Scenario> =
+            files.iter().map(|file| Scenario::read_with(file, &self.settings)).collect::<Result<_>>()?;
         if let Some(duration) = self.duration {
             let elastic = scenarios.iter().any(Scenario::is_elastic);
             ensure!(elastic, "--duration is for scenarios with a random phase; none of these has one");

@@ -9,16 +9,16 @@ use clap::Args;
 
 use super::measure;
 use crate::check::{Finding, Judgement, Verdict, judge};
-use crate::history::{self, Event};
+use crate::history;
 
 /// Judge the recorded histories of a run again.
 ///
 /// Exits with 1 when a scenario fails or has no verdict.
 #[derive(Debug, Args)]
 pub(super) struct JudgeArgs {
-    /// Folder of a run, a folder with histories, or a single history
-    #[arg(value_name = "DIR")]
-    of: PathBuf,
+    /// Folders of runs, folders with histories, or single histories
+    #[arg(value_name = "DIR", required = true)]
+    of: Vec<PathBuf>,
     /// Print the judgements as JSON, in the format of results.json
     #[arg(long)]
     json: bool,
@@ -27,9 +27,9 @@ pub(super) struct JudgeArgs {
 pub(super) fn run(args: &JudgeArgs) -> Result<ExitCode> {
     let mut held = true;
     let mut all = Vec::new();
-    for file in histories(&args.of)? {
+    for file in args.of.iter().map(|it| histories(it)).collect::<Result<Vec<_>>>()?.concat() {
         let name = file.display().to_string();
-        let judgement = judge(&history::read::<Event>(&file)?).with_context(|| format!("{name} has no beginning"))?;
+        let judgement = judge(&history::load(&file)?).with_context(|| format!("{name} has no beginning"))?;
         held &= judgement.verdict == Verdict::Pass;
         if !args.json {
             say(&judgement);
@@ -99,7 +99,7 @@ fn word(verdict: Verdict) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Header;
+    use crate::history::{Event, Header};
 
     #[test]
     fn histories_are_found_and_an_empty_run_is_no_pass() {
@@ -111,7 +111,7 @@ mod tests {
         fs::write(dir.path().join("history/notes.txt"), "").unwrap();
         assert_eq!(histories(dir.path()).unwrap(), std::slice::from_ref(&file));
         assert_eq!(histories(&file).unwrap(), std::slice::from_ref(&file));
-        let args = JudgeArgs { of: file, json: false };
+        let args = JudgeArgs { of: vec![file], json: false };
         assert_eq!(run(&args).unwrap(), ExitCode::from(measure::NOT_HELD));
     }
 }

@@ -12,7 +12,7 @@ use time::macros::format_description;
 use tokio_util::sync::CancellationToken;
 
 use super::{COULD_NOT_RUN, LaunchArgs};
-use crate::cluster::{Network, Progress, TargetSpec, check_versions, interrupted};
+use crate::cluster::{Progress, TargetSpec, check_versions, interrupted};
 use crate::compare::{self, Ending, Parts, Plan};
 use crate::compat;
 use crate::doctor::is_reference_required;
@@ -91,8 +91,19 @@ pub(super) struct Begun {
     /// Cancelled when the user wants to stop.
     pub(super) stop: CancellationToken,
     pub(super) progress: Arc<dyn Progress>,
-    json: bool,
+    pub(super) output: Output,
     expectations: Option<Expectations>,
+}
+
+/// What a run prints at its end.
+#[derive(Clone, Copy)]
+pub(super) enum Output {
+    /// The headline figures.
+    Brief,
+    /// Every figure.
+    Full,
+    /// JSON that this function makes of the results, and nothing else.
+    Json(fn(&Results) -> serde_json::Result<String>),
 }
 
 /// Reads the files that the flags name, and begins to listen for signals.
@@ -119,42 +130,42 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let require_all = is_reference_required();
     let plan = Plan { id, targets, out, profile, scenarios, seed: args.seed, require_all, one_by_one: false };
     let parts = Parts { options, compat };
-    Ok(Begun { plan, parts, stop, progress, json: args.json, expectations })
+    let output = if args.json { Output::Json(serde_json::to_string_pretty) } else { Output::Full };
+    Ok(Begun { plan, parts, stop, progress, output, expectations })
 }
 
 /// Measures the targets as the profile says. `held` is the command's own verdict on the results.
 pub(super) async fn run(args: MeasureArgs, profile: Profile, held: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
-    run_in(Network::Loopback, args, profile, held).await
+    prepare(args, profile).await?.run(held).await
 }
 
-/// Like [`run`], with clusters in the given network.
-pub(super) async fn run_in(
-    network: Network,
-    args: MeasureArgs,
-    profile: Profile,
-    held: impl FnOnce(&Results) -> bool,
-) -> Result<ExitCode> {
+/// Checks the targets, and plans the run of a profile.
+pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun> {
     for target in &args.targets {
         // Checked first: an unknown version must not end the run halfway.
         check_versions(target, &args.run.launch.options()).await?;
     }
     let mut begun = begin(args.targets, args.run, profile)?;
-    begun.parts.options.network = network;
     begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);
-    // Builds and downloads do not count against the time budget of the run.
-    tokio::select! {
-        () = begun.parts.obtain(&begun.plan.targets, begun.plan.profile.conformance.is_some()) => {}
-        () = begun.stop.cancelled() => {}
-    }
-    let (results, ending) = compare::run(&begun.plan, &begun.parts, &begun.stop, begun.progress.as_ref()).await?;
-    let held = held(&results);
-    begun.end(&results, ending, held)
+    Ok(begun)
 }
 
 impl Begun {
+    /// Runs the plan, and prints the results. `held` is the command's own verdict on them.
+    pub(super) async fn run(self, held: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
+        // Builds and downloads do not count against the time budget of the run.
+        tokio::select! {
+            () = self.parts.obtain(&self.plan.targets, self.plan.profile.conformance.is_some()) => {}
+            () = self.stop.cancelled() => {}
+        }
+        let (results, ending) = compare::run(&self.plan, &self.parts, &self.stop, self.progress.as_ref()).await?;
+        let held = held(&results);
+        self.end(&results, ending, held)
+    }
+
     /// Prints a text, unless standard output is for JSON.
     pub(super) fn say(&self, text: impl FnOnce() -> String) {
-        if !self.json {
+        if !matches!(self.output, Output::Json(_)) {
             println!("{}", text());
         }
     }
@@ -171,11 +182,10 @@ impl Begun {
 
     /// Prints the results. `held` is the command's own verdict; the expectations are judged as well.
     pub(super) fn end(self, results: &Results, ending: Ending, held: bool) -> Result<ExitCode> {
-        if self.json {
-            println!("{}", serde_json::to_string_pretty(results)?);
-        } else {
-            println!("{}", summary(results));
-            println!("results and report: {}", self.plan.out.display());
+        match self.output {
+            Output::Json(of) => println!("{}", of(results)?),
+            Output::Brief => println!("\n{}", report::brief(results, &self.plan.out)),
+            Output::Full => println!("{}\nresults and report: {}", summary(results), self.plan.out.display()),
         }
         if ending == Ending::Interrupted || !self.has_measured(results) {
             return Ok(ExitCode::from(COULD_NOT_RUN));

@@ -24,7 +24,7 @@ const BODY_CHARS: usize = 600;
 /// Flags of generated sequences.
 #[derive(Debug, Clone, Args)]
 pub(super) struct RandomArgs {
-    /// Instead of the recorded calls, make this many generated ones in sequences, beside real Nacos; differences are
+    /// Instead of the recorded requests, make this many generated ones in sequences, beside real Nacos; differences are
     /// shrunk to the shortest sequence
     #[arg(long, value_name = "OPERATIONS", value_parser = clap::value_parser!(u64).range(1..=10_000_000),
           conflicts_with_all = ["recordings_only", "areas"])]
@@ -35,7 +35,7 @@ pub(super) struct RandomArgs {
     /// Write every generated request in the usual way instead of one chosen at random
     #[arg(long, requires = "random")]
     plain: bool,
-    /// Sequences that generated calls are spread over, of 40 calls each by default
+    /// Sequences that generated requests are spread over, of 40 calls each by default
     #[arg(long, value_name = "NUMBER", requires = "random", value_parser = clap::value_parser!(u64).range(1..))]
     sequences: Option<u64>,
     /// Case file written by --random: append it to the conformance cases, with what real Nacos answers now

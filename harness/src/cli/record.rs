@@ -18,10 +18,10 @@ pub(super) struct RecordArgs {
     /// Target to record: one server or a cluster of three, for example nacos@1.4.1 or 3xnacos@1.4.1
     #[arg(value_name = "TARGET", default_value = "nacos@1.4.1")]
     target: TargetSpec,
-    /// Folder of `compat/cases` whose cases are asked: naming, field, config or auth
+    /// Folder of `compat/cases` whose cases are sent: naming, field, config or auth
     #[arg(long, value_name = "SEQUENCE", default_value = SEQUENCES[0], value_parser = SEQUENCES)]
     sequence: String,
-    /// Ids of the cases whose answers are replaced; all cases are asked, since they build on each other
+    /// Ids of the cases whose responses are replaced; all cases are sent, since they build on each other
     #[arg(long = "case", value_name = "ID", value_delimiter = ',', alias = "only")]
     cases: Vec<String>,
     /// Version the recordings are filed under
@@ -52,6 +52,6 @@ pub(super) async fn run(args: RecordArgs) -> Result<ExitCode> {
         answers = work => answers?,
         signal = interrupted() => bail!("{signal}: nothing was recorded"),
     };
-    println!("{answers} answers of {} recorded in {}", args.target, out.display());
+    println!("{answers} responses of {} recorded in {}", args.target, out.display());
     Ok(ExitCode::SUCCESS)
 }

@@ -56,6 +56,11 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     if let Some(site) = &args.publish {
         let results: Vec<Results> = runs.into_iter().map(|it| it.results).collect();
         let published = report::publish(&results, site)?;
+        for run in &results {
+            for reason in report::reservations(run) {
+                eprintln!("tandem: warning: {}: {}", run.run.id, report::one_line(&reason, 400));
+            }
+        }
         let many = if published.runs == 1 { "run" } else { "runs" };
         println!("{} ({} {many})", published.index.display(), published.runs);
         return Ok(ExitCode::SUCCESS);

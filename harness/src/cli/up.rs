@@ -68,6 +68,8 @@ fn print(cluster: &Cluster) {
         println!("{}  pid {pid}  {} ({})  logs {logs}", node.base_url(), node.version, node.launch);
     }
     let addresses: Vec<String> = cluster.nodes.iter().map(|it| it.base_url()).collect();
-    println!("measure it: tandem bench latency {}", addresses.join(","));
+    // A sync latency needs a second node.
+    let measure = if addresses.len() > 1 { "latency" } else { "push" };
+    println!("measure it: tandem bench {measure} {}", addresses.join(","));
     println!("Ctrl-C ends it");
 }

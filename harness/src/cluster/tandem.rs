@@ -128,9 +128,13 @@ fn build_once(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyho
 fn build(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyhow::Result<PathBuf> {
     let profile = profile();
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // These select what is compiled already: any other selection gives the libraries other features.
+    let selection: &[&str] = match profile {
+        "test" => &["test", "--no-run", "--workspace", "--test", "integration"],
+        _ => &["build", "--bin", PROGRAM, "--profile", profile],
+    };
     command
-        // With `--package`, libraries would have other features than for the harness, and would be compiled again.
-        .args(["build", "--bin", PROGRAM, "--profile", profile])
+        .args(selection)
         .arg("--message-format=json-render-diagnostics")
         .current_dir(workspace)
         .stdin(Stdio::null())

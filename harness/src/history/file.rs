@@ -7,6 +7,8 @@ use anyhow::{Context as _, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::{Event, restarts};
+
 /// Maximum number of events that are kept. A run of ten minutes has half a million.
 pub(super) const EVENTS_MAX: usize = 5_000_000;
 
@@ -41,4 +43,12 @@ pub fn read<E: DeserializeOwned>(path: &Path) -> Result<Vec<E>> {
         events.push(event);
     }
     Ok(events)
+}
+
+/// Reads the history of a scenario, in the format of this or any earlier release.
+///
+/// # Errors
+/// As [`read`].
+pub fn load(path: &Path) -> Result<Vec<Event>> {
+    read(path).or_else(|error| read(path).map(restarts::events).map_err(|_| error))
 }

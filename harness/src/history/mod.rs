@@ -7,11 +7,12 @@
 
 mod file;
 mod recorder;
+mod restarts;
 pub(crate) mod spans;
 
 use serde::{Deserialize, Serialize};
 
-pub use file::{read, write};
+pub use file::{load, read, write};
 pub(crate) use recorder::Recorder;
 
 /// Microseconds since the beginning of the run.

@@ -16,6 +16,6 @@ mod timeline;
 mod verdict;
 
 pub use beside::compare_with_official;
-pub use file::{Action, Scenario, Shape};
+pub use file::{Action, Scenario, Setting, Shape};
 pub use run::{Context, run, shape_of};
 pub use verdict::JudgedRun;

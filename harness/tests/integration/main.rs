@@ -21,6 +21,7 @@ mod give_back;
 mod layers;
 mod nemesis;
 mod official_clients;
+mod released;
 mod selftest;
 mod tandem_cluster;
 

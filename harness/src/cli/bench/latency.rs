@@ -16,15 +16,16 @@ pub(in crate::cli) struct LatencyArgs {
     /// Also measure as many deregistrations
     #[arg(long)]
     deregister: bool,
+    /// Also measure as many UDP pushes
+    #[arg(long)]
+    push: bool,
     #[command(flatten)]
     measure: MeasureArgs,
 }
 
 pub(super) async fn run(args: LatencyArgs) -> anyhow::Result<ExitCode> {
     let samples = args.samples.per_round();
-    let mut plan = vec![Planned::single_changes(Change::Register, samples)];
-    if args.deregister {
-        plan.push(Planned::single_changes(Change::Deregister, samples));
-    }
+    let changes = [(Change::Register, true), (Change::Deregister, args.deregister), (Change::Push, args.push)];
+    let plan = changes.into_iter().filter(|it| it.1).map(|it| Planned::single_changes(it.0, samples)).collect();
     measure::run(args.measure, Profile::of("latency", args.samples.rounds(), plan), |_| true).await
 }

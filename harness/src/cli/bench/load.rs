@@ -16,10 +16,10 @@ pub(super) const SET_UP: Duration = Duration::from_secs(90);
 /// Measure latency at a fixed rate (open loop), then the rate that the target reaches.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct LoadArgs {
-    /// What to call; may be repeated
+    /// Kind of request; may be repeated
     #[arg(long = "kind", value_enum, default_values_t = [Calls::Register, Calls::Beat, Calls::Query])]
     kinds: Vec<Calls>,
-    /// Calls per second of the open loop
+    /// Requests per second of the open loop
     #[arg(long, default_value_t = REGISTER_RATE, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     rate: u32,
     /// Connections over all nodes

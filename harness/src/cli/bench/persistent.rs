@@ -11,10 +11,12 @@ use crate::cli::time::duration;
 use crate::experiment::latency::Change;
 use crate::experiment::persistent::LoadPersistent;
 use crate::profile::{LOAD_CONNECTIONS, PERSISTENT_RATE, Planned, Profile};
+use crate::results::Outcome;
+use crate::scenario::Scenario;
 
 /// Measure persistent writes under load, and how long nodes take to show them.
 ///
-/// What leader changes and kills cost is a matter of scenarios: tandem fault leader-killed kills-under-writes
+/// With --transfers or --kills, exits with 1 when a target with a Tandem node fails the scenario.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct PersistentArgs {
     /// Changes per second of the open loop
@@ -32,6 +34,12 @@ pub(in crate::cli) struct PersistentArgs {
     /// Reads after writes in each round
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(0..=100_000))]
     reads: u32,
+    /// Afterwards, transfer the Raft leadership so many times (scenario leader-transfer)
+    #[arg(long, default_value_t = 0, overrides_with = "transfers", value_parser = clap::value_parser!(u32).range(0..=100))]
+    transfers: u32,
+    /// Afterwards, kill the Raft leader so many times (scenario leader-killed)
+    #[arg(long, default_value_t = 0, overrides_with = "kills", value_parser = clap::value_parser!(u32).range(0..=100_000))]
+    kills: u32,
     #[command(flatten)]
     measure: MeasureArgs,
 }
@@ -42,5 +50,20 @@ pub(super) async fn run(args: PersistentArgs) -> anyhow::Result<ExitCode> {
     if args.reads > 0 {
         plan.insert(0, Planned::single_changes(Change::Persist, args.reads as usize));
     }
-    measure::run(args.measure, Profile::of("persistent", args.rounds as usize, plan), |_| true).await
+    let mut begun = measure::prepare(args.measure, Profile::of("persistent", args.rounds as usize, plan)).await?;
+    for (name, step, times) in [
+        ("leader-transfer", r#"do = "transfer-leader", after = 12"#, args.transfers),
+        ("leader-killed", r#"do = "kill", nodes = ["leader"], for = 10, one-by-one = true"#, args.kills),
+    ] {
+        if times > 0 {
+            let steps = format!("step=[{{ {step}, times = {times} }}]").parse().map_err(anyhow::Error::msg)?;
+            let file = begun.parts.compat.join(format!("cases/faults/{name}.toml"));
+            begun.plan.scenarios.push(Scenario::read_with(&file, &[steps])?);
+        }
+    }
+    let official: Vec<String> =
+        begun.plan.targets.iter().filter(|it| it.is_all_nacos()).map(ToString::to_string).collect();
+    begun
+        .run(|results| results.faults.iter().all(|it| it.outcome == Outcome::Pass || official.contains(&it.target)))
+        .await
 }

@@ -8,12 +8,12 @@ use crate::cli::measure::{self, MeasureArgs, Samples};
 use crate::experiment::latency::Change;
 use crate::profile::{Planned, Profile};
 
-/// Measure how long a registration takes until a subscriber of every node was told the list with it.
+/// Measure how long a registration takes until a subscriber of every node has the push that lists it.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct PushArgs {
     #[command(flatten)]
     samples: Samples,
-    /// Subscribe over gRPC, as clients from 2.0 on do, instead of by UDP
+    /// Subscribe over gRPC, as Nacos 2.x clients do, instead of by UDP
     #[arg(long)]
     grpc: bool,
     #[command(flatten)]

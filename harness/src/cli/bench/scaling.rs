@@ -15,10 +15,10 @@ use crate::nemesis::Clocks;
 use crate::network;
 use crate::profile::{LOAD_CONNECTIONS, Planned, Profile};
 
-/// Longest warm-up of a cluster that has just started, for each kind of call.
+/// Longest warm-up of a cluster that has just started, for each kind of request.
 const WARM_UP: Duration = Duration::from_secs(20);
 
-/// Measure how latency, processor time and memory grow with instances per service, with services, and with nodes.
+/// Measure how latency, CPU time and memory grow with instances per service, with services, and with nodes.
 ///
 /// Registrations, heartbeats and list queries are measured for each size. Every curve has a start of the cluster to
 /// itself. Name clusters of one kind with different numbers of nodes to see the growth over nodes.
@@ -33,10 +33,10 @@ pub(in crate::cli) struct ScalingArgs {
     /// Highest number of services; 1, 10, 100 and so on are measured
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     services: u32,
-    /// Calls per second while latency is measured
+    /// Requests per second while latency is measured
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// How long latency is measured for each kind of call and size; the load at full speed takes half as long
+    /// How long latency is measured for each kind of request and size; the load at full speed takes half as long
     #[arg(long, value_name = "TIME", default_value = "4s", value_parser = duration)]
     duration: Duration,
     /// Longest time for a curve at a target; it ends before the size that would take longer
@@ -68,6 +68,10 @@ pub(super) async fn run(args: ScalingArgs) -> anyhow::Result<ExitCode> {
         bail!("{target} is not made of processes of this machine, so it cannot have a network of its own");
     }
     network::check().map_err(|why| anyhow!(why))?;
-    let network = move |side| Network::Own { side, seed, clocks: Clocks::Real };
-    network::inside(move |side| measure::run_in(network(side), measure, profile, |_| true)).await
+    network::inside(move |side| async move {
+        let mut begun = measure::prepare(measure, profile).await?;
+        begun.parts.options.network = Network::Own { side, seed, clocks: Clocks::Real };
+        begun.run(|_| true).await
+    })
+    .await
 }

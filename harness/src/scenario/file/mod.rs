@@ -7,6 +7,7 @@
 mod hold;
 mod load;
 mod select;
+mod setting;
 mod step;
 
 use std::collections::BTreeSet;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Deserializer};
 pub use hold::{Bound, Hold, Shape, checks};
 pub use load::{Group, LoadSpec};
 pub use select::Selector;
+pub use setting::Setting;
 pub(super) use step::READY_WITHIN;
 pub use step::{Action, Direction, Step};
 
@@ -30,6 +32,9 @@ use crate::spelling;
 
 /// The longest time that a file may contain: a day. A typo must not occupy a machine for a year.
 const SECONDS_MAX: f64 = 86_400.0;
+
+/// The most steps of a scenario, repetitions included.
+const STEPS_MAX: u64 = 100_000;
 
 /// A time in seconds, as written in files: `5` or `0.25`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,9 +157,26 @@ impl Scenario {
     /// When the file is invalid. The error is one sentence with the file name. For an unknown word, it suggests the
     /// most similar known word.
     pub fn read(path: &Path) -> Result<Self> {
+        Self::read_with(path, &[])
+    }
+
+    /// Reads a scenario file, and changes some of its keys.
+    ///
+    /// # Errors
+    /// As [`Self::read`], and when the changed scenario is invalid.
+    pub fn read_with(path: &Path, settings: &[Setting]) -> Result<Self> {
         let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
         let name = path.file_stem().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();
-        Self::parse(&name, &text).with_context(|| format!("{} is no scenario", path.display()))
+        let as_written = Self::parse(&name, &text).with_context(|| format!("{} is no scenario", path.display()))?;
+        if settings.is_empty() {
+            return Ok(as_written);
+        }
+        let changed = || {
+            let mut file = toml::Value::Table(text.parse()?);
+            settings.iter().try_for_each(|it| it.apply(&mut file))?;
+            file.try_into::<Self>().map_err(|error| spelling::with_hint(error.message()))?.finished(&name)
+        };
+        changed().with_context(|| format!("the settings do not fit the scenario {name}"))
     }
 
     /// Parses the text of a scenario called `name`.
@@ -162,10 +184,19 @@ impl Scenario {
     /// # Errors
     /// As [`Self::read`], without the file's name.
     pub fn parse(name: &str, text: &str) -> Result<Self> {
-        let mut scenario: Self = toml::from_str(text).map_err(|error| sentence(&error, text))?;
-        name.clone_into(&mut scenario.name);
-        scenario.check()?;
-        Ok(scenario)
+        toml::from_str::<Self>(text).map_err(|error| sentence(&error, text))?.finished(name)
+    }
+
+    /// Names and checks a parsed scenario, and writes out its repeated steps.
+    fn finished(mut self, name: &str) -> Result<Self> {
+        name.clone_into(&mut self.name);
+        self.check()?;
+        let written_out = |mut step: Step| {
+            let times = step.times.take().unwrap_or(1);
+            std::iter::repeat_n(step, times as usize)
+        };
+        self.steps = self.steps.into_iter().flat_map(written_out).collect();
+        Ok(self)
     }
 
     /// Reads all scenario files of a folder, sorted by name.
@@ -196,6 +227,8 @@ impl Scenario {
         ensure!(!self.title.trim().is_empty(), "`title` is empty");
         ensure!(!self.why.trim().is_empty(), "`why` is empty: say what the scenario is for");
         ensure!(!self.steps.is_empty(), "there is no [[step]], so nothing would happen");
+        let steps: u64 = self.steps.iter().map(|it| u64::from(it.times.unwrap_or(1))).sum();
+        ensure!(steps <= STEPS_MAX, "there are {steps} steps with their repetitions; the limit is {STEPS_MAX}");
         self.load.check().context("[load]")?;
         for (number, step) in self.steps.iter().enumerate() {
             step.check(self.load.services).with_context(|| format!("step {} ({})", number + 1, step.action))?;

@@ -119,6 +119,8 @@ pub struct Step {
     pub of: Vec<Action>,
     /// For `random`: mean time between the starts of two actions.
     pub every: Option<Seconds>,
+    /// How often the step is done in a row. A scenario that was read has these steps written out.
+    pub times: Option<u32>,
 }
 
 /// Default time limit until all nodes are usable. A JVM on a busy machine needs a minute.
@@ -145,6 +147,7 @@ impl Step {
             kind: None,
             of: Vec::new(),
             every: None,
+            times: None,
         }
     }
 
@@ -169,6 +172,7 @@ impl Step {
     pub(super) fn check(&self, services: u32) -> Result<()> {
         use Action as A;
         ensure!(self.at.is_none() || self.after.is_none(), "is due `at` a time or `after` the step before, not both");
+        ensure!(self.times != Some(0), "`times` is at least 1");
         let needs_nodes = !matches!(self.action, A::Heal | A::WaitReady | A::Random | A::TransferLeader);
         ensure!(!needs_nodes || !self.nodes.is_empty(), "names no `nodes`");
         ensure!(!self.nodes.contains(&Selector::Others), "\"others\" stands in `from` alone");
