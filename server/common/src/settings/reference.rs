@@ -16,13 +16,13 @@ const ACCEPT: &str = "TANDEM_ACCEPT_CONFIGURATION";
 const START: &str = "\
 # Configuration of `tandem-server`
 
-Written from the tables in `server/common/src/settings`. Do not edit: change the tables, then run
+Generated from the tables in `server/common/src/settings`. Do not edit: change the tables, then run
 `TANDEM_ACCEPT_CONFIGURATION=1 cargo test -p tandem-common settings::reference`.
 
 Later sources win: built-in defaults; `conf/application.properties`, `conf/custom.properties` and
 `init.d/custom.properties` below the home directory; environment variables; flags. Keys are those of the official node,
 in every spelling that Spring accepts (`server.servlet.contextPath`, `server.servlet.context-path`). An invalid value
-prevents the start, with one sentence that names the key, its value and its source. An unknown `nacos.*` or `tandem.*`
+prevents the start, with an error that names the key, its value and its source. An unknown `nacos.*` or `tandem.*`
 key is reported in the log, with the most similar known one.
 ";
 
@@ -42,7 +42,7 @@ fn reference() -> String {
     let mut out = START.to_owned();
     flags(&mut out);
     honoured(&mut out, "Official keys that are honoured", |key| !is_own(key));
-    honoured(&mut out, "Keys of Tandem's own", is_own);
+    honoured(&mut out, "Tandem's own keys", is_own);
     refused(&mut out);
     variables(&mut out);
     ignored(&mut out);
@@ -94,7 +94,7 @@ fn refused(out: &mut String) {
         let why = error.split_once("), but ").map(|(_, why)| why.to_owned());
         vec![format!("`{key}={value}`"), why.unwrap_or_else(|| panic!("{key} is refused in other words: {error}"))]
     });
-    table(out, "Official values that are refused", &["value", "why"], rows.collect());
+    table(out, "Official values that are rejected", &["value", "why"], rows.collect());
 }
 
 fn variables(out: &mut String) {
@@ -106,7 +106,7 @@ fn variables(out: &mut String) {
     table(out, "Environment variables of the official image", &["variable", "key", "meaning"], {
         honoured.iter().map(row).collect()
     });
-    let spelling = "Every honoured key is a variable as well, as Spring spells it: `server.port` is `SERVER_PORT`.";
+    let spelling = "Every honoured key is also a variable in Spring's spelling: `server.port` is `SERVER_PORT`.";
     let _ = write!(out, "\n{spelling}\n");
     let by_reason = grouped(ignored.iter().filter_map(|it| Some((format!("`{}`", it.name), it.ignored?))));
     table(out, "Variables that are accepted without effect", &["variables", "why"], by_reason);
@@ -118,7 +118,7 @@ fn ignored(out: &mut String) {
         Use::Honoured(_) => None,
     });
     table(out, "Official keys that are accepted without effect", &["keys", "why"], grouped(pairs));
-    out.push_str("\nIf a key has a row of its own above, that row counts and not the one of its family.\n");
+    out.push_str("\nThe row of a single key takes precedence over a row with `*`.\n");
 }
 
 /// The name of a key. A family of keys ends with a star or an index.
