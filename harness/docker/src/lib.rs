@@ -1,8 +1,8 @@
 //! Containers of a Docker engine, as the harness needs them: images, one container, and a search by label.
 //!
-//! A crate of its own for the sake of compile time. The code of an `async fn` is generated in the crate that awaits it,
-//! so the engine's client, with thousands of generated types, used to be compiled into the harness each time. Here every
-//! function returns a boxed future, and no type of the client crosses the border.
+//! This is a separate crate to save compile time. The code of an `async fn` is generated in the crate that awaits it,
+//! and the engine's client has thousands of generated types. Every function here returns a boxed future and exposes no
+//! type of the client, so the harness does not compile them.
 
 mod container;
 mod image;

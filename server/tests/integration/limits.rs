@@ -233,7 +233,7 @@ async fn names_and_parameters_are_bounded() {
     }
 }
 
-/// Each of these requests once took minutes, or gigabytes.
+/// Without limits, each of these requests would take minutes of CPU time or gigabytes of memory.
 #[tokio::test]
 async fn one_request_of_a_few_megabytes_stops_nobody() {
     let server = Server::start(true).await;

@@ -134,7 +134,7 @@ where
     }
 }
 
-/// Messages that no correct peer sends. In earlier versions a single one could stop consensus, in some cases for good.
+/// Messages that no correct peer sends. Unchecked, a single one could stop the Raft group for good.
 #[tokio::test(flavor = "multi_thread")]
 async fn impossible_messages_change_nothing_and_stop_nobody() {
     // A group of one, because several members might hold elections meanwhile on a busy machine. The messages carry its
