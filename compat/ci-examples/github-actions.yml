@@ -1,5 +1,5 @@
-# Holds your own server to the API of real Nacos on every push, and fails only when something got worse than the
-# baseline you committed. Copy it to .github/workflows/nacos-api.yml and fill in the three places marked YOURS.
+# Compares your server with the API of real Nacos on every push, and fails only on a regression against the
+# committed baseline. Copy it to .github/workflows/nacos-api.yml and fill in the three places marked YOURS.
 name: nacos-api
 on: [push, pull_request]
 
@@ -23,10 +23,10 @@ jobs:
             ~/.cargo/registry
             tandem/target
           key: tandem-${{ hashFiles('tandem/Cargo.lock') }}
-      # In its folder, where the version of Rust is pinned.
+      # Built in its own folder, where rust-toolchain.toml pins the Rust version.
       - name: Build the harness
         working-directory: tandem
-        run: cargo build --locked --package tandem
+        run: cargo build --release --locked --package tandem
 
       - name: Start the server
         run: |
@@ -38,15 +38,15 @@ jobs:
           done
           exit 1
 
-      # 0: everything alike. 1: something differs, which the next step judges. 2: it could not run.
-      - name: Ask every API call
+      # Exit code 0: all match. 1: something differs, which the next step judges. 2: the run could not take place.
+      - name: Send every recorded request
         run: |
-          tandem/target/debug/tandem conform --recordings-only \
+          tandem/target/release/tandem conform --recordings-only \
             "$SERVER" --out nacos-api || test $? -eq 1
 
-      # 0: nothing got worse. 1: it did, and every case is named. 2: the two runs cannot be compared.
+      # Exit code 0: no regression. 1: a regression, and each case is named. 2: the runs cannot be compared.
       - name: Compare with the baseline
-        run: tandem/target/debug/tandem report nacos-api --against "$BASELINE"
+        run: tandem/target/release/tandem report nacos-api --against "$BASELINE"
 
       - name: Keep the report
         if: always()
