@@ -5,6 +5,9 @@
 #
 # The second needs no base image at all; compat/docker/build makes its binary with the compiler of this machine.
 
+# The version is that of rust-toolchain.toml.
+ARG RUST_IMAGE=rust:1.95.0-slim-bookworm
+
 # What both ways share. It stands first, and the compiler last, so that a builder which builds every stage in turn does
 # not ask for the compiler's image when only `prebuilt` is wanted.
 FROM scratch AS base
@@ -25,14 +28,14 @@ FROM base AS prebuilt
 # The folder: it is there in a fresh checkout as well, where a builder that builds every stage meets it without a program.
 COPY compat/docker/out/ /usr/bin/
 
-FROM rust:1.95-slim-bookworm AS compiler
+FROM $RUST_IMAGE AS compiler
 WORKDIR /src
 COPY . .
-# A target named outright keeps the flag away from build scripts and procedural macros, which cannot be static.
-RUN target=$(rustc -vV | sed -n 's/^host: //p') \
- && RUSTFLAGS="-C target-feature=+crt-static" \
-    cargo build --locked --profile dist --package tandem-server --bin tandem-server --target "$target" \
- && install -D "target/$target/dist/tandem-server" /out/tandem-server
+# The commit for --version, where the checkout has no .git folder: in a linked worktree or a source archive.
+ARG TANDEM_COMMIT
+ARG TANDEM_CARGO_PROFILE
+# Removing the target folder keeps it out of the build cache.
+RUN bash packaging/build-static /out tandem-server && rm -rf target
 
 FROM base
 COPY --from=compiler /out/tandem-server /usr/bin/tandem-server
