@@ -1,7 +1,8 @@
 # Two official nodes with their embedded storage, and one Tandem node; no database. In place of docker-compose.yml:
 #
-#   docker-compose -f docker-compose.embedded.yml up --detach
-version: "3.8"
+#   docker compose -f docker-compose.embedded.yml up --detach
+#
+# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
 
 services:
   node1:
@@ -24,9 +25,10 @@ services:
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"
-    volumes: ["node3-tandem:/home/nacos/data"]
+    volumes: ["node3-tandem:/home/nacos/data", "node3-tandem-conf:/home/nacos/conf"]
 
 volumes:
   node1-nacos:
   node2-nacos:
   node3-tandem:
+  node3-tandem-conf:

@@ -1,9 +1,8 @@
 # Adds Prometheus and Grafana with a ready dashboard to any of the clusters, and opens the nodes' metrics to them:
 #
-#   docker-compose -f docker-compose.yml -f docker-compose.metrics.yml up --detach
+#   docker compose -f docker-compose.yml -f docker-compose.metrics.yml up --detach
 #
 # Grafana: http://127.0.0.1:3000, no password.
-version: "3.8"
 
 services:
   node1: &open
@@ -14,7 +13,9 @@ services:
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.53.5}
     ports: ["${PUBLISH:-127.0.0.1}:${PROMETHEUS_PORT:-9090}:9090"]
-    volumes: ["./compat/docker/metrics/prometheus.yml:/etc/prometheus/prometheus.yml:ro"]
+    volumes:
+      - ./compat/docker/metrics/prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - prometheus:/prometheus
 
   grafana:
     image: ${GRAFANA_IMAGE:-grafana/grafana:11.2.2}
@@ -29,3 +30,6 @@ services:
       - ./compat/docker/metrics/grafana/provisioning:/etc/grafana/provisioning:ro
       - ./compat/docker/metrics/grafana/dashboards:/var/lib/grafana/dashboards:ro
     depends_on: [prometheus]
+
+volumes:
+  prometheus:

@@ -1,7 +1,6 @@
 # Three official nodes on MySQL, to compare with. In place of docker-compose.yml:
 #
-#   docker-compose -f docker-compose.nacos.yml up --detach
-version: "3.8"
+#   docker compose -f docker-compose.nacos.yml up --detach
 
 services:
   schema:

@@ -1,24 +1,25 @@
 # Three Tandem nodes. In place of docker-compose.yml:
 #
-#   docker-compose -f docker-compose.tandem.yml up --detach
-version: "3.8"
+#   docker compose -f docker-compose.tandem.yml up --detach
+#
+# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
 
 services:
   node1:
-    extends: {file: compat/docker/nodes.yml, service: tandem}
+    extends: {file: compat/docker/nodes.yml, service: tandem-peer}
     hostname: node1
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE1_GRPC_PORT:-9848}:9848"
-    volumes: ["node1-tandem:/home/nacos/data"]
+    volumes: ["node1-tandem:/home/nacos/data", "node1-tandem-conf:/home/nacos/conf"]
 
   node2:
-    extends: {file: compat/docker/nodes.yml, service: tandem}
+    extends: {file: compat/docker/nodes.yml, service: tandem-peer}
     hostname: node2
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE2_GRPC_PORT:-9849}:9848"
-    volumes: ["node2-tandem:/home/nacos/data"]
+    volumes: ["node2-tandem:/home/nacos/data", "node2-tandem-conf:/home/nacos/conf"]
 
   node3:
     extends: {file: compat/docker/nodes.yml, service: tandem}
@@ -26,9 +27,12 @@ services:
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"
-    volumes: ["node3-tandem:/home/nacos/data"]
+    volumes: ["node3-tandem:/home/nacos/data", "node3-tandem-conf:/home/nacos/conf"]
 
 volumes:
   node1-tandem:
+  node1-tandem-conf:
   node2-tandem:
+  node2-tandem-conf:
   node3-tandem:
+  node3-tandem-conf:

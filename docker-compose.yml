@@ -1,10 +1,10 @@
 # Two official nodes and one Tandem node in one cluster, with their configurations in MySQL:
 #
-#   compat/docker/build && docker-compose up --detach
+#   docker compose up --detach
 #
+# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
 # The other files of this name start other clusters of three (compat/docker/README.md); the nodes are always at ports
-# 8848, 8849 and 8850 of this machine. Takes docker-compose 1.29 and docker compose 2.
-version: "3.8"
+# 8848, 8849 and 8850 of this machine. Needs Compose 2.26 or later.
 
 services:
   schema:
@@ -39,7 +39,7 @@ services:
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"
-    volumes: ["node3-tandem:/home/nacos/data"]
+    volumes: ["node3-tandem:/home/nacos/data", "node3-tandem-conf:/home/nacos/conf"]
     depends_on:
       mysql: {condition: service_healthy}
 
@@ -49,3 +49,4 @@ volumes:
   node1-nacos:
   node2-nacos:
   node3-tandem:
+  node3-tandem-conf:

@@ -1,9 +1,30 @@
 # What the services of the docker-compose files at the root of the checkout have in common. Nothing starts from here.
-version: "3.8"
 
 services:
+  # Where the images come from. `${VARIABLE:+-named}` selects the second service of a pair when the variable is set.
+  official-image:
+    image: nacos/nacos-server:1.4.1
+    # This tag exists for amd64 only. Other machines emulate it.
+    platform: linux/amd64
+  official-image-named:
+    image: ${NACOS_IMAGE:-}
+
+  tandem-image:
+    image: tandem-server
+    # No registry has this name.
+    pull_policy: never
+    build:
+      context: ../..
+      dockerfile: compat/docker/Dockerfile
+      args: [RUST_IMAGE, TANDEM_CARGO_PROFILE, TANDEM_COMMIT]
+  tandem-image-named:
+    image: ${TANDEM_IMAGE:-}
+
   official:
-    image: ${NACOS_IMAGE:-nacos/nacos-server:1.4.1}
+    extends: {service: "official-image${NACOS_IMAGE:+-named}"}
+    # Some engines allow a billion open files by default. Java 8 and MySQL 5.7 allocate memory for each of them.
+    ulimits: &ulimits
+      nofile: {soft: "${OPEN_FILES:-16384}", hard: "${OPEN_FILES:-16384}"}
     environment: &node
       MODE: cluster
       PREFER_HOST_MODE: hostname
@@ -39,18 +60,26 @@ services:
 
   # Its image brings its own health check.
   tandem:
-    image: ${TANDEM_IMAGE:-tandem-server}
-    environment:
+    extends: {service: "tandem-image${TANDEM_IMAGE:+-named}"}
+    environment: &tandem
       <<: *node
       # Operator calls from this machine arrive from the bridge's gateway: docs/expose-a-node.md.
       TANDEM_PEER_TRUSTED: ${TRUSTED:-}
+
+  # A further Tandem node, beside a service `tandem` that builds or pulls the image. Parallel builds of one tag can fail.
+  tandem-peer:
+    image: ${TANDEM_IMAGE:-tandem-server}
+    pull_policy: never
+    environment: *tandem
 
   tandem-mysql:
     extends: {service: tandem}
     environment: *mysql
 
   mysql:
-    image: ${MYSQL_IMAGE:-mysql:5.7}
+    # It exists for amd64 and arm64, and the JDBC driver of Nacos 1.4.1 supports its authentication method.
+    image: ${MYSQL_IMAGE:-mariadb:10.11}
+    ulimits: *ulimits
     environment:
       MYSQL_DATABASE: nacos
       MYSQL_USER: nacos
@@ -58,14 +87,17 @@ services:
       MYSQL_ROOT_PASSWORD: ${MYSQL_PASSWORD:-nacos}
     # Over TCP, which is shut while the schema is being read in.
     healthcheck:
-      test: ["CMD-SHELL", "mysqladmin ping -h 127.0.0.1 -u nacos -p\"$$MYSQL_PASSWORD\" --silent"]
+      test:
+        - CMD-SHELL
+        - $$(command -v mariadb-admin || echo mysqladmin) ping -h 127.0.0.1 -u nacos -p"$$MYSQL_PASSWORD" --silent
       interval: 3s
       timeout: 5s
       retries: 40
 
   # The tables of Nacos, out of its own jars: the official image brings no script for them.
   schema:
-    image: ${NACOS_IMAGE:-nacos/nacos-server:1.4.1}
+    extends: {service: "official-image${NACOS_IMAGE:+-named}"}
+    ulimits: *ulimits
     user: root
     working_dir: /tmp
     entrypoint:
