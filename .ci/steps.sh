@@ -16,8 +16,8 @@ trap 'rm -rf "$out"' EXIT
 export TMPDIR="$out/tmp"
 mkdir "$TMPDIR"
 
-# Where a check needs real Nacos, a browser or network namespaces, their absence is a failure and not a skip.
-export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1
+# Where a check needs real Nacos, a browser, network namespaces or a database, their absence is a failure and not a skip.
+export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1 TANDEM_REQUIRE_DATABASE=1
 
 # step MINUTES TITLE COMMAND...: runs a command within a time limit and says how long it took. A failure ends the script.
 step() {
@@ -42,6 +42,40 @@ install_missing() {
   apt-get -qq update && apt-get -qq install -y --no-install-recommends "${missing[@]}" >/dev/null
 }
 
+# install_built PROGRAM SOURCE...: installs a missing program into the cache, from conda-forge where there is a micromamba,
+# and otherwise by the command that builds it from source.
+export PATH="$PATH:$cache/tools/bin" cache
+install_built() {
+  local program=$1
+  shift
+  if command -v "$program" >/dev/null; then return; fi
+  if ! command -v micromamba >/dev/null; then
+    GOBIN="$cache/tools/bin" CARGO_INSTALL_ROOT="$cache/tools" "$@"
+    return
+  fi
+  micromamba create --quiet --yes --prefix "$cache/conda/$program" --channel conda-forge "$program"
+  mkdir -p "$cache/tools/bin"
+  ln -sf "$cache/conda/$program/bin/$program" "$cache/tools/bin/"
+}
+
+# Lints the shell scripts that were added since the last commit without this check. The others stay as they are.
+lint_scripts() {
+  local file scripts=()
+  while read -r file; do
+    if [[ -f $file ]] && head -n 1 "$file" | grep -qaE '^#!.*\b(ba)?sh\b'; then scripts+=("$file"); fi
+  done < <(git ls-files | grep -vxFf .ci/unlinted.txt)
+  printf '%s\n' "${scripts[@]}"
+  shellcheck --external-sources "${scripts[@]}"
+}
+
+# Fails for a new source file in a language that no step lints: its linter and type checker must be added with it.
+no_unlinted_language() {
+  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' | grep -vxFf .ci/unlinted.txt; then
+    echo "these files need their linter and type checker in .ci/run"
+    return 1
+  fi
+}
+
 # What every check needs.
 tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server'
 
@@ -52,4 +86,4 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing nothing_left
+export -f install_missing install_built lint_scripts no_unlinted_language nothing_left
