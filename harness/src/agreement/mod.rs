@@ -6,8 +6,8 @@
 //! - [`differ`]: compares nodes with each other, store and registry of a node, and nodes with the expected data
 //! - [`members`]: compares the member lists
 //!
-//! A service without instances counts as absent, because each node removes empty services at its own time
-//! (`compat/DIFFERENCES.md` N6). The compared checksum is that of the instance list, which nodes send each other
+//! A service without instances counts as absent, because each node removes empty services at its own time.
+//! The compared checksum is that of the instance list, which nodes send each other
 //! (`compat/spec/distro.md` §3). The checksum of a *service* is not compared: official members disagree on it for
 //! services with two clusters (`compat/DIFFERENCES.md` B5).
 

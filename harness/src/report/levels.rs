@@ -212,10 +212,10 @@ mod tests {
         assert_eq!(all.text(), rows);
         let reasons: Vec<_> = all.reasons.iter().map(Reason::text).collect();
         let expected = [
-            "meaning, wins 1: GET /nacos/v1/ns/instance/list: no `hosts` (in 1 call, e.g. A3)",
-            "meaning, wins 1: GET /nacos/v1/ns/operator/switches: fails with status 404 (in 1 call, e.g. S1)",
-            "text, wins 0: body (in 1 call, e.g. A3)",
-            "wire, wins 1: reason phrase (in 2 calls, e.g. A2, A3)",
+            "meaning, wins 1: GET /nacos/v1/ns/instance/list: no `hosts` (in 1 request, e.g. A3)",
+            "meaning, wins 1: GET /nacos/v1/ns/operator/switches: fails with status 404 (in 1 request, e.g. S1)",
+            "text, wins 0: body (in 1 request, e.g. A3)",
+            "wire, wins 1: reason phrase (in 2 requests, e.g. A2, A3)",
         ];
         assert_eq!(reasons, expected);
         assert_eq!(levels_of("nobody", &conformance), None);

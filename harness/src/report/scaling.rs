@@ -232,7 +232,7 @@ mod tests {
         let (scalings, shown) = scalings(&results, &groups);
         assert_eq!((scalings.len(), shown.len()), (1, 3));
         let scaling = &scalings[0];
-        assert_eq!((scaling.varied.as_str(), scaling.detail.as_str()), ("connections", "mode saturation, p50"));
+        assert_eq!((scaling.varied.as_str(), scaling.detail.as_str()), ("connections", "saturation, p50"));
         assert_eq!(scaling.values(), [8.0, 64.0, 256.0]);
         let table = scaling.table();
         assert_eq!(table[0], ["connections", "8", "64", "256", "Growth"]);

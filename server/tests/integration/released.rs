@@ -30,7 +30,6 @@ fn released_settings_are_honoured() {
 async fn released_routes_exist() {
     let server = Server::start(true).await;
     let known: Vec<String> = routes::all().iter().map(|it| format!("{} {}", it.method, it.path)).collect();
-    std::fs::write("/tmp/routes.txt", known.join("\n")).unwrap(); // TEMP
     for route in released("route").into_iter().filter(|it| !known.iter().any(|known| known == it)) {
         // Pages are served without a route.
         assert_eq!(server.ask(&route.replace(' ', " /nacos")).await.status(), 200, "{route}");

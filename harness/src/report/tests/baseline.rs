@@ -200,7 +200,7 @@ fn unaligned_runs_are_refused_with_the_reason() {
         refused(|it| it.run.profile = "full".into()),
         "the runs are not comparable: the profile was `quick` then and is `full` now"
     );
-    assert!(refused(|it| it.run.host.cores = 8).contains("processors was `2` then and is `8` now"));
+    assert!(refused(|it| it.run.host.cores = 8).contains("cores was `2` then and is `8` now"));
     assert!(refused(|it| it.targets.truncate(2)).contains("list of targets"));
     assert!(refused(|it| it.conformance.as_mut().unwrap().reference = "recordings/1.4.1".into()).contains("reference"));
 }

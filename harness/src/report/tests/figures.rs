@@ -9,9 +9,6 @@ use crate::results::Results;
 /// Environment variable that makes the test write the tables.
 const ACCEPT: &str = "TANDEM_ACCEPT_FIGURES";
 
-/// The published run with the figures.
-const RUN: &str = "20261220-015502-standard";
-
 const TANDEM: &str = "3xtandem";
 const NACOS: &str = "3xnacos@1.4.1";
 
@@ -31,12 +28,14 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-fn runs() -> PathBuf {
-    root().join("compat/reports/site/runs")
+fn runs() -> impl Iterator<Item = Results> {
+    let folders = std::fs::read_dir(root().join("compat/reports/site/runs")).unwrap();
+    folders.map(|it| load(&it.unwrap().path()).unwrap())
 }
 
+/// The published run with the figures: the newest of the profile `standard`.
 pub(super) fn published() -> Results {
-    load(&runs().join(RUN)).unwrap()
+    runs().filter(|it| it.run.profile == "standard").max_by_key(|it| it.run.id.clone()).unwrap()
 }
 
 #[test]
@@ -48,19 +47,21 @@ fn the_tables_are_those_of_the_published_run() {
         format!("| {label} | {} | {} |", group(headline).cell(TANDEM, "p50"), group(headline).cell(NACOS, "p50"))
     };
     let ratio = |headline: &Headline| {
-        let standing = group(headline).standing(&results, "p50", TANDEM, NACOS).unwrap();
+        let Some(standing) = group(headline).standing(&results, "p50", TANDEM, NACOS) else {
+            return "too few rounds".to_owned();
+        };
         let (factor, interval, word) = standing.parts(group(headline));
         format!("{factor}× {} ({interval})", word.unwrap_or("(no clear difference)"))
     };
     let named = |label: &str| HEADLINES.iter().find(|it| it.0 == label).unwrap();
 
     let all: String = HEADLINES.iter().map(|it| format!("{} {} |\n", row(it.0, it), ratio(it))).collect();
-    let (commit, host) = (&results.run.git_commit[..7], format::host(&results.run.host));
+    let (run, commit, host) = (&results.run.id, &results.run.git_commit[..7], format::host(&results.run.host));
     compare_or_write(
         "docs/performance.md",
         &format!(
             "| median | 3 × Tandem | 3 × Nacos 1.4.1 | ratio (interval) |\n|---|--:|--:|---|\n{all}\n\
-             Run: [{RUN}](../compat/reports/site/runs/{RUN}/index.html), commit {commit}. Hardware: {host}.\n"
+             Run: [{run}](../compat/reports/site/runs/{run}/index.html), commit {commit}. Hardware: {host}.\n"
         ),
     );
     let head = |median: &str| format!("| {median} | 3 × Tandem | 3 × Nacos 1.4.1 |\n|---|--:|--:|\n");
@@ -85,8 +86,7 @@ fn compare_or_write(page: &str, table: &str) {
 #[test]
 fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine() {
     let page = std::fs::read_to_string(root().join("docs/performance.md")).unwrap();
-    for folder in std::fs::read_dir(runs()).unwrap() {
-        let results = load(&folder.unwrap().path()).unwrap();
+    for results in runs() {
         assert!(page.contains(&results.run.id), "{} is not cited", results.run.id);
         assert_eq!(reservations(&results), [""; 0], "{}", results.run.id);
     }

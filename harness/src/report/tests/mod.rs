@@ -95,10 +95,10 @@ fn the_verdict_states_figure_ratio_and_interval() {
     let score = super::score::Score::of(&results).unwrap();
     let said: Vec<String> =
         super::verdict::verdicts(&results, &groups, Some(&score)).into_iter().map(|it| it.sentence()).collect();
-    assert!(said[0].contains("649 times sooner than 3xnacos@1.4.1 (interval 610–699)"), "{}", said[0]);
-    assert!(said[0].contains("answers 108 of 110 recorded requests"), "{}", said[0]);
-    assert!(said[0].contains("1 differs, 1 kept difference, 1 not tried;"), "{}", said[0]);
-    assert!(said[1].contains("; it is what the others are compared with"), "{}", said[1]);
+    assert!(said[0].contains("649× lower than 3xnacos@1.4.1 (interval 610–699)"), "{}", said[0]);
+    assert!(said[0].contains("matches 3xnacos@1.4.1 in 108 of 110 recorded requests"), "{}", said[0]);
+    assert!(said[0].contains("1 differs, 1 differs on purpose, 1 not tried;"), "{}", said[0]);
+    assert!(said[1].contains("; it is the reference"), "{}", said[1]);
     assert!(said[2].contains("no measurable difference from 3xnacos@1.4.1"), "{}", said[2]);
     assert!(said[2].contains("0 of 1 fault scenarios, 1 could not be judged"), "{}", said[2]);
 }

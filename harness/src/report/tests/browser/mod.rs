@@ -50,23 +50,6 @@ fn pages_work_in_a_browser() {
     }
 }
 
-/// Not a test: `TANDEM_PICTURE_OF=SITE` takes the screenshots for the README from a published site, and stores them
-/// beside it.
-#[test]
-fn picture_of_a_published_site() {
-    let Some(site) = std::env::var_os("TANDEM_PICTURE_OF").map(PathBuf::from) else { return };
-    // Tests run in the folder of the crate, but the path of the site is relative to the workspace.
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let site = root.join(site).canonicalize().unwrap();
-    let program = devtools::find().expect("a picture needs chromium on the PATH");
-    let mut browser = Browser::start(&program);
-    for (dark, name) in [(false, "overview-light.png"), (true, "overview-dark.png")] {
-        browser.open(&site.join("index.html"), "", (1120, 640), dark);
-        std::fs::write(site.parent().unwrap().join(name), browser.picture()).unwrap();
-    }
-    assert!(browser.errors.is_empty(), "the site complained: {:#?}", browser.errors);
-}
-
 /// The selectors refer to the first matrix of the page.
 const VISIBLE_ENDPOINTS: &str = "document.querySelector('.compat').querySelectorAll('.endpoint:not([hidden])').length";
 const VISIBLE_CASES: &str = "document.querySelector('.compat').querySelectorAll('.case:not([hidden])').length";
