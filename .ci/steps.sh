@@ -7,6 +7,7 @@ export CARGO_TARGET_DIR="$cache/target" CARGO_TERM_COLOR=never
 # Cargo tells changed files by their time alone, and would take programs of another checkout for those of this one.
 if [[ $(cat "$cache/checkout" 2>/dev/null) != "$PWD" ]]; then
   cargo clean --quiet --workspace
+  cargo clean --quiet --workspace --release
   pwd >"$cache/checkout"
 fi
 
