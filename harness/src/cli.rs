@@ -33,13 +33,13 @@ const COULD_NOT_RUN: u8 = 2;
 
 const EXAMPLES: &str = "\
 Examples:
-  tandem compare                               Tandem beside real Nacos, with a report
-  tandem bench latency 3xtandem 3xnacos@1.4.1  one measurement
-  tandem conform http://127.0.0.1:8848         API compatibility of a server that holds no data of value
-  tandem fault kill-and-restart 3xtandem       a fault under load
+  tandem compare                          Tandem beside real Nacos, with a report
+  tandem bench latency 3xtandem 3xnacos   one measurement
+  tandem conform http://127.0.0.1:8848    API compatibility of a server without data of value
+  tandem fault kill-and-restart 3xtandem  a fault under load
 
-Targets: [Nx]tandem, [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into one cluster;
-or a running cluster, http://HOST:PORT[/CONTEXT],...
+Targets: [Nx]tandem, [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into one
+cluster; or a running cluster, http://HOST:PORT[/CONTEXT],...
 
 Exit codes: 0 passed, 1 a check failed, 2 could not run.";
 

@@ -45,6 +45,8 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(30);
 
 const ABOUT: About = About {
     stat: "p99",
+    smaller: "faster",
+    larger: "slower",
     method: "The same requests while the number of services, of instances per service, or of nodes grows: latency at a low \
         rate, then CPU time of all nodes together per 1,000 requests at full speed, and resident memory of each \
         node.",

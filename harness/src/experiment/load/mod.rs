@@ -34,17 +34,23 @@ use crate::stats::Round;
 /// Texts that all kinds of load share in reports.
 pub(super) const ABOUT: About = About {
     stat: "p99",
+    smaller: "faster",
+    larger: "slower",
     method: "Open loop: every request is due at a moment fixed before the run, and its latency counts from that moment, \
         whether or not it could be sent then. A server that stalls is charged for everything that was due meanwhile. The \
         generator's own lag is measured separately and stands in the first lines of this report.",
     ..About::TIME
 };
-pub(crate) const REGISTER: About =
-    About { name: "load-register", title: "Registrations under load", does: "has a registration latency of", ..ABOUT };
+pub(crate) const REGISTER: About = About {
+    name: "load-register",
+    title: "Registrations under load",
+    does: "answers registrations under load in",
+    ..ABOUT
+};
 pub(crate) const BEAT: About =
-    About { name: "load-beat", title: "Heartbeats under load", does: "has a heartbeat latency of", ..ABOUT };
+    About { name: "load-beat", title: "Heartbeats under load", does: "answers heartbeats under load in", ..ABOUT };
 pub(crate) const QUERY: About =
-    About { name: "load-query", title: "Queries under load", does: "has a query latency of", ..ABOUT };
+    About { name: "load-query", title: "Queries under load", does: "answers queries under load in", ..ABOUT };
 
 /// A kind of load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

@@ -242,6 +242,11 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
     } else {
         more.push("no fault scenario in this run".to_owned());
     }
+    let verdicts = results.agreements.iter().map(|it| it.outcome).chain(results.windows.iter().map(|it| it.outcome));
+    let failed = verdicts.filter(|it| *it == Outcome::Fail).count() as u64;
+    if failed > 0 {
+        more.push(format!("{} of agreement or health timing failed", format::plural(failed, "check", "checks")));
+    }
     if !results.skipped.is_empty() {
         more.push(format!(
             "{} skipped",
@@ -271,7 +276,11 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
     Tile {
         label: "What breaks",
         figure: format::count(open),
-        kind: if open > 0 { "worse" } else { "better" },
+        kind: match (open, failed + tried - held) {
+            (0, 0) => "better",
+            (0, _) => "even",
+            _ => "worse",
+        },
         words: match kept {
             0 => calls.to_owned(),
             kept => format!("{calls}; {} more on purpose", format::count(kept)),
