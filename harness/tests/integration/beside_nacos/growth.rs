@@ -62,8 +62,9 @@ async fn an_official_node_with_persistent_data_becomes_a_mixed_cluster() {
 
     for _ in 0..2 {
         cluster.add_node(&Kind::Tandem, &options).await.unwrap();
+        // An official node writes a new member list back, over a newer one that came meanwhile.
+        cluster.wait_ready(PATIENCE, &Silent).await.unwrap();
     }
-    cluster.wait_ready(PATIENCE, &Silent).await.unwrap();
     wait_until_shown(&cluster, 0..3, &known).await;
     for (node, ip) in [(1, "10.1.0.1"), (2, "10.1.0.2")] {
         register(&cluster, node, ip).await;
