@@ -7,11 +7,13 @@
 //! - [`transport`]: JRaft's gRPC, as client and as server
 //! - [`store`]: term, vote and log on disk
 //! - [`snapshot`]: snapshots on disk
+//! - [`mod@format`]: the version of everything on disk
 //! - [`fuzz`]: fuzz targets for everything that reads foreign bytes
 //! - [`private`]: files that only the user of this program may read
 
 pub mod core;
 pub mod driver;
+pub mod format;
 pub mod fuzz;
 pub mod private;
 pub mod snapshot;

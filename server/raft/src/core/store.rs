@@ -16,6 +16,22 @@ pub enum StoreError {
     /// The stored data is damaged, and repairing it would lose acknowledged entries.
     #[error("the raft store is damaged: {0}")]
     Damaged(String),
+    /// The data is intact, but this program does not understand it.
+    #[error("{0}: use the newer release of Tandem that wrote it (docs/upgrade.md)")]
+    Newer(String),
+}
+
+impl StoreError {
+    /// The same error, with the place where it was found.
+    #[must_use]
+    pub fn at(self, place: &std::path::Path) -> Self {
+        let placed = |what| format!("{}: {what}", place.display());
+        match self {
+            StoreError::Io(what) => StoreError::Io(placed(what)),
+            StoreError::Damaged(what) => StoreError::Damaged(placed(what)),
+            StoreError::Newer(what) => StoreError::Newer(placed(what)),
+        }
+    }
 }
 
 /// A change of the stored data. Changes are applied in order.
@@ -148,6 +164,9 @@ pub struct Applied {
     pub data: Bytes,
 }
 
+/// The rest of the work on a snapshot, which needs the state machine no more.
+pub type Saving = Box<dyn FnOnce() -> Result<(), StoreError> + Send>;
+
 /// The replicated state. One thread calls it with the entries in order, each entry once after each load.
 pub trait StateMachine: Send + 'static {
     /// Applies the command of a committed entry.
@@ -162,6 +181,12 @@ pub trait StateMachine: Send + 'static {
     /// # Errors
     /// If it cannot be written. The previous snapshot stays the latest.
     fn save(&mut self, meta: &SnapshotMeta) -> Result<(), StoreError>;
+
+    /// As [`StateMachine::save`], but leaves the slow part to another thread, so that entries are applied meanwhile.
+    fn begin_save(&mut self, meta: &SnapshotMeta) -> Saving {
+        let saved = self.save(meta);
+        Box::new(|| saved)
+    }
 
     /// Replaces the whole state by the latest snapshot, or by the empty state if there is none.
     ///

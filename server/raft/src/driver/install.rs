@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::network::Network;
 use crate::core::message::RaftError;
-use crate::core::store::{Chunk, Snapshots};
+use crate::core::store::{Chunk, Snapshots, StoreError};
 use crate::core::{Index, SnapshotMeta};
 use crate::snapshot::META_FILE;
 use crate::snapshot::meta::FilesMeta;
@@ -19,14 +19,18 @@ const FILES_MAX: usize = 64;
 const ATTEMPTS: usize = 3;
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Fetches all files and makes them the latest snapshot. Blocks while it writes.
+/// Fetches all files and makes them the latest snapshot. Blocks while it writes. Fails with `ESTATEMACHINE` for a
+/// snapshot of a newer format.
 pub(super) async fn fetch(
     network: Arc<dyn Network>,
     snapshots: Arc<dyn Snapshots>,
     uri: &str,
     at_least: Index,
 ) -> Result<SnapshotMeta, RaftError> {
-    let io = |error: crate::core::store::StoreError| RaftError::new(RaftError::EIO, error.to_string());
+    let io = |error: StoreError| {
+        let code = if matches!(error, StoreError::Newer(_)) { RaftError::ESTATEMACHINE } else { RaftError::EIO };
+        RaftError::new(code, error.to_string())
+    };
     let mut record = Vec::new();
     read_all(&*network, uri, META_FILE, META_BYTES_MAX, |data| {
         record.extend_from_slice(data);
@@ -70,7 +74,7 @@ async fn read(network: &dyn Network, uri: &str, file: &str, offset: u64) -> Resu
     loop {
         match network.read_file(uri, file, offset, CHUNK_BYTES).await {
             Ok(chunk) => return Ok(chunk),
-            Err(error) if attempt >= ATTEMPTS => return Err(error),
+            Err(error) if attempt >= ATTEMPTS => return Err(RaftError::new(RaftError::EIO, error.message)),
             Err(_) => tokio::time::sleep(RETRY).await,
         }
         attempt += 1;

@@ -54,6 +54,29 @@ pub enum NotDone {
     Unknown(String),
 }
 
+/// Whether a member can do its work.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Condition {
+    /// It can.
+    #[default]
+    Working,
+    /// Its log cannot be written at the moment. It keeps trying.
+    Unwritable(String),
+    /// It stopped, because its files cannot be read or contradict each other.
+    Failed(String),
+    /// It stopped at an entry or a snapshot that this program does not understand.
+    NotUnderstood(String),
+}
+
+impl Condition {
+    fn failure(&self) -> Option<&str> {
+        match self {
+            Condition::Working | Condition::Unwritable(_) => None,
+            Condition::Failed(why) | Condition::NotUnderstood(why) => Some(why),
+        }
+    }
+}
+
 /// Options of a member.
 #[derive(Clone)]
 pub struct GroupOptions {
@@ -91,7 +114,7 @@ pub struct RaftGroup {
     queued: Arc<AtomicUsize>,
     status: watch::Receiver<Status>,
     applied: watch::Receiver<Index>,
-    failed: watch::Receiver<Option<String>>,
+    condition: watch::Receiver<Condition>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -125,7 +148,7 @@ impl RaftGroup {
         let (commands, inbox) = mpsc::channel();
         let (status_sender, status) = watch::channel(member.status());
         let (applied_sender, applied) = watch::channel(loaded);
-        let (failure_sender, failed) = watch::channel(None);
+        let (condition_sender, condition) = watch::channel(Condition::Working);
         let queued = Arc::new(AtomicUsize::new(0));
         let writer = write::start(&group, Arc::clone(&parts.store), commands.clone());
         let applier = apply::start(&group, machine, commands.clone());
@@ -144,12 +167,12 @@ impl RaftGroup {
             applier,
             status_sender,
             applied_sender,
-            failure_sender,
+            condition: condition_sender,
             compaction: Compaction::every(snapshot_interval),
         });
         let thread = spawn(format!("raft-{group}"), move || core.run(&inbox));
         let thread = Mutex::new(Some(thread));
-        Ok(RaftGroup { name: group, me, commands, queued, status, applied, failed, thread })
+        Ok(RaftGroup { name: group, me, commands, queued, status, applied, condition, thread })
     }
 
     /// Group id.
@@ -184,7 +207,12 @@ impl RaftGroup {
 
     /// Why the member stopped for good, if it did.
     pub fn failure(&self) -> Option<String> {
-        self.failed.borrow().clone()
+        self.condition.borrow().failure().map(str::to_owned)
+    }
+
+    /// Whether the member can do its work.
+    pub fn condition(&self) -> Condition {
+        self.condition.borrow().clone()
     }
 
     fn stopped(&self) -> RaftError {

@@ -13,7 +13,7 @@ use tracing::{error, info, warn};
 use super::apply::{Done, Job};
 use super::compaction::Compaction;
 use super::network::{Network, Readers};
-use super::{NotDone, install};
+use super::{Condition, NotDone, install};
 use crate::core::message::{
     CallId, Input, MembershipChange, NoAnswer, Output, Proposed, RaftError, Request, Response, Role, Status, Ticket,
     Token,
@@ -57,6 +57,8 @@ pub(super) enum Command {
     /// A snapshot was loaded.
     Installed(Result<SnapshotMeta, RaftError>),
     Failed(String),
+    /// An entry or a snapshot needs another program.
+    NotUnderstood(String),
     Stop,
 }
 
@@ -81,7 +83,7 @@ pub(super) struct Setup {
     pub(super) applier: mpsc::Sender<Job>,
     pub(super) status_sender: watch::Sender<Status>,
     pub(super) applied_sender: watch::Sender<Index>,
-    pub(super) failure_sender: watch::Sender<Option<String>>,
+    pub(super) condition: watch::Sender<Condition>,
     pub(super) compaction: Compaction,
 }
 
@@ -179,6 +181,9 @@ impl Core {
                 self.step(Input::Propose(std::mem::take(&mut proposals)));
             }
             self.command(command);
+            if self.stop {
+                return;
+            }
         }
         if !proposals.is_empty() {
             self.step(Input::Propose(proposals));
@@ -232,6 +237,7 @@ impl Core {
                 self.durable = self.durable.max(ticket);
                 if self.unwritable.take().is_some() {
                     info!(group = self.setup.group, "the log can be written again");
+                    self.setup.condition.send_replace(Condition::Working);
                 }
                 self.release();
                 self.step(Input::Persisted(ticket));
@@ -241,6 +247,9 @@ impl Core {
             Command::Saved(result) => self.saved(result),
             Command::Fetched(Ok(_)) => {
                 let _ = self.setup.applier.send(Job::Load);
+            }
+            Command::Fetched(Err(error)) if error.code == RaftError::ESTATEMACHINE => {
+                self.fail(Condition::NotUnderstood(error.message));
             }
             Command::Fetched(Err(error)) => {
                 warn!(group = self.setup.group, %error, "the leader's snapshot could not be fetched");
@@ -264,7 +273,8 @@ impl Core {
                 }
                 self.step(Input::SnapshotInstalled(result));
             }
-            Command::Failed(why) => self.fail(&why),
+            Command::Failed(why) => self.fail(Condition::Failed(why)),
+            Command::NotUnderstood(why) => self.fail(Condition::NotUnderstood(why)),
             Command::Stop => self.stop = true,
         }
     }
@@ -330,7 +340,7 @@ impl Core {
                 info!(group = self.setup.group, role = ?status.role, term = status.term, leader, "raft status");
                 self.setup.status_sender.send_replace(status);
             }
-            Output::Fatal(why) => self.fail(&why),
+            Output::Fatal(why) => self.fail(Condition::Failed(why)),
         }
     }
 
@@ -475,6 +485,7 @@ impl Core {
         }
         if self.unwritable.replace(Instant::now()).is_none() {
             error!(group = self.setup.group, why, "the log cannot be written: no write is acknowledged until it can");
+            self.setup.condition.send_replace(Condition::Unwritable(why));
         }
         // Drops answers that wait for the log and whose callers have probably timed out.
         let replies = &self.replies;
@@ -489,9 +500,9 @@ impl Core {
         }
     }
 
-    fn fail(&mut self, why: &str) {
-        error!(group = self.setup.group, why, "the member leaves the group");
-        self.setup.failure_sender.send_replace(Some(why.to_owned()));
+    fn fail(&mut self, condition: Condition) {
+        error!(group = self.setup.group, why = condition.failure(), "the member leaves the group");
+        self.setup.condition.send_replace(condition);
         self.setup.status_sender.send_modify(|status| {
             status.role = Role::Follower;
             status.leader = None;

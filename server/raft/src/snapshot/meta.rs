@@ -3,8 +3,10 @@
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
 
+use super::CRC;
 use crate::core::store::StoreError;
 use crate::core::{Configuration, PeerId, SnapshotMeta};
+use crate::format::Format;
 
 /// The name of the message on disk.
 const TYPE_NAME: &[u8] = b"jraft.LocalSnapshotPbMeta";
@@ -49,6 +51,12 @@ struct FilesPb {
     meta: Option<SnapshotMetaPb>,
     #[prost(message, repeated, tag = "2")]
     files: Vec<FilePb>,
+    /// This field and the next extend the JRaft message. Official members ignore them.
+    #[prost(uint32, optional, tag = "14")]
+    format: Option<Format>,
+    /// The checksum of all bytes before its own 8, which are the last in every format.
+    #[prost(fixed64, optional, tag = "15")]
+    checksum: Option<u64>,
 }
 
 /// Metadata that Java members attach to a file, as JSON.
@@ -76,6 +84,9 @@ pub enum Unreadable {
     /// The framing is wrong.
     #[error("not a record of a snapshot")]
     Framing,
+    /// The record is not what was written.
+    #[error("its checksum is wrong")]
+    Checksum,
     /// The content is not the named message.
     #[error(transparent)]
     Message(#[from] prost::DecodeError),
@@ -100,7 +111,25 @@ impl FilesMeta {
             let meta = Some(FileMetaPb { user_meta, source: None, checksum: None });
             FilePb { name: (*name).to_owned(), meta }
         };
-        FilesMeta(FilesPb { meta: Some(snapshot), files: files.iter().map(file).collect() })
+        FilesMeta(FilesPb {
+            meta: Some(snapshot),
+            files: files.iter().map(file).collect(),
+            format: None,
+            checksum: None,
+        })
+    }
+
+    /// The same with the format of its files, and with a checksum of itself.
+    #[must_use]
+    pub fn in_format(self, format: Format) -> Self {
+        let mut record = FilesMeta(FilesPb { format: Some(format), checksum: Some(0), ..self.0 });
+        record.0.checksum = Some(own_checksum(&record.to_wire()));
+        record
+    }
+
+    /// The format of the files. `None` for official members and for formats 1 and 2.
+    pub fn format(&self) -> Option<Format> {
+        self.0.format
     }
 
     /// Parses the form that leaders send.
@@ -108,7 +137,11 @@ impl FilesMeta {
     /// # Errors
     /// If it cannot be parsed.
     pub fn from_wire(bytes: &[u8]) -> Result<Self, Unreadable> {
-        Ok(FilesMeta(FilesPb::decode(bytes)?))
+        let record = FilesPb::decode(bytes)?;
+        match record.checksum == record.format.map(|_| own_checksum(bytes)) {
+            true => Ok(FilesMeta(record)),
+            false => Err(Unreadable::Checksum),
+        }
     }
 
     /// Parses the form on disk: name and message, each after its length in 4 bytes.
@@ -170,6 +203,10 @@ impl FilesMeta {
             (file.name.as_str(), user.and_then(|user| user.file_meta.check_sum))
         })
     }
+}
+
+fn own_checksum(wire: &[u8]) -> u64 {
+    CRC.checksum(wire.split_last_chunk::<8>().map_or(wire, |(before, _)| before))
 }
 
 fn framed(bytes: &[u8]) -> Option<(&[u8], &[u8])> {

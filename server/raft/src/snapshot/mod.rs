@@ -15,31 +15,66 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use crc::{CRC_64_ECMA_182, Crc};
+use crc::{CRC_64_ECMA_182, Crc, Table};
 use parking_lot::Mutex;
 
 use self::meta::FilesMeta;
 use crate::core::store::{Chunk, Incoming, Snapshots, StoreError};
 use crate::core::{Index, SnapshotMeta};
+use crate::format::{self, FORMAT, Format};
 use crate::private;
 
 /// Name of the record of files and checksums, on disk and in requests.
 pub const META_FILE: &str = "__raft_snapshot_meta";
-const CRC: Crc<u64> = Crc::<u64>::new(&CRC_64_ECMA_182);
+const CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_ECMA_182);
 const PREFIX: &str = "snapshot_";
+/// How the names of folders begin that are not complete yet.
 const WRITING: &str = "temp";
+const RECEIVING: &str = "receiving";
 /// Number of snapshots that are kept. A follower may still read the previous one.
 const KEPT: usize = 2;
 /// Maximum bytes per request. Official members ask for 128 KiB.
 const CHUNK_MAX: usize = 1024 * 1024;
 
 /// The snapshots of this node.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Archive {
     folder: PathBuf,
     /// Locked while the folder changes.
     changing: Arc<Mutex<()>>,
+}
+
+/// A snapshot whose files are what was written.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Snapshot {
+    /// Its place in the log.
+    pub meta: SnapshotMeta,
+    /// The folder with its files.
+    pub folder: PathBuf,
+    /// Their names.
+    pub files: Vec<String>,
+    /// Their format, if the record has one.
+    pub format: Option<Format>,
+}
+
+/// A folder that is removed unless it becomes a snapshot.
+struct Unfinished(PathBuf);
+
+impl Unfinished {
+    fn create(within: &Path, name: &str) -> Result<Self, StoreError> {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let path = within.join(format!("{name}_{}", NEXT.fetch_add(1, Ordering::Relaxed)));
+        fs::create_dir(&path).map_err(|error| failed("cannot make", &path, &error))?;
+        Ok(Unfinished(path))
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        remove(&self.0);
+    }
 }
 
 fn failed(what: &str, path: &Path, error: &io::Error) -> StoreError {
@@ -54,13 +89,16 @@ impl Archive {
     pub fn open(folder: impl Into<PathBuf>) -> Result<Self, StoreError> {
         let folder = folder.into();
         fs::create_dir_all(&folder).map_err(|error| failed("cannot make", &folder, &error))?;
-        let archive = Archive { folder, changing: Arc::default() };
-        for entry in archive.names()? {
-            if entry.strip_prefix(PREFIX).and_then(|index| index.parse::<Index>().ok()).is_none() {
-                archive.remove(&archive.folder.join(entry));
-            }
+        let archive = Archive::at(folder);
+        for name in archive.names()?.iter().filter(|name| name.starts_with(WRITING) || name.starts_with(RECEIVING)) {
+            remove(&archive.folder.join(name));
         }
         Ok(archive)
+    }
+
+    /// The snapshots in this folder as they are. It may be missing.
+    pub fn at(folder: impl Into<PathBuf>) -> Self {
+        Archive { folder: folder.into(), changing: Arc::default() }
     }
 
     /// Makes a snapshot of these files, which `write` writes durably into the folder it gets, and makes it the latest
@@ -74,15 +112,28 @@ impl Archive {
         files: &[&str],
         write: impl FnOnce(&Path) -> io::Result<()>,
     ) -> Result<(), StoreError> {
-        let _changing = self.changing.lock();
-        let aside = self.folder.join(WRITING);
-        self.remove(&aside);
-        fs::create_dir(&aside).map_err(|error| failed("cannot make", &aside, &error))?;
-        let written = write(&aside).and_then(|()| files.iter().map(|file| checksum(&aside.join(file))).collect());
-        let checksums: Vec<_> = written.map_err(|error| failed("cannot write a snapshot into", &aside, &error))?;
-        let files: Vec<_> = files.iter().copied().zip(checksums.iter().map(String::as_str)).collect();
-        let record = FilesMeta::new(meta, &files);
-        self.put_in_place(&aside, meta.last_included_index, &record)
+        self.make(meta, |folder| {
+            write(folder).map_err(|error| failed("cannot write a snapshot into", folder, &error))?;
+            Ok((FORMAT, files.to_vec()))
+        })
+    }
+
+    /// As [`Archive::save`], where `write` returns the format and the names of the files. Replaces a snapshot of the same
+    /// index.
+    ///
+    /// # Errors
+    /// As there, and those of `write`.
+    pub fn make<'a>(
+        &self,
+        meta: &SnapshotMeta,
+        write: impl FnOnce(&Path) -> Result<(Format, Vec<&'a str>), StoreError>,
+    ) -> Result<(), StoreError> {
+        let aside = Unfinished::create(&self.folder, WRITING)?;
+        let (format, files) = write(&aside.0)?;
+        let checksums: io::Result<Vec<_>> = files.iter().map(|file| checksum(&aside.0.join(file))).collect();
+        let checksums = checksums.map_err(|error| failed("cannot read", &aside.0, &error))?;
+        let files: Vec<_> = files.into_iter().zip(checksums.iter().map(String::as_str)).collect();
+        self.put_in_place(&aside.0, meta.last_included_index, &FilesMeta::new(meta, &files).in_format(format))
     }
 
     /// Verifies the checksums of the latest snapshot and returns the folder with its files.
@@ -90,13 +141,34 @@ impl Archive {
     /// # Errors
     /// When the snapshot cannot be parsed or is damaged.
     pub fn load(&self) -> Result<Option<(SnapshotMeta, PathBuf)>, StoreError> {
-        let Some((folder, record)) = self.newest()? else { return Ok(None) };
-        let meta = record.snapshot()?;
-        verify(&folder, &record)?;
-        Ok(Some((meta, folder)))
+        let newest = self.indices()?.pop().map(|index| self.verified(index)).transpose()?;
+        Ok(newest.map(|snapshot| (snapshot.meta, snapshot.folder)))
     }
 
-    /// Makes a complete folder the latest snapshot. The record is written last.
+    /// The snapshot of this index, after its checksums were verified.
+    ///
+    /// # Errors
+    /// When it is missing, damaged, or of a newer format.
+    pub fn verified(&self, index: Index) -> Result<Snapshot, StoreError> {
+        let (folder, record) = (self.place(index), self.complete_record(index)?);
+        if let Some(found) = record.format() {
+            format::check(found, folder.display())?;
+        }
+        let meta = record.snapshot().map_err(|error| error.at(&folder))?;
+        if meta.last_included_index != index {
+            return Err(StoreError::Damaged(format!("its record is of entry {}", meta.last_included_index)).at(&folder));
+        }
+        verify(&folder, &record)?;
+        let files = record.files().map(|(name, _)| name.to_owned()).collect();
+        Ok(Snapshot { meta, folder, files, format: record.format() })
+    }
+
+    /// The folder of the snapshot of this index.
+    pub fn place(&self, index: Index) -> PathBuf {
+        self.folder.join(format!("{PREFIX}{index}"))
+    }
+
+    /// Makes a complete folder a snapshot. The record is written last.
     fn put_in_place(&self, aside: &Path, index: Index, record: &FilesMeta) -> Result<(), StoreError> {
         let path = aside.join(META_FILE);
         let write = || -> io::Result<()> {
@@ -106,46 +178,50 @@ impl Archive {
             File::open(aside)?.sync_all()
         };
         write().map_err(|error| failed("cannot write", &path, &error))?;
-        let place = self.folder.join(format!("{PREFIX}{index}"));
-        // A snapshot of the same index has the same content.
-        self.remove(&place);
-        fs::rename(aside, &place).map_err(|error| failed("cannot put in place", &place, &error))?;
+        // Removing large files takes long, so they are only moved while others wait for the lock.
+        let obsolete = Unfinished::create(&self.folder, WRITING)?;
+        let retire = |index: Index| drop(fs::rename(self.place(index), obsolete.0.join(index.to_string())));
+        let place = self.place(index);
+        {
+            let _changing = self.changing.lock();
+            // A snapshot of the same index has the same content.
+            retire(index);
+            fs::rename(aside, &place).map_err(|error| failed("cannot put in place", &place, &error))?;
+        }
         let sync = File::open(&self.folder).and_then(|folder| folder.sync_all());
         sync.map_err(|error| failed("cannot make durable", &self.folder, &error))?;
-        for index in self.indices()?.into_iter().rev().skip(KEPT) {
-            self.remove(&self.folder.join(format!("{PREFIX}{index}")));
-        }
+        self.indices()?.into_iter().rev().skip(KEPT).for_each(retire);
         Ok(())
     }
 
     fn names(&self) -> Result<Vec<String>, StoreError> {
         let unreadable = |error| failed("cannot read", &self.folder, &error);
         let mut names = Vec::new();
-        for entry in fs::read_dir(&self.folder).map_err(unreadable)? {
-            names.extend(entry.map_err(unreadable)?.file_name().into_string());
+        if self.folder.exists() {
+            for entry in fs::read_dir(&self.folder).map_err(unreadable)? {
+                names.extend(entry.map_err(unreadable)?.file_name().into_string());
+            }
         }
         Ok(names)
     }
 
     /// Indices of all snapshots, ascending.
-    fn indices(&self) -> Result<Vec<Index>, StoreError> {
+    ///
+    /// # Errors
+    /// If the folder cannot be read.
+    pub fn indices(&self) -> Result<Vec<Index>, StoreError> {
         let index = |name: String| name.strip_prefix(PREFIX)?.parse::<Index>().ok();
         let mut indices: Vec<Index> = self.names()?.into_iter().filter_map(index).collect();
         indices.sort_unstable();
         Ok(indices)
     }
 
-    fn newest(&self) -> Result<Option<(PathBuf, FilesMeta)>, StoreError> {
-        let Some(index) = self.indices()?.pop() else { return Ok(None) };
-        let folder = self.folder.join(format!("{PREFIX}{index}"));
-        let record = self.record(index)?.ok_or_else(|| {
-            StoreError::Damaged(format!("the snapshot {} has no record of its files", folder.display()))
-        })?;
-        Ok(Some((folder, record)))
+    fn complete_record(&self, index: Index) -> Result<FilesMeta, StoreError> {
+        self.record(index)?.ok_or_else(|| missing(&self.place(index).join(META_FILE)))
     }
 
     fn record(&self, index: Index) -> Result<Option<FilesMeta>, StoreError> {
-        let path = self.folder.join(format!("{PREFIX}{index}")).join(META_FILE);
+        let path = self.place(index).join(META_FILE);
         match fs::read(&path) {
             Ok(bytes) => FilesMeta::from_disk(&bytes)
                 .map(Some)
@@ -154,14 +230,18 @@ impl Archive {
             Err(error) => Err(failed("cannot read", &path, &error)),
         }
     }
+}
 
-    fn remove(&self, path: &Path) {
-        let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-        if let Err(error) = removed
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            tracing::warn!(path = %path.display(), %error, "a snapshot no longer needed could not be removed");
-        }
+fn missing(path: &Path) -> StoreError {
+    StoreError::Damaged(format!("{} is missing", path.display()))
+}
+
+fn remove(path: &Path) {
+    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    if let Err(error) = removed
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        tracing::warn!(path = %path.display(), %error, "a snapshot no longer needed could not be removed");
     }
 }
 
@@ -169,6 +249,9 @@ impl Archive {
 fn verify(folder: &Path, record: &FilesMeta) -> Result<(), StoreError> {
     for (name, recorded) in record.files() {
         let path = folder.join(name);
+        if !is_file_name(name) || !path.exists() {
+            return Err(missing(&path));
+        }
         let found = checksum(&path).map_err(|error| failed("cannot read", &path, &error))?;
         if let Some(said) = recorded.filter(|said| *said != found) {
             let path = path.display();
@@ -186,7 +269,7 @@ pub fn is_file_name(name: &str) -> bool {
 impl Snapshots for Archive {
     fn latest(&self) -> Result<Option<SnapshotMeta>, StoreError> {
         let _changing = self.changing.lock();
-        self.newest()?.map(|(_, record)| record.snapshot()).transpose()
+        self.indices()?.pop().map(|index| self.complete_record(index)?.snapshot()).transpose()
     }
 
     fn read(&self, index: Index, file: &str, offset: u64, count: usize) -> Result<Option<Chunk>, StoreError> {
@@ -202,7 +285,7 @@ impl Snapshots for Archive {
         if !is_file_name(file) {
             return Ok(None);
         }
-        let path = self.folder.join(format!("{PREFIX}{index}")).join(file);
+        let path = self.place(index).join(file);
         let read = || -> io::Result<Chunk> {
             let mut opened = File::open(&path)?;
             let length = opened.metadata()?.len();
@@ -219,7 +302,7 @@ impl Snapshots for Archive {
     }
 
     fn receive(&self) -> Result<Box<dyn Incoming>, StoreError> {
-        Ok(Box::new(receive::Receiving::start(self.folder.clone(), Arc::clone(&self.changing))?))
+        Ok(Box::new(receive::Receiving::start(self.clone())?))
     }
 }
 

@@ -121,3 +121,30 @@ fn checksums_are_those_of_official_nodes() {
     assert_eq!(meta::FilesMeta::from_disk(&record.to_disk()).unwrap(), record);
     assert!(record.to_disk().starts_with(b"\0\0\0\x19jraft.LocalSnapshotPbMeta"));
 }
+
+#[test]
+fn no_changed_bit_of_a_record_goes_unnoticed() {
+    let bytes = FilesMeta::new(&meta(7), &[(FILE, "1f")]).in_format(FORMAT).to_disk();
+    assert_eq!(FilesMeta::from_disk(&bytes).unwrap().format(), Some(FORMAT));
+    for (at, bit) in (0..bytes.len()).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
+        let mut changed = bytes.clone();
+        changed[at] ^= 1 << bit;
+        assert!(FilesMeta::from_disk(&changed).is_err(), "bit {bit} of byte {at}");
+    }
+}
+
+#[test]
+fn a_leaders_snapshot_is_not_newer_and_takes_no_file_away() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    save(&archive, 5);
+    let receive = |format| {
+        let mut incoming = archive.receive()?;
+        incoming.write("other", b"123456789")?;
+        incoming.finish(&FilesMeta::new(&meta(9), &[("other", "6c40df5f0b497347")]).in_format(format).to_wire())
+    };
+    assert!(matches!(receive(FORMAT + 1), Err(StoreError::Newer(_))));
+    assert_eq!(archive.names().unwrap(), ["snapshot_5"]);
+    assert_eq!(receive(FORMAT).unwrap(), meta(9));
+    assert_eq!(fs::read(dir.path().join("kept_5_state")).unwrap(), state());
+}

@@ -11,16 +11,19 @@
 //! - `segment`: files and frames
 //! - `record`: the content of frames: changes, and entries in JRaft's form, with checksums
 //! - `state`: the state that results from all changes
+//! - `reach`: a note of where the journal ends
+//! - [`remains`]: what is intact of a damaged journal
 
 pub(crate) mod fuzz;
+mod reach;
 mod record;
+pub mod remains;
 mod segment;
 mod state;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
@@ -28,15 +31,20 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use self::reach::Reach;
 use self::segment::Segment;
 use self::state::State;
 use super::core::store::{Change, Store, StoreError, Stored};
 use super::core::{Configuration, Entry, Index, Payload, Term};
+use super::format::FORMAT;
+use super::private;
 
 /// Size from which on a new file is started.
 const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
 /// Name of the log file of old development versions.
 const FORMER: &str = "log.redb";
+/// Name of the file whose lock keeps other processes away.
+const LOCK: &str = "lock";
 
 /// The store of one group.
 #[derive(Debug)]
@@ -44,6 +52,8 @@ pub struct Journal {
     folder: PathBuf,
     /// The current file. Locked during a write.
     writer: Mutex<Segment>,
+    /// The file with the [`Reach`], from the first write on.
+    reach: Mutex<Option<File>>,
     /// The durable state. Never locked during a disk access.
     held: Mutex<Held>,
     /// Keeps other processes away while it is open.
@@ -63,64 +73,59 @@ fn damaged(what: impl Into<String>) -> StoreError {
     StoreError::Damaged(what.into())
 }
 
+/// Locks the file for as long as it is open.
+fn lock(file: File, folder: &Path) -> Result<File, StoreError> {
+    // A process that was just killed, or a child that it was starting, may still hold the lock.
+    let deadline = Instant::now() + LOCK_WAIT;
+    while let Err(refused) = file.try_lock() {
+        match refused {
+            fs::TryLockError::WouldBlock if Instant::now() < deadline => thread::sleep(Duration::from_millis(10)),
+            fs::TryLockError::WouldBlock => {
+                return Err(StoreError::Io(format!("{} is in use by another process", folder.display())));
+            }
+            fs::TryLockError::Error(error) => return Err(StoreError::Io(error.to_string()).at(folder)),
+        }
+    }
+    Ok(file)
+}
+
 impl Journal {
+    /// Whether a process has the store in this folder open.
+    pub fn is_in_use(folder: &Path) -> bool {
+        File::open(folder.join(LOCK)).is_ok_and(|file| lock(file, folder).is_err())
+    }
+
     /// Whether this folder contains a store.
     pub fn is_in(folder: &Path) -> bool {
         segment::numbers(folder).is_ok_and(|numbers| !numbers.is_empty())
     }
 
-    /// Opens the store in this folder, or creates it.
+    /// Opens the store in this folder, or creates it. A store of an older format gets the present one with the first
+    /// write.
     ///
     /// # Errors
-    /// If it cannot be used, or is damaged in a way that cannot be repaired without loss.
+    /// If it cannot be used, is of a newer format, or is damaged in a way that cannot be repaired without loss.
     pub fn open(folder: &Path) -> Result<Self, StoreError> {
         let unusable = |error: io::Error| StoreError::Io(format!("{}: {error}", folder.display()));
         fs::create_dir_all(folder).map_err(unusable)?;
-        let lock = File::create(folder.join("lock")).map_err(unusable)?;
-        // A process that was just killed, or a child that it was starting, may still hold the lock.
-        let deadline = Instant::now() + LOCK_WAIT;
-        while let Err(refused) = lock.try_lock() {
-            match refused {
-                fs::TryLockError::WouldBlock if Instant::now() < deadline => thread::sleep(Duration::from_millis(10)),
-                fs::TryLockError::WouldBlock => {
-                    return Err(StoreError::Io(format!("{} is in use by another process", folder.display())));
-                }
-                fs::TryLockError::Error(error) => return Err(unusable(error)),
-            }
-        }
-        let numbers = segment::numbers(folder).map_err(unusable)?;
-        let Some((last, before)) = numbers.split_last() else {
+        let lock = lock(File::create(folder.join(LOCK)).map_err(unusable)?, folder)?;
+        let mut numbers = segment::numbers(folder).map_err(unusable)?;
+        if numbers.is_empty() && Reach::read(folder).is_none() {
             if folder.join(FORMER).exists() {
                 return Err(StoreError::Io(format!("{} is of a version that is not read any more", folder.display())));
             }
-            return Journal::make(folder, lock).map_err(unusable);
-        };
-        let mut held = Held::default();
-        for number in before {
-            let (bytes, end) = held.read(folder, *number)?;
-            if end < bytes.len() as u64 {
-                return Err(damaged(format!("the journal {number} is not what was written from byte {end} on")));
-            }
+            numbers.push(Segment::make(folder, 1, &State::default().encode()).map_err(unusable)?.number());
         }
-        let (bytes, end) = held.read(folder, *last)?;
-        if end == 0 {
-            return Err(damaged(format!("the journal {last} has no beginning")));
+        let (held, number, end) = Held::read_all(folder, &numbers)?;
+        if held.state.format == FORMAT && held.state.last() > 0 && Reach::read(folder).is_none() {
+            let path = reach::path(folder);
+            tracing::warn!(path = %path.display(), "the note of the log's length is missing or damaged, and is written anew");
         }
-        if end < bytes.len() as u64 {
-            segment::is_cut_off(*last, &bytes, end)?;
-            let cut = bytes.len() as u64 - end;
-            tracing::warn!(bytes = cut, "an incomplete write at the end of the raft log is dropped");
+        let writer = Mutex::new(Segment::open(folder, number, end).map_err(unusable)?);
+        if writer.lock().is_unsure() {
+            tracing::warn!("an incomplete write at the end of the raft log is dropped");
         }
-        held.state.check()?;
-        let writer = Mutex::new(Segment::open(folder, *last, end).map_err(unusable)?);
-        Ok(Journal { folder: folder.to_owned(), writer, held: Mutex::new(held), _lock: lock })
-    }
-
-    fn make(folder: &Path, lock: File) -> io::Result<Self> {
-        let mut held = Held::default();
-        let segment = Segment::make(folder, 1, &held.state.encode())?;
-        held.files.insert(segment.number(), Arc::new(segment.reader()?));
-        Ok(Journal { folder: folder.to_owned(), writer: Mutex::new(segment), held: Mutex::new(held), _lock: lock })
+        Ok(Journal { folder: folder.to_owned(), writer, reach: Mutex::default(), held: Mutex::new(held), _lock: lock })
     }
 
     /// The voters in the stored data. `None` if nothing is stored.
@@ -140,26 +145,42 @@ impl Journal {
         Ok((snapshot.last_included_index > 0).then_some(snapshot.configuration))
     }
 
-    fn entry(&self, index: Index) -> Result<Entry, StoreError> {
+    /// An entry.
+    ///
+    /// # Errors
+    /// If it is not in the log, or cannot be read.
+    pub fn entry(&self, index: Index) -> Result<Entry, StoreError> {
         let (position, file) = {
             let held = self.held.lock();
             let position = held.state.position(index).ok_or_else(|| damaged(format!("entry {index} is missing")))?;
             let file = held.files.get(&position.segment).ok_or_else(|| damaged(format!("entry {index} is gone")))?;
             (position, Arc::clone(file))
         };
-        let mut record = vec![0; position.length];
-        file.read_exact_at(&mut record, position.at)
-            .map_err(|error| StoreError::Io(format!("entry {index}: {error}")))?;
-        record::open_entry(index, &record)
+        position.read(&self.folder, &file, index)
     }
 
     /// Starts the next file with the complete state except for entries.
     fn next(&self, writer: &mut Segment) -> io::Result<()> {
+        writer.cut_to_end()?;
         let body = self.held.lock().state.encode();
         let next = Segment::make(&self.folder, writer.number() + 1, &body)?;
-        self.held.lock().files.insert(next.number(), Arc::new(next.reader()?));
+        let reader = Arc::new(next.reader()?);
+        let mut held = self.held.lock();
+        held.files.insert(next.number(), reader);
+        held.state.format = FORMAT;
         *writer = next;
         Ok(())
+    }
+
+    /// Notes the end of the durable frames. A note that cannot be written leaves an older one, which is still true.
+    fn note(&self, reach: Reach) {
+        let mut file = self.reach.lock();
+        if file.is_none() {
+            *file = private::create(&reach::path(&self.folder)).ok();
+        }
+        if let Some(Err(error)) = file.as_ref().map(|file| reach.write(file)) {
+            tracing::debug!(%error, "the length of the raft log is not noted");
+        }
     }
 
     /// Removes the oldest files, as long as they contain no needed entries. No file in between may be missing.
@@ -177,14 +198,40 @@ impl Journal {
 }
 
 impl Held {
-    /// Reads a file. Returns its content, and the end of its last complete frame.
-    fn read(&mut self, folder: &Path, number: u64) -> Result<(Vec<u8>, u64), StoreError> {
-        let path = segment::path(folder, number);
-        let unreadable = |error: io::Error| StoreError::Io(format!("{}: {error}", path.display()));
-        let bytes = fs::read(&path).map_err(unreadable)?;
+    /// Reads these files. Also returns the last one, and the end of its last complete frame.
+    fn read_all(folder: &Path, numbers: &[u64]) -> Result<(Self, u64, u64), StoreError> {
+        let (mut held, mut end) = (Held::default(), 0);
+        let newest = numbers.last().copied().unwrap_or_default();
+        for number in numbers {
+            let path = segment::path(folder, *number);
+            end = held.read(&path, *number, *number == newest).map_err(|error| error.at(&path))?;
+        }
+        match Reach::read(folder) {
+            Some(reach) if reach.segment > newest => {
+                return Err(damaged("the file is missing").at(&segment::path(folder, reach.segment)));
+            }
+            Some(reach) if reach.segment == newest && reach.end > end => {
+                let what = format!("the file is cut short: {} bytes were written, {end} are intact", reach.end);
+                return Err(damaged(what).at(&segment::path(folder, newest)));
+            }
+            None if numbers.is_empty() => return Err(damaged("the files of the log are missing").at(folder)),
+            _ => {}
+        }
+        held.state.check().map_err(|error| error.at(folder))?;
+        Ok((held, newest, end))
+    }
+
+    /// Reads a file. Returns the end of its last complete frame.
+    fn read(&mut self, path: &Path, number: u64, is_newest: bool) -> Result<u64, StoreError> {
+        let unreadable = |error: io::Error| StoreError::Io(error.to_string());
+        let bytes = fs::read(path).map_err(unreadable)?;
         let end = segment::read(number, &bytes, |at, body| self.state.take(number, at, body))?;
-        self.files.insert(number, Arc::new(File::open(&path).map_err(unreadable)?));
-        Ok((bytes, end))
+        let is_whole = end == bytes.len() as u64 || is_newest && segment::is_cut_off(number, &bytes, end);
+        if end == 0 || !is_whole {
+            return Err(damaged(format!("the file is not what was written from byte {end} on")));
+        }
+        self.files.insert(number, Arc::new(File::open(path).map_err(unreadable)?));
+        Ok(end)
     }
 }
 
@@ -197,12 +244,14 @@ impl Store for Journal {
         let failed = |error: io::Error| StoreError::Io(format!("{}: {error}", self.folder.display()));
         let mut writer = self.writer.lock();
         self.held.lock().state.check_follows(changes)?;
-        if writer.end() >= SEGMENT_BYTES {
+        if writer.end() >= SEGMENT_BYTES || self.held.lock().state.format < FORMAT {
             self.next(&mut writer).map_err(failed)?;
         }
         let body = record::encode_changes(changes);
         let at = writer.add(&body).map_err(failed)?;
         self.held.lock().state.take(writer.number(), at, &body)?;
+        let last = self.held.lock().state.last();
+        self.note(Reach { segment: writer.number(), end: writer.end(), last });
         self.remove_old(writer.number());
         Ok(())
     }

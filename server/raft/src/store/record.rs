@@ -8,6 +8,7 @@ use prost::Message as _;
 use super::damaged;
 use crate::core::store::{Change, StoreError};
 use crate::core::{Configuration, Entry, HardState, Index, Payload, PeerId, SnapshotMeta};
+use crate::format::{self, FORMAT, Format};
 use crate::snapshot::meta::FilesMeta;
 
 pub(super) const CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_ECMA_182);
@@ -17,6 +18,8 @@ const ENTRY_MAGIC: [u8; 6] = [0xbb, 0xd2, 0x01, 0, 0, 0];
 /// A record in the body of a frame, stored after its kind and length.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Record {
+    /// The format of the file, before anything else in it.
+    Format(Format),
     /// The valid entries at the start of a file.
     Start {
         first: Index,
@@ -42,6 +45,9 @@ const TRUNCATE_SUFFIX: u8 = 4;
 const TRUNCATE_PREFIX: u8 = 5;
 const SNAPSHOT: u8 = 6;
 const RESET: u8 = 7;
+const VERSION: u8 = 8;
+/// Follows the number of the format, for people who look into the file.
+const MAGIC: &[u8] = b"tandem journal";
 /// Bytes of kind and length.
 const LABEL: usize = 9;
 
@@ -55,6 +61,7 @@ fn put(body: &mut Vec<u8>, kind: u8, parts: &[&[u8]]) {
 /// Encodes the first body of a file.
 pub(super) fn encode_start(state: &HardState, snapshot: &SnapshotMeta, first: Index, last: Index) -> Vec<u8> {
     let mut body = Vec::new();
+    put(&mut body, VERSION, &[&u64::from(FORMAT).to_be_bytes(), MAGIC]);
     put(&mut body, START, &[&first.to_be_bytes(), &last.to_be_bytes()]);
     put(&mut body, HARD_STATE, &[&encode_hard_state(state)]);
     put(&mut body, SNAPSHOT, &[&encode_snapshot(snapshot)]);
@@ -123,7 +130,13 @@ fn record(body: &[u8], at: usize) -> Result<(Record, usize), StoreError> {
         TRUNCATE_PREFIX => Record::TruncatePrefix(number(of, 0)?),
         SNAPSHOT => Record::Snapshot(decode_snapshot(of)?),
         RESET => Record::Reset(decode_snapshot(of)?),
-        _ => return Err(unreadable()),
+        VERSION => {
+            let found = Format::try_from(number(of, 0)?).unwrap_or(Format::MAX);
+            format::check(found, "the journal")?;
+            Record::Format(found)
+        }
+        // The checksum of its frame is right, so it was written like this.
+        _ => return Err(StoreError::Newer(format!("the journal has a record of the unknown kind {kind}"))),
     };
     Ok((record, begins + length))
 }

@@ -9,7 +9,6 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::damaged;
 use super::record::CRC;
 use crate::core::store::StoreError;
 use crate::private;
@@ -73,6 +72,21 @@ impl Segment {
         self.end
     }
 
+    /// Whether something may follow the last complete frame.
+    pub(super) fn is_unsure(&self) -> bool {
+        self.is_unsure
+    }
+
+    /// Removes what an interrupted write left.
+    pub(super) fn cut_to_end(&mut self) -> io::Result<()> {
+        if self.is_unsure {
+            self.file.set_len(self.end)?;
+            self.file.sync_data()?;
+            self.is_unsure = false;
+        }
+        Ok(())
+    }
+
     /// Opens the same file for reading.
     pub(super) fn reader(&self) -> io::Result<File> {
         self.file.try_clone()
@@ -81,9 +95,7 @@ impl Segment {
     /// Appends a frame and makes it durable. Returns the position of its body. After an error nothing counts as
     /// appended, and the call can be repeated.
     pub(super) fn add(&mut self, body: &[u8]) -> io::Result<u64> {
-        if self.is_unsure {
-            self.file.set_len(self.end)?;
-        }
+        self.cut_to_end()?;
         self.is_unsure = true;
         let mut frame = Vec::with_capacity(HEAD + body.len());
         frame.extend_from_slice(&head(self.number, self.end, body));
@@ -127,29 +139,45 @@ fn begin(number: u64, bytes: &[u8], at: u64) -> Option<(u64, u64)> {
     let rest = bytes.get(usize::try_from(at).ok()?..)?;
     let field = |from: usize| rest.get(from..from + 8)?.try_into().ok().map(u64::from_be_bytes);
     let (length, sum, of_head) = (field(0)?, field(8)?, field(16)?);
-    (head_sum(number, at, &rest[..16]) == of_head).then_some((length, sum))
+    // Most bytes are no length, which is cheaper to see than a wrong checksum.
+    (length >> 40 == 0 && head_sum(number, at, &rest[..16]) == of_head).then_some((length, sum))
 }
 
-/// Passes on the bodies of all complete frames with their positions. Returns the end of the last one.
+/// The position and the body of the complete frame at this position.
+fn frame(number: u64, bytes: &[u8], at: u64) -> Option<(u64, &[u8])> {
+    let (length, sum) = begin(number, bytes, at)?;
+    let begins = at + HEAD as u64;
+    let body = bytes.get(usize::try_from(begins).ok()?..)?.get(..length.try_into().ok()?)?;
+    (CRC.checksum(body) == sum).then_some((begins, body))
+}
+
+/// Passes on the bodies of all frames with their positions, up to the first incomplete one. Returns where that begins.
 pub(super) fn read(
     number: u64,
     bytes: &[u8],
     mut take: impl FnMut(u64, &[u8]) -> Result<(), StoreError>,
 ) -> Result<u64, StoreError> {
     let mut at = 0;
-    while let Some((length, sum)) = begin(number, bytes, at) {
-        let begins = at + HEAD as u64;
-        let body = usize::try_from(begins).ok().and_then(|begins| bytes.get(begins..)?.get(..length.try_into().ok()?));
-        let Some(body) = body.filter(|body| CRC.checksum(body) == sum) else { break };
+    while let Some((begins, body)) = frame(number, bytes, at) {
         take(begins, body)?;
-        at = begins + length;
+        at = begins + body.len() as u64;
     }
     Ok(at)
 }
 
+/// The positions and bodies of all complete frames, also of those after damaged ones.
+pub(super) fn intact(number: u64, bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    let mut from = 0;
+    std::iter::from_fn(move || {
+        let (begins, body) = (from..bytes.len() as u64).find_map(|at| frame(number, bytes, at))?;
+        from = begins + body.len() as u64;
+        Some((begins, body))
+    })
+}
+
 /// Whether the data after the last complete frame is a frame that a crash interrupted: it ends too early, or a whole
 /// sector of it was never written. Otherwise the disk has damaged it later.
-pub(super) fn is_cut_off(number: u64, bytes: &[u8], at: u64) -> Result<(), StoreError> {
+pub(super) fn is_cut_off(number: u64, bytes: &[u8], at: u64) -> bool {
     let end = bytes.len() as u64;
     let within = match begin(number, bytes, at) {
         Some((length, _)) => at.saturating_add(HEAD as u64).saturating_add(length) > end,
@@ -163,8 +191,5 @@ pub(super) fn is_cut_off(number: u64, bytes: &[u8], at: u64) -> Result<(), Store
     };
     let sectors =
         std::iter::successors(Some(at), |from| Some(from / SECTOR * SECTOR + SECTOR)).take_while(|it| *it < end);
-    if !is_followed && (within || sectors.into_iter().any(unwritten)) {
-        return Ok(());
-    }
-    Err(damaged(format!("the journal {number} is not what was written from byte {at} on")))
+    !is_followed && (within || sectors.into_iter().any(unwritten))
 }

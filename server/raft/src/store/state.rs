@@ -1,11 +1,16 @@
 //! The state that results from the changes in a journal. Of entries it contains only the positions.
 
 use std::collections::VecDeque;
+use std::fs::File;
+use std::io::ErrorKind;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
 
-use super::damaged;
-use super::record::{Record, encode_start, records};
+use super::record::{Record, encode_start, open_entry, records};
+use super::{damaged, segment};
 use crate::core::store::{Change, StoreError, Stored};
-use crate::core::{HardState, Index, SnapshotMeta};
+use crate::core::{Entry, HardState, Index, SnapshotMeta};
+use crate::format::{Format, UNNUMBERED};
 
 /// Position of an entry's record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,8 +20,23 @@ pub(super) struct Position {
     pub(super) length: usize,
 }
 
+impl Position {
+    /// Reads the entry from the file of its segment in `folder`.
+    pub(super) fn read(self, folder: &Path, file: &File, index: Index) -> Result<Entry, StoreError> {
+        let mut record = vec![0; self.length];
+        let entry = match file.read_exact_at(&mut record, self.at) {
+            Ok(()) => open_entry(index, &record),
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(damaged(format!("entry {index} is cut off"))),
+            Err(error) => Err(StoreError::Io(format!("entry {index}: {error}"))),
+        };
+        entry.map_err(|error| error.at(&segment::path(folder, self.segment)))
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct State {
+    /// The format of the newest file.
+    pub(super) format: Format,
     hard_state: HardState,
     snapshot: SnapshotMeta,
     /// The first valid entry.
@@ -32,6 +52,7 @@ pub(super) struct State {
 impl Default for State {
     fn default() -> Self {
         State {
+            format: UNNUMBERED,
             hard_state: HardState { newcomer: true, ..HardState::default() },
             snapshot: SnapshotMeta::default(),
             first: 1,
@@ -109,7 +130,8 @@ impl State {
     pub(super) fn take(&mut self, segment: u64, at: u64, body: &[u8]) -> Result<(), StoreError> {
         for record in records(body) {
             match record? {
-                Record::Start { first, last } => self.start(segment, first, last)?,
+                Record::Format(format) => self.format = format,
+                Record::Start { first, last } => self.start(first, last)?,
                 Record::HardState(state) => self.hard_state = state,
                 Record::Snapshot(snapshot) => self.snapshot = snapshot,
                 Record::Entry { index, offset, length } => {
@@ -141,12 +163,12 @@ impl State {
 
     /// Reads the beginning of a file. That of the oldest file sets the start of the log, and that of any other file
     /// must continue the previous one.
-    fn start(&mut self, segment: u64, first: Index, last: Index) -> Result<(), StoreError> {
+    fn start(&mut self, first: Index, last: Index) -> Result<(), StoreError> {
         if !self.has_begun {
             (self.first, self.last, self.has_begun) = (first, last, true);
         }
         if (self.first, self.last) != (first, last) {
-            return Err(damaged(format!("what was before the journal {segment} is missing")));
+            return Err(damaged("the file before it is missing or cut short"));
         }
         Ok(())
     }

@@ -248,3 +248,46 @@ fn a_medium_that_refuses_for_a_while_takes_nothing_away() {
     let store = Journal::open(folder.path()).unwrap();
     assert_eq!((store.load().unwrap().last_index, indices(&store, 1, 3)), (3, vec![1, 2, 3]));
 }
+
+#[test]
+fn a_journal_that_lost_its_end_is_no_crash() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Journal::open(folder.path()).unwrap();
+    let mut ends = Vec::new();
+    for index in 1..=3 {
+        if index == 3 {
+            store.next(&mut store.writer.lock()).unwrap();
+        }
+        store.write(&[Change::Append(vec![entry(index, 1, "x")])]).unwrap();
+        ends.push(store.writer.lock().end());
+    }
+    drop(store);
+    let [first, second] = [1, 2].map(|number| segment::path(folder.path(), number));
+    for (path, length, lost_after) in
+        [(&second, Some(ends[2] - 1), 2), (&second, None, 2), (&first, Some(ends[0]), 1), (&first, None, 0)]
+    {
+        let whole = std::fs::read(path).unwrap();
+        match length {
+            Some(length) => std::fs::write(path, &whole[..length as usize]).unwrap(),
+            None => std::fs::remove_file(path).unwrap(),
+        }
+        assert!(matches!(Journal::open(folder.path()), Err(StoreError::Damaged(_))), "{path:?} {length:?}");
+        let remains = remains::Remains::read(folder.path()).unwrap();
+        assert_eq!((remains.unbroken_after(0), remains.last, remains.is_end_known), (lost_after, 3, true));
+        std::fs::write(path, whole).unwrap();
+    }
+}
+
+#[test]
+fn a_journal_of_a_newer_format_is_refused_as_such() {
+    let mut newer = State::default().encode();
+    // The last byte of the number, after the kind and the length of its record.
+    newer[16] += 1;
+    let unknown = [&State::default().encode()[..], &[99, 0, 0, 0, 0, 0, 0, 0, 0]].concat();
+    for body in [newer, unknown] {
+        let folder = tempfile::tempdir().unwrap();
+        Segment::make(folder.path(), 1, &body).unwrap();
+        assert!(matches!(Journal::open(folder.path()), Err(StoreError::Newer(_))));
+        assert!(matches!(remains::Remains::read(folder.path()), Err(StoreError::Newer(_))));
+    }
+}

@@ -19,6 +19,8 @@ const GET_LEADER: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$GetLeaderReques
 
 /// Timeout of connecting to a peer.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// What a call may take longer for each MiB of its message.
+const TIME_PER_MIB: Duration = Duration::from_millis(500);
 /// Maximum number of kept connections. No cluster has more members.
 const CHANNELS_MAX: usize = 64;
 
@@ -49,6 +51,8 @@ impl RaftClient {
         Q: prost::Message + Send + Sync + 'static,
         A: prost::Message + Default + Send + Sync + 'static,
     {
+        let mebibytes = u32::try_from(message.encoded_len() >> 20).unwrap_or(u32::MAX);
+        let timeout = timeout + TIME_PER_MIB * mebibytes;
         let answer = async {
             let mut grpc = Grpc::new(self.channel(peer)?);
             grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;

@@ -32,5 +32,5 @@ const CLI: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$";
 /// End of every path.
 const METHOD: &str = "/_call";
 
-/// Larger messages are refused, as gRPC-Java does by default (compat/spec/jraft.md §3).
-const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Larger messages are refused. Official members and formats 1 and 2 take 4 MiB (compat/spec/jraft.md §3).
+const MESSAGE_BYTES_MAX: usize = crate::format::ENTRY_BYTES_MAX + 1024 * 1024;

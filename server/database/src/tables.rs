@@ -1,0 +1,230 @@
+//! Whole tables, on a connection of their own: for snapshots, backups and comparisons. Everything here blocks. With a
+//! MySQL server it must run on a blocking thread of the runtime.
+
+use std::path::Path;
+
+use anyhow::{Context as _, bail, ensure};
+use futures::executor::block_on;
+use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode};
+use sqlx::{ConnectOptions as _, Connection as _, MySqlConnection, SqliteConnection};
+use tandem_common::settings::storage::MySqlServer;
+use twox_hash::XxHash3_64;
+
+use super::mysql::Servers;
+use super::statement::{Row, Statement, Value, sql};
+use super::transaction::Transaction;
+use super::{DatabaseError, drivers, sqlite};
+
+/// The official tables. An embedded database lacks the last one.
+pub const NAMES: [&str; 12] = [
+    "tenant_info",
+    "users",
+    "roles",
+    "permissions",
+    "config_info",
+    "config_info_beta",
+    "config_info_tag",
+    "config_tags_relation",
+    "his_config_info",
+    "group_capacity",
+    "tenant_capacity",
+    "config_info_aggr",
+];
+
+/// Fails if the file behind a connection was damaged meanwhile.
+type Check = Box<dyn Fn() -> Result<(), DatabaseError> + Send>;
+
+/// The tables of one database.
+pub struct Tables {
+    connection: Connection,
+    check: Option<Check>,
+}
+
+enum Connection {
+    Sqlite(SqliteConnection),
+    MySql(Box<MySqlConnection>),
+}
+
+/// A column of a table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Column {
+    /// Its name, which needs no escaping.
+    pub name: String,
+    /// Whether it is a `datetime`, which is read and written as milliseconds since the epoch.
+    pub is_time: bool,
+}
+
+impl Tables {
+    /// The tables in a SQLite file, which is created or brought to the present schema.
+    ///
+    /// # Errors
+    /// If it cannot be opened, or is of a newer release.
+    pub fn of_file(path: &Path) -> anyhow::Result<Self> {
+        let connection = block_on(sqlite::open(sqlite::options(path, SqliteJournalMode::Memory)));
+        let connection = connection.with_context(|| format!("cannot open {}", path.display()))?;
+        Ok(Tables { connection: Connection::Sqlite(connection), check: None })
+    }
+
+    /// The tables in the first of these servers that takes writes, as they are now. Missing ones are created.
+    ///
+    /// # Errors
+    /// If none can be used.
+    pub fn of_servers(servers: &[MySqlServer]) -> anyhow::Result<Self> {
+        Tables::of_pool(&block_on(Servers::connect(servers))?)
+    }
+
+    pub(super) fn of_pool(servers: &Servers) -> anyhow::Result<Self> {
+        let mut connection = block_on(servers.current().acquire())?.detach();
+        // A value that does not fit is an error, and a slow reader no reason to hang up.
+        let begin = "SET SESSION sql_mode = 'STRICT_ALL_TABLES', net_write_timeout = 600; \
+            SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; START TRANSACTION WITH CONSISTENT SNAPSHOT";
+        block_on(sqlx::raw_sql(begin).execute(&mut connection))?;
+        Ok(Tables { connection: Connection::MySql(Box::new(connection)), check: None })
+    }
+
+    pub(super) fn of_working_copy(options: &SqliteConnectOptions, check: Check) -> anyhow::Result<Self> {
+        let mut connection = block_on(options.connect())?;
+        // The first read fixes what the transaction sees.
+        block_on(sqlx::raw_sql("BEGIN; SELECT count(*) FROM users").execute(&mut connection))?;
+        Ok(Tables { connection: Connection::Sqlite(connection), check: Some(check) })
+    }
+
+    /// Whether they are in a MySQL server.
+    pub fn is_shared(&self) -> bool {
+        matches!(self.connection, Connection::MySql(_))
+    }
+
+    /// Executes a transaction of the log, with the outcome that it had on every node.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn apply(&mut self, transaction: &Transaction) -> anyhow::Result<()> {
+        let Connection::Sqlite(connection) = &mut self.connection else { bail!("a MySQL server has no log") };
+        Ok(block_on(sqlite::apply(connection, &transaction.statements)).map(drop)?)
+    }
+
+    pub(super) fn each(
+        &mut self,
+        statement: &Statement,
+        take: &mut dyn FnMut(Row) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        match &mut self.connection {
+            Connection::Sqlite(connection) => drivers::sqlite::each(connection, statement, take)?,
+            Connection::MySql(connection) => drivers::mysql::each(connection, statement, take)?,
+        }
+        Ok(self.check.as_ref().map_or(Ok(()), |check| check())?)
+    }
+
+    pub(super) fn execute(&mut self, statement: &Statement) -> anyhow::Result<()> {
+        self.each(statement, &mut |_| Ok(()))
+    }
+
+    /// The first value that a statement finds.
+    fn value(&mut self, statement: &Statement) -> anyhow::Result<Value> {
+        let mut first = None;
+        self.each(statement, &mut |row| {
+            first = first.take().or(row.values.into_iter().next());
+            Ok(())
+        })?;
+        Ok(first.unwrap_or(Value::Null))
+    }
+
+    /// The number that a statement finds; 0 for none.
+    pub(super) fn number(&mut self, statement: &Statement) -> anyhow::Result<i64> {
+        Ok(if let Value::Integer(number) = self.value(statement)? { number } else { 0 })
+    }
+
+    /// The columns of a table. None if there is no such table.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub fn columns(&mut self, table: &'static str) -> anyhow::Result<Vec<Column>> {
+        let text = match self.connection {
+            Connection::Sqlite(_) => "SELECT name, type AS kind FROM pragma_table_info(?) ORDER BY cid",
+            Connection::MySql(_) => {
+                "SELECT column_name AS name, data_type AS kind FROM information_schema.columns \
+                 WHERE table_schema = DATABASE() AND table_name = ? ORDER BY ordinal_position"
+            }
+        };
+        let mut columns = Vec::new();
+        self.each(&sql(text).bind(table), &mut |row| {
+            let name = row.text("name")?.to_string();
+            ensure!(name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'), "{table} has a column {name:?}");
+            columns.push(Column { name, is_time: matches!(&*row.text("kind")?, "datetime" | "timestamp") });
+            Ok(())
+        })?;
+        Ok(columns)
+    }
+
+    /// Passes on every row of a table, with the values of these of its columns.
+    ///
+    /// # Errors
+    /// Those of the database and of `take`.
+    pub fn read(
+        &mut self,
+        table: &'static str,
+        columns: &[Column],
+        take: &mut dyn FnMut(Row) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let selected = |Column { name, is_time }: &Column| match is_time {
+            true => format!("TO_MILLIS(`{name}`) AS `{name}`"),
+            false => format!("`{name}`"),
+        };
+        let selected: Vec<_> = columns.iter().map(selected).collect();
+        let statement = sql(format!("SELECT {} FROM {table}", selected.join(", ")));
+        self.each(&statement, take).with_context(|| format!("cannot read the table {table}"))
+    }
+
+    /// A hash of all rows of an embedded database, in any order.
+    ///
+    /// # Errors
+    /// If they cannot be read, or their indices do not match them.
+    pub fn digest(&mut self) -> anyhow::Result<u64> {
+        let integrity = self.value(&sql("PRAGMA integrity_check(1)"))?;
+        ensure!(integrity == Value::from("ok"), "SQLite finds the database damaged: {integrity:?}");
+        let mut sum = 0u64;
+        for table in NAMES {
+            let columns = self.columns(table)?;
+            if columns.is_empty() {
+                continue;
+            }
+            self.read(table, &columns, &mut |row| {
+                let hash = row.values.iter().fold(XxHash3_64::oneshot(table.as_bytes()), |seed, value| match value {
+                    Value::Null => XxHash3_64::oneshot_with_seed(seed ^ 1, &[]),
+                    Value::Integer(number) => XxHash3_64::oneshot_with_seed(seed ^ 2, &number.to_be_bytes()),
+                    Value::Text(text) => XxHash3_64::oneshot_with_seed(seed, text.as_bytes()),
+                });
+                sum = sum.wrapping_add(hash);
+                Ok(())
+            })?;
+        }
+        Ok(sum)
+    }
+
+    /// Runs statements without values and without rows.
+    pub(super) fn run(&mut self, text: &'static str) -> anyhow::Result<()> {
+        Ok(match &mut self.connection {
+            Connection::Sqlite(connection) => block_on(sqlx::raw_sql(text).execute(connection)).map(drop),
+            Connection::MySql(connection) => block_on(sqlx::raw_sql(text).execute(&mut **connection)).map(drop),
+        }?)
+    }
+
+    /// Closes a file of [`Tables::of_file`]. One that is empty by a quarter or more is made smaller.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn close(mut self) -> anyhow::Result<()> {
+        if !self.is_shared()
+            && self.number(&sql("PRAGMA freelist_count"))? * 4 > self.number(&sql("PRAGMA page_count"))?
+        {
+            // The journal in memory would hold the whole file. Without space for a copy, the file stays as it is.
+            if let Err(error) = self.run("PRAGMA journal_mode = DELETE; VACUUM") {
+                tracing::warn!(%error, "a copy of the embedded database cannot be made smaller");
+            }
+        }
+        match self.connection {
+            Connection::Sqlite(connection) => Ok(block_on(connection.close())?),
+            Connection::MySql(connection) => Ok(block_on(connection.close())?),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Counts what a backup or a folder holds.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use tandem_database::Value;
+use tandem_naming::datum::keys::Key;
+use tandem_naming::datum::record;
+
+use super::file::Piece;
+use super::{NAMING, naming_pair};
+
+const SERVICES: &str = "services";
+const INSTANCES: &str = "persistent instances";
+const SWITCHES: &str = "sets of changed switches";
+
+/// What is counted, and the table whose rows these are.
+const SHOWN: [(&str, &str); 11] = [
+    ("configurations", "config_info"),
+    ("beta releases", "config_info_beta"),
+    ("tag releases", "config_info_tag"),
+    ("former versions", "his_config_info"),
+    ("namespaces", "tenant_info"),
+    ("users", "users"),
+    ("role assignments", "roles"),
+    ("permissions", "permissions"),
+    (SERVICES, ""),
+    (INSTANCES, ""),
+    (SWITCHES, ""),
+];
+
+/// How many things of each kind there are. Displayed as a line for each kind.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Contents {
+    counts: BTreeMap<&'static str, usize>,
+    table: String,
+}
+
+impl Contents {
+    pub(super) fn count(&mut self, piece: Piece<'_>) -> anyhow::Result<()> {
+        let (kind, count) = match piece {
+            Piece::Table(name, _) => {
+                name.clone_into(&mut self.table);
+                return Ok(());
+            }
+            Piece::Row(values) if self.table == NAMING => Contents::of_naming(values)?,
+            Piece::Row(_) => (SHOWN.into_iter().find(|(_, table)| *table == self.table).map_or("", |it| it.0), 1),
+        };
+        *self.counts.entry(kind).or_default() += count;
+        Ok(())
+    }
+
+    fn of_naming(values: &[Value]) -> anyhow::Result<(&'static str, usize)> {
+        let (key, value) = naming_pair(values)?;
+        Ok(match Key::of(&key) {
+            Key::Meta(_) => (SERVICES, 1),
+            Key::List(_) => (INSTANCES, record::list(&value).map_or(0, |instances| instances.len())),
+            Key::Switches => (SWITCHES, 1),
+            Key::Other => ("", 0),
+        })
+    }
+}
+
+impl fmt::Display for Contents {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = |kind| self.counts.get(kind).copied().unwrap_or_default();
+        SHOWN.into_iter().try_for_each(|(kind, _)| writeln!(formatter, "{:>9} {kind}", count(kind)))
+    }
+}

@@ -1,0 +1,193 @@
+//! The file of a backup: one JSON value per line (docs/upgrade.md).
+//!
+//! ```text
+//! {"tandemBackup":3,"createdMs":1798250000000,"source":"10.0.0.1:8848","storage":"embedded"}
+//! {"table":"users","columns":["username","password","enabled"]}
+//! ["nacos","$2a$10$…",1]
+//! {"sha256":"… of all lines before …"}
+//! ```
+
+use std::io::{BufRead, Read as _, Write};
+
+use anyhow::{Context as _, bail, ensure};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use tandem_database::Value;
+use tandem_raft::format::{self, Format};
+
+/// Maximum bytes of a line. It is twice what the largest configuration can take.
+const LINE_BYTES_MAX: u64 = 128 * 1024 * 1024;
+/// How the first line begins.
+const MAGIC: &[u8] = br#"{"tandemBackup":"#;
+
+/// The first line.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Header {
+    /// The data format of the program that wrote it.
+    #[serde(rename = "tandemBackup")]
+    pub format: Format,
+    /// When it was made, ms since the epoch.
+    pub created_ms: i64,
+    /// The address of the node, or its folder.
+    pub source: String,
+    /// Where the tables were: `embedded` or `mysql`.
+    pub storage: String,
+    /// Why it may lack the latest changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caveat: Option<String>,
+}
+
+/// A line between the first and the last.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Piece<'a> {
+    /// The rows of a table with these columns follow.
+    Table(&'a str, &'a [String]),
+    Row(&'a [Value]),
+}
+
+/// Whoever gets the pieces of a backup.
+pub(super) type Take<'a> = &'a mut dyn FnMut(Piece<'_>) -> anyhow::Result<()>;
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+enum Mark {
+    Table { table: String, columns: Vec<String> },
+    End { sha256: String },
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Cell<'a> {
+    Null,
+    Integer(i64),
+    Text(&'a str),
+}
+
+fn hex(sum: Sha256) -> String {
+    sum.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Writes a backup of the pieces that `give` passes on. It is complete only if no error is returned.
+pub(super) fn write(
+    out: &mut dyn Write,
+    header: &Header,
+    give: impl FnOnce(Take<'_>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut sum = Sha256::new();
+    let mut put = |mut line: Vec<u8>| {
+        line.push(b'\n');
+        sum.update(&line);
+        out.write_all(&line)
+    };
+    put(serde_json::to_vec(header)?)?;
+    give(&mut |piece| {
+        let line = match piece {
+            Piece::Table(name, columns) => {
+                serde_json::to_vec(&Mark::Table { table: name.to_owned(), columns: columns.to_vec() })
+            }
+            Piece::Row(values) => serde_json::to_vec(&values.iter().map(cell).collect::<Vec<_>>()),
+        };
+        Ok(put(line?)?)
+    })?;
+    writeln!(out, "{}", serde_json::to_string(&Mark::End { sha256: hex(sum) })?)?;
+    Ok(out.flush()?)
+}
+
+fn cell(value: &Value) -> Cell<'_> {
+    match value {
+        Value::Null => Cell::Null,
+        Value::Integer(number) => Cell::Integer(*number),
+        Value::Text(text) => Cell::Text(text),
+    }
+}
+
+fn value(json: serde_json::Value) -> anyhow::Result<Value> {
+    match json {
+        serde_json::Value::Null => Ok(Value::Null),
+        serde_json::Value::String(text) => Ok(text.into()),
+        other => other.as_i64().map(Value::Integer).context("a value is neither a text nor a whole number"),
+    }
+}
+
+/// Passes on the pieces of a backup. They are right only if no error is returned.
+pub(super) fn read(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<Header> {
+    ensure!(input.fill_buf()?.starts_with(MAGIC), "it is no backup of Tandem, or is compressed or damaged");
+    let (mut sum, mut line, mut header) = (Sha256::new(), Vec::new(), None);
+    for number in 1u64.. {
+        line.clear();
+        input.take(LINE_BYTES_MAX).read_until(b'\n', &mut line)?;
+        ensure!(line.len() as u64 != LINE_BYTES_MAX, "line {number} has more than {} MiB", LINE_BYTES_MAX >> 20);
+        ensure!(line.ends_with(b"\n"), "it is cut short at line {number}");
+        let damaged = || format!("it is damaged at line {number}");
+        match &header {
+            None => {
+                let first: serde_json::Value = serde_json::from_slice(&line).with_context(damaged)?;
+                let found = first["tandemBackup"].as_u64().and_then(|it| it.try_into().ok()).with_context(damaged)?;
+                format::check(found, "the backup")?;
+                header = Some(Header::deserialize(first).with_context(damaged)?);
+            }
+            Some(_) if line.starts_with(b"[") => {
+                let cells: Vec<serde_json::Value> = serde_json::from_slice(&line).with_context(damaged)?;
+                let values: anyhow::Result<Vec<_>> = cells.into_iter().map(value).collect();
+                take(Piece::Row(&values.with_context(damaged)?)).with_context(|| format!("at line {number}"))?;
+            }
+            Some(_) => match serde_json::from_slice(&line).with_context(damaged)? {
+                Mark::Table { table, columns } => take(Piece::Table(&table, &columns))?,
+                Mark::End { sha256 } if sha256 == hex(sum.clone()) => break,
+                Mark::End { .. } => bail!("it is not what was written: its checksum is wrong"),
+            },
+        }
+        sum.update(&line);
+    }
+    ensure!(input.fill_buf()?.is_empty(), "something follows its end");
+    header.context("it is empty")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written() -> (Vec<u8>, Vec<Value>) {
+        let row = vec![Value::Null, Value::Integer(i64::MIN), "line\nbreak \" 中😀\u{0}".into()];
+        let (source, storage) = ("here".to_owned(), "embedded".to_owned());
+        let header = Header { format: format::FORMAT, created_ms: 1, source, storage, caveat: None };
+        let mut bytes = Vec::new();
+        let columns = ["a", "b", "c"].map(str::to_owned);
+        write(&mut bytes, &header, |take| take(Piece::Table("t", &columns)).and_then(|()| take(Piece::Row(&row))))
+            .unwrap();
+        (bytes, row)
+    }
+
+    fn rows(mut bytes: &[u8]) -> anyhow::Result<Vec<Value>> {
+        let mut found = Vec::new();
+        read(&mut bytes, &mut |piece| {
+            if let Piece::Row(values) = piece {
+                found.extend_from_slice(values);
+            }
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    #[test]
+    fn every_cut_and_every_changed_bit_is_noticed() {
+        let (bytes, row) = written();
+        assert_eq!(rows(&bytes).unwrap(), row);
+        for at in 0..bytes.len() {
+            assert!(rows(&bytes[..at]).is_err(), "cut at {at}");
+            for bit in 0..8 {
+                let mut changed = bytes.clone();
+                changed[at] ^= 1 << bit;
+                assert!(rows(&changed).is_err(), "bit {bit} of byte {at}");
+            }
+        }
+        assert!(rows(&[&bytes[..], b"x"].concat()).is_err());
+    }
+
+    #[test]
+    fn a_newer_backup_is_refused_as_such() {
+        let refusal = rows(b"{\"tandemBackup\":4,\"other\":[]}\n").unwrap_err().to_string();
+        assert!(refusal.contains("format 4") && refusal.contains("newer release"), "{refusal}");
+    }
+}

@@ -1,0 +1,161 @@
+//! All persistent data in one file, which seeds a cluster of any size on either kind of storage (docs/backup.md).
+//! Everything here blocks, on a blocking thread of the runtime.
+//!
+//! # Layout
+//! - [`mod@file`]: the format of the file
+//! - [`contents`]: what it holds
+//! - [`restore`]: seeds a node
+//! - here: reads a running node or a stopped folder
+
+pub mod contents;
+pub mod file;
+pub mod restore;
+
+use std::io::{BufRead, Write};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use tandem_common::clock::now_ms;
+use tandem_common::settings::storage::StorageSettings;
+use tandem_database::tables::{NAMES, Tables};
+use tandem_database::{Database, Value};
+use tandem_raft::format::FORMAT;
+use tempfile::TempDir;
+
+use self::contents::Contents;
+use self::file::{Header, Piece, Take};
+use crate::disk::salvage::Salvage;
+use crate::member::GroupMember;
+use crate::replica::DatabaseView;
+use crate::state::KeyValues;
+
+/// The table with the naming data. Its keys and values are those of official members (compat/spec/jraft.md §7). Both
+/// are in base64 where one is not UTF-8.
+const NAMING: &str = "naming";
+const NAMING_COLUMNS: [&str; 3] = ["key", "value", "is_base64"];
+/// How long a node waits for the leader to confirm that it has all changes.
+const CONFIRMATION_MAX: Duration = Duration::from_secs(5);
+
+/// All data at one moment.
+pub struct Source {
+    header: Header,
+    naming: KeyValues,
+    tables: Tables,
+    _scratch: Option<TempDir>,
+}
+
+impl Source {
+    fn new(source: String, naming: KeyValues, tables: Tables) -> Self {
+        let storage = if tables.is_shared() { "mysql" } else { "embedded" }.to_owned();
+        let header = Header { format: FORMAT, created_ms: now_ms(), source, storage, caveat: None };
+        Source { header, naming, tables, _scratch: None }
+    }
+
+    /// The data of a running node, with everything that was acknowledged before this call. Does not block.
+    ///
+    /// # Errors
+    /// If the node does not have the data yet, or its database does not answer.
+    pub async fn of_node(member: &GroupMember, database: &Arc<Database>, address: String) -> anyhow::Result<Self> {
+        ensure!(
+            member.has_caught_up.get().is_some(),
+            "this node has not loaded its data, for which it needs a majority: stop it and back up its folder"
+        );
+        let is_confirmed = matches!(tokio::time::timeout(CONFIRMATION_MAX, member.group.read()).await, Ok(Ok(_)));
+        let (replica, database) = (Arc::clone(&member.replica), Arc::clone(database));
+        let mut source = tokio::task::spawn_blocking(move || {
+            let view = replica.view()?;
+            let tables = match view.database {
+                DatabaseView::Shared => database.view()?,
+                DatabaseView::Untouched => Tables::of_file(Path::new(":memory:"))?,
+                DatabaseView::Tables(tables) => tables,
+            };
+            anyhow::Ok(Source::new(address, view.naming, tables))
+        })
+        .await??;
+        source.header.caveat = (!is_confirmed).then(|| "no leader confirmed that the node had all changes".to_owned());
+        Ok(source)
+    }
+
+    /// The data of a stopped node. An embedded database is put together below `scratch`.
+    ///
+    /// # Errors
+    /// If the disk or the MySQL server fails.
+    pub fn of_folder(salvage: &Salvage, storage: &StorageSettings, scratch: &Path) -> anyhow::Result<Self> {
+        let name = salvage.folder().path().display().to_string();
+        if let StorageSettings::MySql(servers) = storage {
+            return Ok(Source::new(name, salvage.replay(None)?.naming, Tables::of_servers(servers)?));
+        }
+        let scratch = tempfile::Builder::new().prefix(".tandem-").tempdir_in(scratch)?;
+        let path = scratch.path().join("database");
+        let source = Source::new(name, salvage.replay(Some(&path))?.naming, Tables::of_file(&path)?);
+        Ok(Source { _scratch: Some(scratch), ..source })
+    }
+
+    /// Writes the backup.
+    ///
+    /// # Errors
+    /// If the data cannot be read or is damaged, and those of `out`.
+    pub fn write(mut self, out: &mut dyn Write) -> anyhow::Result<()> {
+        file::write(out, &self.header.clone(), |take| self.give(take))
+    }
+
+    /// Reads and counts everything.
+    ///
+    /// # Errors
+    /// If the data cannot be read or is damaged.
+    pub fn contents(mut self) -> anyhow::Result<Contents> {
+        let mut contents = Contents::default();
+        self.give(&mut |piece| contents.count(piece)).map(|()| contents)
+    }
+
+    fn give(&mut self, take: Take<'_>) -> anyhow::Result<()> {
+        take(Piece::Table(NAMING, &NAMING_COLUMNS.map(str::to_owned)))?;
+        for (key, value) in &self.naming {
+            take(Piece::Row(&match (std::str::from_utf8(key), std::str::from_utf8(value)) {
+                (Ok(key), Ok(value)) => [key.into(), value.into(), false.into()],
+                _ => [STANDARD.encode(key).into(), STANDARD.encode(value).into(), true.into()],
+            }))?;
+        }
+        let is_shared = self.tables.is_shared();
+        for table in NAMES {
+            let columns = self.tables.columns(table)?;
+            if columns.is_empty() {
+                continue;
+            }
+            take(Piece::Table(table, &columns.iter().map(|it| it.name.clone()).collect::<Vec<_>>()))?;
+            self.tables.read(table, &columns, &mut |row| {
+                // In MySQL, people edit contents and leave the sum.
+                if !is_shared {
+                    row.check_content()?;
+                }
+                take(Piece::Row(row.values()))
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Verifies a backup, and counts what it holds.
+///
+/// # Errors
+/// If it is no backup, is damaged, or is of a newer release.
+pub fn verify(input: &mut dyn BufRead) -> anyhow::Result<(Header, Contents)> {
+    let mut contents = Contents::default();
+    file::read(input, &mut |piece| contents.count(piece)).map(|header| (header, contents))
+}
+
+fn naming_pair(values: &[Value]) -> anyhow::Result<(Bytes, Bytes)> {
+    let [Value::Text(key), Value::Text(value), Value::Integer(is_base64)] = values else {
+        bail!("a row of naming data is damaged");
+    };
+    let bytes = |text: &str| match is_base64 {
+        0 => Ok(Bytes::copy_from_slice(text.as_bytes())),
+        _ => STANDARD.decode(text).map(Bytes::from).context("a row of naming data is damaged"),
+    };
+    Ok((bytes(key)?, bytes(value)?))
+}

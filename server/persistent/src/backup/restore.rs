@@ -1,0 +1,55 @@
+//! Seeds a node from a backup. It becomes a cluster of one, which takes in the members that start without data.
+
+use std::io::BufRead;
+use std::path::PathBuf;
+
+use anyhow::{bail, ensure};
+use tandem_common::settings::storage::StorageSettings;
+use tandem_database::refill::Refill;
+use tandem_database::tables::Tables;
+use tandem_raft::format::FORMAT;
+
+use super::file::{self, Piece};
+use super::{NAMING, naming_pair};
+use crate::disk::folder::{Folder, Seed};
+use crate::disk::salvage::Salvage;
+use crate::state::KeyValues;
+
+/// Replaces the data of a stopped node, and of its MySQL database if it has one. Returns where its former folder is now.
+///
+/// # Errors
+/// If there is data and `replaces` is false, the backup is damaged, or a row does not fit. Nothing has changed then.
+pub fn restore(
+    backup: &mut dyn BufRead,
+    folder: &Folder,
+    storage: &StorageSettings,
+    replaces: bool,
+) -> anyhow::Result<Option<PathBuf>> {
+    let shown = folder.path().display();
+    ensure!(!folder.is_in_use(), "a node runs in {shown}: stop it first");
+    let is_unused =
+        || Salvage::of(folder).is_ok_and(|it| it.damage.is_empty() && it.outline().is_ok_and(|it| !it.has_data));
+    if !replaces && folder.exists() && !is_unused() {
+        bail!("{shown} has data: choose another --home, or add --force to set it aside");
+    }
+    folder.seed("restore", |database| {
+        let mut tables = match storage {
+            StorageSettings::Embedded => Tables::of_file(database)?,
+            StorageSettings::MySql(servers) => Tables::of_servers(servers)?,
+        };
+        if !replaces && let Some(table) = tables.first_with_data()? {
+            bail!("the MySQL database has data in {table}: choose another one, or add --force to delete its data");
+        }
+        let (mut refill, mut naming, mut is_naming) = (Refill::begin(tables)?, KeyValues::new(), false);
+        file::read(backup, &mut |piece| match piece {
+            Piece::Table(name, columns) => {
+                is_naming = name == NAMING;
+                if is_naming { Ok(()) } else { refill.table(name, columns) }
+            }
+            Piece::Row(values) if is_naming => naming_pair(values).map(|pair| naming.extend([pair])),
+            Piece::Row(values) => refill.row(values.to_vec()),
+        })?;
+        refill.commit()?;
+        Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 })
+    })
+}

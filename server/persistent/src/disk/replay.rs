@@ -1,0 +1,111 @@
+//! Makes the state after an entry from a snapshot and the entries that follow it. Both have checksums, which the
+//! working copy of the database lacks. So snapshots, and working copies that were damaged, are made this way.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+
+use tandem_database::tables::Tables;
+use tandem_raft::core::store::StoreError;
+use tandem_raft::format::Format;
+use tandem_raft::snapshot::{Archive, Snapshot};
+use tandem_raft::store::Journal;
+use tandem_raft::{Entry, Index, Payload, SnapshotMeta, private};
+
+use super::snapshots::{self, DATABASE_FILE, failed};
+use crate::state::KeyValues;
+use crate::state::command::{Command, Understood};
+
+/// A copy is synced in pieces of this size. One sync at its end would hold up those of the log for as long as it takes.
+const PIECE_BYTES: u64 = 8 * 1024 * 1024;
+
+/// The state after an entry.
+#[derive(Debug, Default)]
+pub(crate) struct Replayed {
+    /// That entry, and the voters at it.
+    pub(crate) meta: SnapshotMeta,
+    pub(crate) naming: KeyValues,
+    /// Whether the log ever changed the embedded database.
+    pub(crate) has_database: bool,
+    pub(crate) format: Format,
+}
+
+/// Applies the entries after `base` up to `last`. The embedded database goes to the file `database`, which is only
+/// created if there is one.
+pub(crate) fn replay(
+    base: Option<&Snapshot>,
+    entry: &dyn Fn(Index) -> Result<Entry, StoreError>,
+    last: Index,
+    database: Option<&Path>,
+) -> Result<Replayed, StoreError> {
+    let mut state = Replayed { format: 1, ..Replayed::default() };
+    if let Some(base) = base {
+        let (meta, naming, former) = (base.meta.clone(), snapshots::naming(base)?, snapshots::database(base));
+        state = Replayed { meta, naming, has_database: former.is_some(), format: snapshots::format(base) };
+        if let Some((from, to)) = former.zip(database) {
+            copy(&from, to).map_err(|error| failed(error).at(to))?;
+        }
+    }
+    let mut tables = None;
+    for index in state.meta.last_included_index + 1..=last {
+        let Entry { term, payload, .. } = entry(index)?;
+        (state.meta.last_included_index, state.meta.last_included_term) = (index, term);
+        let Understood { format, command } = match payload {
+            Payload::Data(data) => Understood::read(index, &data)?,
+            Payload::Configuration(voters) => {
+                state.meta.configuration = voters;
+                continue;
+            }
+            Payload::NoOp => continue,
+        };
+        state.format = state.format.max(format);
+        match command {
+            Ok(Command::Write(pairs)) => state.naming.extend(pairs),
+            Ok(Command::Delete(keys)) => keys.iter().for_each(|key| drop(state.naming.remove(key))),
+            Ok(Command::Transaction(transaction)) => {
+                state.has_database = true;
+                if tables.is_none() {
+                    tables = database.map(Tables::of_file).transpose().map_err(failed)?;
+                }
+                tables.iter_mut().try_for_each(|tables| tables.apply(&transaction)).map_err(failed)?;
+            }
+            Ok(Command::Check) | Err(_) => {}
+        }
+    }
+    tables.map(Tables::close).transpose().map_err(failed)?;
+    Ok(state)
+}
+
+/// As [`replay`], from the newest intact snapshot.
+pub(crate) fn up_to(archive: &Archive, log: &Journal, last: Index, database: &Path) -> Result<Replayed, StoreError> {
+    let (base, mut damage) = snapshots::newest_intact(archive, last)?;
+    match replay(base.as_ref(), &|index| log.entry(index), last, Some(database)) {
+        Ok(state) => {
+            for why in damage {
+                tracing::warn!(why, "a snapshot is damaged; the one before it and the log take its place");
+            }
+            Ok(state)
+        }
+        Err(StoreError::Damaged(what)) => {
+            damage.push(what);
+            Err(StoreError::Damaged(damage.join(", and ")))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Makes the snapshot of `meta` from an older one and the log, or makes it again.
+pub(crate) fn make_snapshot(archive: &Archive, log: &Journal, meta: &SnapshotMeta) -> Result<(), StoreError> {
+    archive.make(meta, |folder| {
+        let state = up_to(archive, log, meta.last_included_index, &folder.join(DATABASE_FILE))?;
+        Ok((state.format, snapshots::complete(folder, &state.naming)?))
+    })
+}
+
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    let (from, mut to) = (File::open(from)?, private::create(to)?);
+    while io::copy(&mut (&from).take(PIECE_BYTES), &mut to)? > 0 {
+        to.sync_data()?;
+    }
+    Ok(())
+}

@@ -1,0 +1,172 @@
+//! Opens log and snapshots when the node starts, and decides what becomes of damage that the folder cannot mend by
+//! itself ([`disk::open`](crate::disk)).
+//!
+//! | the node | what happens |
+//! |---|---|
+//! | has other members | once they have a leader without it, and so all committed data, it sets its folder aside and joins empty |
+//! | is alone, and no entry is lost | it makes a new folder of the intact parts |
+//! | is alone otherwise | it does not start, and names the commands that help |
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use tandem_cluster::member::{DATA_FORMAT, HAS_LOG};
+use tandem_cluster::members::Members;
+use tandem_common::settings::Settings;
+use tandem_common::telemetry::logs::Seldom;
+use tandem_common::telemetry::metrics::{self, Repair};
+use tandem_raft::core::store::{Store as _, StoreError};
+use tandem_raft::core::{Configuration, PeerId};
+use tandem_raft::format::FORMAT;
+use tandem_raft::snapshot::Archive;
+use tandem_raft::store::Journal;
+use tandem_raft::transport::client::RaftClient;
+use tokio::task::spawn_blocking;
+use tracing::{error, warn};
+
+use super::carry_over::carry_over;
+use super::membership::leader;
+use super::{listed, peer_of};
+use crate::disk::folder::{ANY_NAME, Folder};
+use crate::disk::open::open;
+use crate::disk::salvage::Salvage;
+
+/// Time between two questions for a leader, and between two messages that there is none.
+const ASK_PERIOD: Duration = Duration::from_millis(250);
+const SAY_PERIOD: Duration = Duration::from_secs(30);
+
+/// The opened log and snapshots of this node.
+#[derive(Debug)]
+pub struct Stored {
+    pub(super) me: PeerId,
+    pub(super) folder: Folder,
+    pub(super) store: Journal,
+    pub(super) archive: Archive,
+}
+
+impl Stored {
+    /// Opens log and snapshots, and adds to the member reports whether there is a log and which formats this node can
+    /// apply. Call it before the first report.
+    ///
+    /// # Errors
+    /// One sentence with the way out, if the files cannot be used or belong to another kind of node.
+    pub async fn open(settings: &Settings, members: &Members) -> anyhow::Result<Self> {
+        let folder = Folder::of_home(&settings.home);
+        let me = peer_of(&settings.ip, i32::from(settings.port));
+        if settings.standalone {
+            let (store, archive) = opened(&folder, settings, None).await?;
+            let me = alone(settings, store.configuration()?.as_ref())?;
+            return Stored { me, folder, store, archive }.claimed(settings);
+        }
+        let me = me.with_context(|| {
+            format!("{} cannot take part in consensus: its port would be that less 1000", settings.address())
+        })?;
+        members.say(DATA_FORMAT, FORMAT.to_string().into());
+        let others = Some((&me, members)).filter(|_| !members.peers().is_empty());
+        let (store, archive) = opened(&folder, settings, others).await?;
+        let carried = spawn_blocking(move || carry_over(&store, &me).map(|has_log| (me, store, has_log)));
+        let (me, store, has_log) = carried.await??;
+        members.say(HAS_LOG, has_log.to_string().into());
+        Stored { me, folder, store, archive }.claimed(settings)
+    }
+
+    /// Gives the log the present format, which older releases refuse.
+    fn claimed(self, settings: &Settings) -> anyhow::Result<Self> {
+        let written = self.store.write(&[]).map_err(anyhow::Error::new);
+        let written = written.and_then(|()| Ok(self.folder.note_port(settings.port)?));
+        written
+            .with_context(|| format!("make room in {}, or let this user write there", self.folder.path().display()))?;
+        Ok(self)
+    }
+}
+
+/// `others` are the name of this node and the member list, if that has other members.
+async fn opened(
+    folder: &Folder,
+    settings: &Settings,
+    others: Option<(&PeerId, &Members)>,
+) -> anyhow::Result<(Journal, Archive)> {
+    let attempt = || {
+        let folder = folder.clone();
+        spawn_blocking(move || open(&folder))
+    };
+    let way_out = |error: StoreError| match error {
+        StoreError::Io(why) => anyhow::anyhow!(
+            "persistent data cannot be loaded: {why}; a node needs a writable home of its own with free space (--home)"
+        ),
+        error => anyhow::Error::new(error).context("persistent data cannot be loaded"),
+    };
+    let difference = std::fs::read_to_string(folder.difference()).ok().filter(|_| others.is_some());
+    match (attempt().await?, difference) {
+        (Ok(opened), None) => return Ok(opened),
+        (Ok(_) | Err(StoreError::Damaged(_)), Some(why)) => reload(folder, &why)?,
+        (Err(StoreError::Damaged(why)), None) => {
+            let damaged = folder.clone();
+            let salvage = spawn_blocking(move || Salvage::of(&damaged).and_then(|it| Ok((it.outline()?, it))));
+            let (outline, salvage) = salvage.await?.map_err(way_out)?;
+            let is_alone = outline.voters.voters().count() == 1;
+            match (others, salvage.loss()) {
+                (None, None) if is_alone => {
+                    let former = spawn_blocking(|| salvage.recover()).await??;
+                    warn!(why, ?former, "the log was damaged; nothing is lost, and it was written anew");
+                    metrics::repaired(Repair::Log);
+                }
+                (None, loss) => bail!(
+                    "persistent data is damaged: {why}. Restore a backup with `tandem-server restore FILE --force`, or \
+                     keep what is intact with `{}`{}",
+                    recover_command(settings),
+                    loss.map(|loss| format!(" and its --force; then {loss}")).unwrap_or_default()
+                ),
+                (Some((me, members)), _) => {
+                    wait_for_leader(me, members, &why, settings).await;
+                    drop(salvage);
+                    reload(folder, &why)?;
+                }
+            }
+        }
+        (Err(error), _) => return Err(way_out(error)),
+    }
+    attempt().await?.map_err(way_out)
+}
+
+async fn wait_for_leader(me: &PeerId, members: &Members, why: &str, settings: &Settings) {
+    let (client, saying) = (RaftClient::default(), Seldom::every(SAY_PERIOD));
+    while leader(&client, me, &listed(members)).await.is_none() {
+        if saying.is_due() {
+            error!(
+                "persistent data is damaged: {why}. This node waits until the other members have a leader to get it \
+                 from; if they never will, stop it and keep what is intact with `{}`",
+                recover_command(settings)
+            );
+        }
+        tokio::time::sleep(ASK_PERIOD).await;
+    }
+}
+
+fn reload(folder: &Folder, why: &str) -> anyhow::Result<()> {
+    let former = folder.set_aside_for_reload().with_context(|| format!("cannot move {}", folder.path().display()))?;
+    warn!(why, former = %former.display(), "this node sets its persistent data aside, and gets all from the leader");
+    metrics::repaired(Repair::Replica);
+    Ok(())
+}
+
+fn recover_command(settings: &Settings) -> String {
+    format!("tandem-server recover --home {}", settings.home.display())
+}
+
+/// The name of a standalone node: the name in its log, even if its address has changed.
+fn alone(settings: &Settings, stored: Option<&Configuration>) -> anyhow::Result<PeerId> {
+    match stored.map(|configuration| configuration.voters().cloned().collect::<Vec<_>>()).as_deref() {
+        None | Some([]) => peer_of(&settings.ip, i32::from(settings.port))
+            .or_else(|| PeerId::parse(ANY_NAME))
+            .context("a standalone node needs a name"),
+        Some([me]) => Ok(me.clone()),
+        Some(voters) => bail!(
+            "the persistent data in {} belongs to a cluster of {}: start this node as a member of it, or make it a \
+             node of its own with `{}`",
+            settings.home.display(),
+            voters.iter().map(PeerId::as_str).collect::<Vec<_>>().join(", "),
+            recover_command(settings)
+        ),
+    }
+}

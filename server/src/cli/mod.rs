@@ -1,0 +1,94 @@
+//! The command line of `tandem-server`: flags start a node, commands work on its data (docs/backup.md).
+//!
+//! # Layout
+//! - `backup`, `restore`, `inspect`, `recover`: a command each
+//! - `download`: fetches the backup of a running node
+//! - `progress`: tells how far a long read or write is
+
+mod backup;
+mod download;
+mod inspect;
+mod progress;
+mod recover;
+mod restore;
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use anyhow::Context as _;
+use clap::{Args, Parser, Subcommand};
+use tandem_common::settings::flags::Flags;
+use tandem_common::settings::{LogSettings, Settings};
+use tandem_common::telemetry::logs;
+
+// The help text is that of the flags.
+#[allow(missing_docs, reason = "clap would show it")]
+#[derive(Debug, Parser)]
+#[command(name = "tandem-server", args_conflicts_with_subcommands = true)]
+pub struct Cli {
+    /// The flags of a node.
+    #[command(flatten)]
+    pub flags: Flags,
+    /// What to do instead of running a node.
+    #[command(subcommand)]
+    pub command: Option<Command>,
+}
+
+#[allow(missing_docs, reason = "clap would show it")]
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Write all persistent data of a running or stopped node into one file
+    Backup(backup::Backup),
+    /// Seed a stopped node from a backup; the other members then start without data
+    Restore(restore::Restore),
+    /// Verify a backup or the folder of a stopped node, and say what it holds; exit with 1 if it is damaged
+    Inspect(inspect::Inspect),
+    /// Make a stopped node a cluster of one with its data: after a lost majority, new addresses, or damage
+    Recover(recover::Recover),
+}
+
+/// Where the settings of a node are, as at its start.
+#[derive(Debug, Args)]
+struct Place {
+    /// Directory with conf/ and data/
+    #[arg(long, value_name = "DIR")]
+    home: Option<String>,
+    /// Set any property, as with java
+    #[arg(short = 'D', value_name = "KEY=VALUE")]
+    define: Vec<String>,
+}
+
+/// The environment variables.
+type Environment = BTreeMap<String, String>;
+
+impl Place {
+    fn settings(self, environment: Environment) -> anyhow::Result<Settings> {
+        // Neither the address of the node nor its members matter here.
+        let (ip, mode) = (Some("127.0.0.1".to_owned()), Some("standalone".to_owned()));
+        let flags = Flags { home: self.home, define: self.define, ip, mode, ..Flags::default() };
+        let settings = Settings::load(&flags, environment)?;
+        logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
+        logs::notes(&settings.notes);
+        Ok(settings)
+    }
+}
+
+impl Command {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// One sentence with the way out.
+    pub fn run(self, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        // The commands block this thread, while the runtime serves their connections.
+        let runtime = runtime.context("no runtime")?;
+        let _entered = runtime.enter();
+        match self {
+            Command::Backup(backup) => backup.run(environment),
+            Command::Restore(restore) => restore.run(environment),
+            Command::Recover(recover) => recover.run(environment),
+            Command::Inspect(inspect) => return inspect.run(environment),
+        }
+        .map(|()| ExitCode::SUCCESS)
+    }
+}

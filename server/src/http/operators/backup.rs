@@ -1,0 +1,49 @@
+//! `GET /v1/core/ops/backup`: all persistent data (docs/backup.md). Official nodes have no such endpoint.
+//!
+//! It has every password. Where callers must log in, it is for administrators only, from whichever address they call.
+
+use std::sync::Arc;
+
+use tandem_auth::{Denied, resource};
+use tandem_persistent::backup::Source;
+
+use crate::http::guard::Resource;
+use crate::http::request::Request;
+use crate::http::response::{ApiError, Response};
+use crate::http::routes::{Answer, Caller, Route};
+use crate::http::streams::Download;
+use crate::node::Node;
+
+/// The path of the endpoint.
+pub const PATH: &str = "/v1/core/ops/backup";
+
+/// The endpoints.
+pub fn routes() -> Vec<Route> {
+    vec![Route::local("GET", PATH, backup).meant_for(Caller::Operator).writes(Resource::Named(resource::ADMIN))]
+}
+
+fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async {
+        if request.user.as_ref().is_some_and(|user| !user.is_admin()) {
+            return Err(Denied::NotAllowed.into());
+        }
+        let unavailable = |why: String| ApiError { status: 503, causes: vec![why] };
+        let member = node.persistent.get().ok_or_else(|| unavailable("this node still starts".to_owned()))?;
+        let turn = node.large_transfer()?;
+        let source = Source::of_node(member, node.database()?, node.settings.address()).await;
+        let source = source.map_err(|error| unavailable(format!("{error:#}")))?;
+        tracing::info!(to = %request.peer, user = request.user.as_ref().map(|it| &it.name), "a backup is sent");
+        let download = Download::of(None, move |out| {
+            let _turn = turn;
+            source.write(out)
+        });
+        Ok(Response {
+            status: 200,
+            content_type: Some("application/jsonl".into()),
+            headers: vec![("Cache-Control", "no-store".to_owned())],
+            download: Some(Box::new(download)),
+            is_fixed: true,
+            ..Response::default()
+        })
+    })
+}

@@ -1,0 +1,93 @@
+//! Data gets out of a cluster that has moved, lost its majority, or changed its kind of storage.
+
+use super::node::{Node, cluster, standalone, start_cluster};
+use crate::growth::write_list;
+use crate::mariadb::MariaDb;
+use crate::process::ports;
+
+/// The flags for a MySQL database of its own on this server.
+pub(super) fn on_mysql(server: &MariaDb, database: &str) -> Vec<String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let made = format!("CREATE DATABASE IF NOT EXISTS {database}; GRANT ALL ON {database}.* TO 'probe'@'%'");
+    runtime.block_on(server.command(&made));
+    let url = format!("-Ddb.url.0=jdbc:mysql://127.0.0.1:{}/{database}", server.port);
+    ["-Dspring.datasource.platform=mysql", "-Ddb.num=1", &url, "-Ddb.user=probe", "-Ddb.password=secret"]
+        .map(str::to_owned)
+        .into()
+}
+
+#[test]
+fn a_cluster_moves_to_other_addresses() {
+    let mut nodes = cluster();
+    nodes[0].fill(0);
+    let (right, former) = (nodes[0].answers(0..1), nodes[1].port - 1000);
+    for node in &mut nodes {
+        node.kill();
+        [node.port] = ports();
+    }
+    let list: String = nodes.iter().map(|node| format!("127.0.0.1:{}\n", node.port)).collect();
+    write_list(nodes[0].home.path(), &list);
+    nodes[0].start().until("it says why it is not ready", |node| node.log().contains("tandem-server recover"));
+    assert!(nodes[0].log().contains(&format!(":{former}")));
+    assert!(nodes[0].tool(&["recover"]).1.contains("stop it first"));
+    nodes[0].kill();
+    nodes[0].run(&["recover"]);
+    // The others may keep their data.
+    start_cluster(&mut nodes);
+    nodes.iter().for_each(|node| node.until("it has everything", |node| node.answers(0..1) == right));
+    nodes[0].kill();
+    nodes[1].publish("later", "without the first");
+}
+
+#[test]
+fn the_survivor_of_three_gives_its_data_back() {
+    let [mut survivor, lost, also_lost] = cluster();
+    survivor.fill(0);
+    let right = survivor.answers(0..1);
+    drop((lost, also_lost));
+    let file = survivor.home.path().join("backup");
+    assert!(survivor.run(&["backup", file.to_str().unwrap()]).contains("may lack the latest changes"));
+    std::fs::remove_file(survivor.home.path().join("conf/cluster.conf")).unwrap();
+    let said = survivor.refusal().unwrap();
+    assert!(said.contains("tandem-server recover") && !said.contains("remove"), "{said}");
+    survivor.run(&["recover"]);
+    survivor.start().until_ready();
+    assert_eq!(survivor.answers(0..1), right);
+    survivor.publish("later", "alone");
+
+    survivor.kill();
+    let mut nodes = [survivor, Node::new(), Node::new()];
+    start_cluster(&mut nodes);
+    nodes[2].until_serves("later", "alone");
+}
+
+#[test]
+fn a_time_on_mysql_leaves_the_embedded_database_alone() {
+    let Ok(server) = MariaDb::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let mut node = standalone();
+    node.publish("before", "a snapshot");
+    node.snapshot();
+    node.publish("after", "a snapshot");
+    node.flags = on_mysql(&server, "nacos");
+    node.start().until("it warns", |node| node.is_ready() && node.log().contains("kept and not served"));
+    node.publish("mysql", "there");
+    for number in 0..3 {
+        node.write("POST /v1/ns/service", &format!("serviceName=s{number}"));
+        node.snapshot();
+    }
+    let mysql = std::mem::take(&mut node.flags);
+    node.start().until_serves("before", "a snapshot");
+    assert_eq!((node.read("after").0, node.read("mysql").0), (200, 404));
+    node.flags = mysql;
+    node.start().until_serves("mysql", "there");
+}
+
+#[test]
+fn a_snapshot_keeps_services_whose_names_are_no_file_names() {
+    let mut node = standalone();
+    let services = ["namespaceId=a/b&serviceName=s".to_owned(), format!("serviceName={}", "s".repeat(300))];
+    services.iter().for_each(|service| node.write("POST /v1/ns/service", service));
+    node.snapshot();
+    node.start().until_ready();
+    assert_eq!(services.map(|service| node.get(&format!("/v1/ns/service?{service}")).0), [200, 200]);
+}

@@ -1,0 +1,313 @@
+//! A node with a home of its own, and a set of data to put into it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use tandem_persistent::disk::folder::Folder;
+use tempfile::TempDir;
+
+use crate::growth::write_list;
+use crate::process::{Process, ports};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
+/// What a busy machine may take for anything.
+const PATIENCE: Duration = Duration::from_secs(90);
+pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
+
+pub(super) struct Node {
+    /// Before the home, so that it ends before that is removed.
+    pub(super) process: Option<Process>,
+    pub(super) home: TempDir,
+    pub(super) port: u16,
+    pub(super) flags: Vec<String>,
+}
+
+/// Exit code and output of a command.
+pub(super) fn tool(words: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
+    let output =
+        Command::new(PROGRAM).args(words).envs(variables.iter().copied()).stdin(Stdio::null()).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+pub(super) fn text(path: &Path) -> &str {
+    path.to_str().unwrap()
+}
+
+/// All files below a folder, with their contents.
+pub(super) fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for path in fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path()) {
+        match path.is_dir() {
+            true => found.extend(files(&path)),
+            false => found.extend(fs::read(&path).ok().map(|bytes| (path, bytes))),
+        }
+    }
+    found
+}
+
+/// Makes `to` a copy of `from`.
+pub(super) fn copy(from: &Path, to: &Path) {
+    let _ = fs::remove_dir_all(to);
+    for (path, bytes) in files(from) {
+        let path = to.join(path.strip_prefix(from).unwrap());
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, bytes).unwrap();
+    }
+}
+
+/// Gives the nodes one member list, starts them, and waits until they are ready.
+pub(super) fn start_cluster(nodes: &mut [Node]) {
+    let list: String = nodes.iter().map(|node| format!("127.0.0.1:{}\n", node.port)).collect();
+    for node in &mut *nodes {
+        write_list(node.home.path(), &list);
+        node.start();
+    }
+    nodes.iter().for_each(Node::until_ready);
+}
+
+pub(super) fn cluster() -> [Node; 3] {
+    let mut nodes = std::array::from_fn(|_| Node::new());
+    start_cluster(&mut nodes);
+    nodes
+}
+
+pub(super) fn standalone() -> Node {
+    let mut node = Node::new();
+    node.start().until_ready();
+    node
+}
+
+impl Node {
+    pub(super) fn new() -> Self {
+        let [port] = ports();
+        Node { process: None, home: tempfile::tempdir().unwrap(), port, flags: Vec::new() }
+    }
+
+    /// Starts it as a member if it has a member list, with an empty log.
+    pub(super) fn start(&mut self) -> &mut Self {
+        self.process = None;
+        let mode = if self.home.path().join("conf/cluster.conf").exists() { "cluster" } else { "standalone" };
+        let log = fs::File::create(self.home.path().join("log")).unwrap();
+        // A limit on the size of files then acts like a full disk.
+        let child = Command::new("sh")
+            .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, PROGRAM, "--ip", "127.0.0.1", "--address", "127.0.0.1"])
+            .args(["--mode", mode, "--port", &self.port.to_string(), "--home", text(self.home.path())])
+            .args(["-Dmanagement.endpoints.web.exposure.include=*", "-Dtandem.grpc=false"])
+            .args(&self.flags)
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().unwrap())
+            .stderr(log)
+            .spawn();
+        self.process = Some(Process(child.unwrap()));
+        self
+    }
+
+    pub(super) fn kill(&mut self) {
+        self.process = None;
+    }
+
+    /// Its exit code, once it has ended by itself.
+    pub(super) fn exit_code(&mut self) -> Option<i32> {
+        self.process.as_mut().unwrap().0.try_wait().unwrap().map(|status| status.code().unwrap())
+    }
+
+    /// Starts it. Returns its log if it refuses, and nothing if it gets ready.
+    pub(super) fn refusal(&mut self) -> Option<String> {
+        let begun = Instant::now();
+        self.start();
+        while !self.is_ready() {
+            if let Some(code) = self.exit_code() {
+                assert_eq!(code, 2, "{}", self.log());
+                return Some(self.log());
+            }
+            assert!(begun.elapsed() < PATIENCE, "neither ready nor refused:\n{}", self.log());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        None
+    }
+
+    /// Runs a command on its home.
+    pub(super) fn tool(&self, words: &[&str]) -> (i32, String) {
+        let flags = self.flags.iter().map(String::as_str);
+        tool(&words.iter().copied().chain(["--home", text(self.home.path())]).chain(flags).collect::<Vec<_>>(), &[])
+    }
+
+    /// As [`Node::tool`], for a command that must succeed.
+    pub(super) fn run(&self, words: &[&str]) -> String {
+        let (code, said) = self.tool(words);
+        assert_eq!(code, 0, "{words:?}: {said}");
+        said
+    }
+
+    pub(super) fn log(&self) -> String {
+        String::from_utf8_lossy(&fs::read(self.home.path().join("log")).unwrap()).into_owned()
+    }
+
+    pub(super) fn data(&self) -> PathBuf {
+        self.home.path().join("data")
+    }
+
+    pub(super) fn folder(&self) -> PathBuf {
+        Folder::of_home(self.home.path()).path().to_owned()
+    }
+
+    /// The folders of its snapshots, the newest last.
+    pub(super) fn snapshots(&self) -> Vec<PathBuf> {
+        let archive = tandem_raft::snapshot::Archive::at(self.folder().join("snapshot"));
+        archive.indices().unwrap().into_iter().map(|index| archive.place(index)).collect()
+    }
+
+    #[track_caller]
+    pub(super) fn until(&self, what: &str, mut holds: impl FnMut(&Node) -> bool) {
+        let begun = Instant::now();
+        while !holds(self) {
+            assert!(begun.elapsed() < PATIENCE, "not in time: {what}\n{}", self.log());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    pub(super) fn is_ready(&self) -> bool {
+        self.get("/v1/console/health/readiness").0 == 200
+    }
+
+    pub(super) fn until_ready(&self) {
+        self.until("it is ready", Node::is_ready);
+    }
+
+    /// Status and body. The status is 0 without an answer. HTTP/1.0 has no chunks.
+    pub(super) fn call(&self, line: &str, header: &str, body: &[u8]) -> (u16, Vec<u8>) {
+        let answer = || {
+            let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
+            stream.set_read_timeout(Some(PATIENCE)).ok()?;
+            let head = format!(
+                "{} HTTP/1.0\r\n{header}\r\nContent-Length: {}\r\n\r\n",
+                line.replacen(' ', " /nacos", 1),
+                body.len()
+            );
+            // A refusal may come before all is sent.
+            let _ = stream.write_all(&[head.as_bytes(), body].concat());
+            let mut answer = Vec::new();
+            let _ = stream.read_to_end(&mut answer);
+            let end = answer.windows(4).position(|it| it == b"\r\n\r\n")?;
+            Some((String::from_utf8_lossy(&answer[9..12]).parse().ok()?, answer.split_off(end + 4)))
+        };
+        answer().unwrap_or_default()
+    }
+
+    pub(super) fn send(&self, line: &str, form: &str) -> (u16, String) {
+        let (status, body) = self.call(line, FORM, form.as_bytes());
+        (status, String::from_utf8_lossy(&body).into_owned())
+    }
+
+    pub(super) fn get(&self, path: &str) -> (u16, String) {
+        self.send(&format!("GET {path}"), "")
+    }
+
+    pub(super) fn try_publish(&self, name: &str, content: &str) -> (u16, String) {
+        self.send("POST /v1/cs/configs", &format!("dataId={name}&group=G&content={content}"))
+    }
+
+    #[track_caller]
+    pub(super) fn publish(&self, name: &str, content: &str) {
+        self.write("POST /v1/cs/configs", &format!("dataId={name}&group=G&content={content}"));
+    }
+
+    /// Repeats a write that an election has interrupted.
+    #[track_caller]
+    pub(super) fn write(&self, line: &str, form: &str) {
+        self.until(line, |node| node.send(line, form).0 == 200);
+    }
+
+    pub(super) fn read(&self, name: &str) -> (u16, String) {
+        self.get(&format!("/v1/cs/configs?dataId={name}&group=G"))
+    }
+
+    #[track_caller]
+    pub(super) fn until_serves(&self, name: &str, content: &str) {
+        self.until(&format!("{name} is served"), |node| {
+            node.is_ready() && node.read(name) == (200, content.to_owned())
+        });
+    }
+
+    pub(super) fn snapshot(&self) {
+        let value = format!("127.0.0.1:{}", self.port - 1000);
+        let command = format!(r#"{{"groupId":"naming_persistent_service","command":"doSnapshot","value":"{value}"}}"#);
+        self.until("a snapshot is made", |node| {
+            let (_, answer) = node.call("POST /v1/core/ops/raft", "Content-Type: application/json", command.as_bytes());
+            answer.starts_with(br#"{"code":200"#)
+        });
+    }
+
+    pub(super) fn metric(&self, name: &str) -> Option<f64> {
+        self.get("/actuator/prometheus").1.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    }
+
+    /// Writes something of every kind, under names with this number.
+    pub(super) fn fill(&self, number: u32) {
+        let config = format!("dataId=app{number}&group=G");
+        for (line, form) in [
+            ("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false".to_owned()),
+            ("POST /v1/ns/service", format!("serviceName=db{number}&protectThreshold=0.25&metadata=tier%3Ddata")),
+            (
+                "PUT /v1/ns/cluster",
+                format!(
+                    r#"serviceName=db{number}&clusterName=DEFAULT&checkPort=9&useInstancePort4Check=true&healthChecker={{"type":"NONE"}}"#
+                ),
+            ),
+            (
+                "POST /v1/ns/instance",
+                format!("serviceName=db{number}&ip=127.0.0.9&port=9&ephemeral=false&metadata=a%3Db"),
+            ),
+            (
+                "POST /v1/console/namespaces",
+                format!("customNamespaceId=ns{number}&namespaceName=名{number}&namespaceDesc=d"),
+            ),
+            ("POST /v1/cs/configs", format!("{config}&content=former")),
+            (
+                "POST /v1/cs/configs",
+                format!("{config}&content=password%3D密{number}&type=properties&desc=d&config_tags=x,y"),
+            ),
+            ("POST /v1/cs/configs", format!("{config}&content=tagged&tag=blue")),
+            ("POST /v1/auth/users", format!("username=ann{number}&password=secret")),
+            ("POST /v1/auth/roles", format!("username=ann{number}&role=reader{number}")),
+            ("POST /v1/auth/permissions", format!("role=reader{number}&resource=ns{number}:*:*&action=r")),
+        ] {
+            self.write(line, &form);
+        }
+        let beta = format!("{config}&content=beta");
+        assert_eq!(self.call("POST /v1/cs/configs", &format!("{FORM}\r\nbetaIps: 127.0.0.7"), beta.as_bytes()).0, 200);
+    }
+
+    /// Its answers about everything that [`Node::fill`] wrote for these numbers, without times.
+    pub(super) fn answers(&self, numbers: std::ops::Range<u32>) -> Vec<(u16, String)> {
+        static TIMES: std::sync::LazyLock<regex::Regex> =
+            std::sync::LazyLock::new(|| regex::Regex::new(r#""(lastRefTime|checksum|[a-zA-Z]+Time)":[^,}]+"#).unwrap());
+        let page = "pageNo=1&pageSize=100";
+        let mut paths = vec![
+            format!("/v1/cs/configs?search=accurate&dataId=&group=G&{page}"),
+            "/v1/console/namespaces".to_owned(),
+            format!("/v1/auth/users?{page}"),
+            format!("/v1/auth/roles?{page}"),
+            format!("/v1/auth/permissions?{page}"),
+            "/v1/ns/operator/switches".to_owned(),
+        ];
+        for number in numbers {
+            let config = format!("dataId=app{number}&group=G");
+            paths.extend(
+                ["", "&show=all", "&beta=true", "&tag=blue"].map(|more| format!("/v1/cs/configs?{config}{more}")),
+            );
+            paths.push(format!("/v1/cs/history?search=accurate&{config}&{page}"));
+            paths.extend(["service", "instance/list"].map(|path| format!("/v1/ns/{path}?serviceName=db{number}")));
+        }
+        paths
+            .iter()
+            .map(|path| self.get(path))
+            .map(|(status, body)| (status, TIMES.replace_all(&body, "").into()))
+            .collect()
+    }
+}

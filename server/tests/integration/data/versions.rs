@@ -1,0 +1,138 @@
+//! Data of former releases opens whole, that of newer ones is left alone, and a member gets no entry that it cannot
+//! apply. The scenario `rolling-upgrade` does the last with the former programs themselves.
+
+use std::fs;
+use std::path::Path;
+
+use prost::Message as _;
+use serde::Deserialize;
+use tandem_persistent::entries::{self, NEEDS, TRANSACTION};
+use tandem_raft::core::store::{Change, Store as _};
+use tandem_raft::format::FORMAT;
+use tandem_raft::snapshot::Archive;
+use tandem_raft::store::Journal;
+use tandem_raft::{Entry, Payload};
+
+use super::node::{Node, cluster, copy, files, standalone, text};
+
+/// A request, and what the former release answered.
+#[derive(Deserialize)]
+struct Expected {
+    path: String,
+    status: u16,
+    #[serde(default)]
+    contains: Vec<String>,
+    #[serde(default)]
+    lacks: Vec<String>,
+}
+
+#[test]
+fn the_folders_of_former_releases_open_whole() {
+    for release in ["26ea54e", "1f58d26"] {
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/released/data").join(release);
+        let expected: Vec<Expected> =
+            serde_json::from_slice(&fs::read(fixture.join("expected.json")).unwrap()).unwrap();
+        let has_everything = |node: &mut Node, when: &str| {
+            node.start().until_ready();
+            for Expected { path, status, contains, lacks } in &expected {
+                let (found, body) = node.get(path.strip_prefix("/nacos").unwrap());
+                let is_right = contains.iter().all(|it| body.contains(it)) && !lacks.iter().any(|it| body.contains(it));
+                assert!(found == *status && is_right, "{release}, {when}: {path}: {found} {body}");
+            }
+        };
+        let (mut node, mut restored) = (Node::new(), Node::new());
+        copy(&fixture.join("protocol"), &node.data().join("protocol"));
+        let backup = node.home.path().join("backup");
+        assert!(node.run(&["inspect"]).contains("format 1 or 2"));
+        node.run(&["backup", text(&backup)]);
+        has_everything(&mut node, "at the first start");
+        node.snapshot();
+        has_everything(&mut node, "from a new snapshot");
+        restored.run(&["restore", text(&backup)]);
+        has_everything(&mut restored, "from a backup");
+    }
+}
+
+#[test]
+fn data_of_a_newer_release_is_refused_and_left_alone() {
+    let mut node = standalone();
+    node.publish("app", "kept");
+    node.snapshot();
+    node.kill();
+    let (whole, folder) = (node.home.path().join("whole"), node.folder());
+    copy(&node.data(), &whole);
+    let append = |key: &str, value: &str| {
+        let mut request = entries::check();
+        request.extend_info = [(key.to_owned(), value.to_owned())].into();
+        let log = Journal::open(&folder.join("log")).unwrap();
+        let stored = log.load().unwrap();
+        let payload = Payload::Data(request.encode_to_vec().into());
+        log.write(&[Change::Append(vec![Entry {
+            index: stored.last_index + 1,
+            term: stored.hard_state.term,
+            payload,
+        }])])
+        .unwrap();
+    };
+    // Makes the snapshot again, with its right checksums.
+    let remake = |format, file: &'static str, change: &dyn Fn(&Path)| {
+        let archive = Archive::at(folder.join("snapshot"));
+        let (meta, former) = archive.load().unwrap().unwrap();
+        let names = vec!["naming_persistent.zip", "tandem.db", file];
+        let made = archive.make(&meta, |to| {
+            names[..2].iter().for_each(|name| drop(fs::copy(former.join(name), to.join(name))));
+            change(&to.join(file));
+            Ok((format, names))
+        });
+        made.unwrap();
+    };
+    let newer_schema = |path: &Path| {
+        let mut bytes = fs::read(path).unwrap();
+        // Where SQLite keeps `user_version`.
+        bytes[60..64].copy_from_slice(&99u32.to_be_bytes());
+        fs::write(path, bytes).unwrap();
+    };
+    let cases: [(&dyn Fn(), &str); 6] = [
+        (&|| append(NEEDS, "4"), "format 4"),
+        (&|| append("tandem.other", ""), "tandem.other"),
+        (&|| append(TRANSACTION, r#"{"statements":[],"subjects":[],"other":1}"#), "other"),
+        (&|| remake(FORMAT + 1, "tandem.db", &|_| ()), "format 4"),
+        (&|| remake(FORMAT, "other.db", &|path| fs::write(path, "1").unwrap()), "other.db"),
+        (&|| remake(FORMAT, "tandem.db", &newer_schema), "schema 99"),
+    ];
+    for (make_newer, named) in cases {
+        copy(&whole, &node.data());
+        make_newer();
+        let before = files(&folder);
+        let said = node.refusal().unwrap_or_else(|| panic!("it starts with {named}"));
+        assert!(said.contains(named) && said.contains("newer release"), "{said}");
+        assert_eq!([node.tool(&["inspect"]).0, node.tool(&["recover", "--force"]).0], [2, 2], "{named}");
+        assert!(files(&folder) == before, "{named}");
+    }
+}
+
+#[test]
+fn a_write_waits_for_a_member_of_an_older_format() {
+    let mut nodes = cluster();
+    nodes[0].publish("app", "before");
+    nodes[2].kill();
+    nodes[0].publish("app", "while a member is down");
+    let address = format!("127.0.0.1:{}", nodes[2].port);
+    // The report of format 1.
+    let info = r#"{"tandem":"0.1.0","tandemStream":"1","version":"1.4.1"}"#;
+    let report = format!(r#"{{"ip":"127.0.0.1","port":{},"address":"{address}","extendInfo":{info}}}"#, nodes[2].port);
+    for node in &nodes[..2] {
+        node.call("POST /v1/core/cluster/report", "Content-Type: application/json", report.as_bytes());
+    }
+    for node in &nodes[..2] {
+        let (status, said) = node.try_publish("refused", "1");
+        assert!(status == 500 && said.contains("is refused") && said.contains(&address), "{said}");
+        node.write("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false");
+    }
+    nodes[2].start().until_ready();
+    nodes[0].publish("app", "after");
+    for node in &nodes {
+        node.until_serves("app", "after");
+        assert_eq!(node.read("refused").0, 404);
+    }
+}
