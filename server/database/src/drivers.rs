@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use futures::TryStreamExt as _;
+use futures::executor::block_on_stream;
 use sqlx::{Column as _, Row as _, TypeInfo as _, ValueRef as _};
 
 use super::statement::{Row, Statement, Value};
@@ -32,37 +33,55 @@ macro_rules! driver {
                 })
             }
 
+            /// Decodes a row. All rows of a result share the names of their `columns`.
+            fn decoded(
+                row: &<sqlx::$database as sqlx::Database>::Row,
+                columns: &mut Option<Arc<[String]>>,
+            ) -> sqlx::Result<Row> {
+                let columns =
+                    columns.get_or_insert_with(|| row.columns().iter().map(|it| it.name().to_owned()).collect());
+                let mut values = Vec::with_capacity(columns.len());
+                for at in 0..columns.len() {
+                    let raw = row.try_get_raw(at)?;
+                    values.push(if raw.is_null() {
+                        Value::Null
+                    } else if is_integer(raw.type_info().name()) {
+                        Value::Integer(row.try_get_unchecked(at)?)
+                    } else {
+                        Value::Text(row.try_get_unchecked::<&str, _>(at)?.into())
+                    });
+                }
+                Ok(Row { columns: Arc::clone(columns), values })
+            }
+
             /// The rows that a statement finds, as long as they are not too many.
             pub(crate) async fn query(
                 pool: &sqlx::Pool<sqlx::$database>,
                 statement: &Statement,
-            ) -> Result<Vec<Row>, DatabaseError> {
+            ) -> sqlx::Result<Vec<Row>> {
                 let mut found = prepared(statement).fetch(pool);
                 let (mut rows, mut columns, mut bytes) = (Vec::new(), None, 0);
                 while let Some(row) = found.try_next().await? {
-                    let columns = columns.get_or_insert_with(|| {
-                        row.columns().iter().map(|it| it.name().to_owned()).collect::<Arc<[_]>>()
-                    });
-                    let mut values = Vec::with_capacity(columns.len());
-                    for at in 0..columns.len() {
-                        let raw = row.try_get_raw(at)?;
-                        values.push(if raw.is_null() {
-                            Value::Null
-                        } else if is_integer(raw.type_info().name()) {
-                            Value::Integer(row.try_get_unchecked(at)?)
-                        } else {
-                            let text: &str = row.try_get_unchecked(at)?;
-                            bytes += text.len();
-                            Value::Text(text.into())
-                        });
-                    }
+                    let row = decoded(&row, &mut columns)?;
+                    bytes += row.text_bytes();
                     if bytes > FOUND_BYTES_MAX {
                         let why = format!("there are more than {} MiB to read; ask for less", FOUND_BYTES_MAX >> 20);
-                        return Err(DatabaseError::Failed(why));
+                        return Err(sqlx::Error::InvalidArgument(why));
                     }
-                    rows.push(Row { columns: Arc::clone(columns), values });
+                    rows.push(row);
                 }
                 Ok(rows)
+            }
+
+            /// Passes on the rows that a statement finds, however many they are. Blocks.
+            pub(crate) fn each(
+                connection: &mut <sqlx::$database as sqlx::Database>::Connection,
+                statement: &Statement,
+                take: &mut dyn FnMut(Row) -> anyhow::Result<()>,
+            ) -> anyhow::Result<()> {
+                let mut columns = None;
+                block_on_stream(prepared(statement).fetch(connection))
+                    .try_for_each(|row| take(decoded(&row?, &mut columns)?))
             }
 
             /// Executes statements in an open transaction and commits it.

@@ -1,32 +1,37 @@
-//! The embedded database. Durable are only the consensus log and its snapshots. The database files begin empty at each
-//! start and are filled from the log, so they are never synced to the disk. A node without configurations opens none,
-//! which spares it a quarter of its memory.
+//! The embedded database. Durable are only the consensus log and its snapshots. The database files are a working copy:
+//! they begin empty at each start and are filled from the log, so they are never synced to the disk. A node without
+//! configurations opens none, which spares it a quarter of its memory.
+//!
+//! A working copy that turns out to be damaged answers nothing until it is replaced.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use futures::executor::block_on;
 use parking_lot::RwLock;
-use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
-use sqlx::{ConnectOptions as _, Connection as _, SqliteConnection, SqlitePool};
+use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions};
+use sqlx::{ConnectOptions as _, SqliteConnection, SqlitePool};
+use tandem_common::telemetry::logs::Seldom;
 use tandem_raft::private;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 
+use super::seal::Seal;
 use super::statement::{Row, Statement};
+use super::tables::Tables;
 use super::transaction::Outcome;
-use super::{DatabaseError, drivers};
+use super::{DatabaseError, drivers, sqlite};
 
-/// The official tables, with types that SQLite has.
-const SCHEMA: &str = include_str!("schema/sqlite.sql");
 /// Connections that read beside the one that writes. Each has a thread.
 const READERS_MAX: u32 = 3;
 /// A connection that is not used for so long ends.
 const IDLE: Duration = Duration::from_secs(60);
+/// A wrong content has the working copy replaced at most this often. That does not help if a snapshot has it, too.
+const SUSPICION_PERIOD: Duration = Duration::from_secs(600);
 
 /// The embedded database.
 pub(super) struct Embedded {
@@ -37,47 +42,87 @@ pub(super) struct Embedded {
     /// The open file. `None` as long as the log has nothing for it.
     current: RwLock<Option<Arc<File>>>,
     opening: Mutex<()>,
+    suspicion: Seldom,
 }
 
 /// An open file, removed when its last user is done.
 struct File {
-    path: PathBuf,
+    options: SqliteConnectOptions,
     readers: SqlitePool,
-    writer: Mutex<SqliteConnection>,
+    writer: Mutex<Writer>,
+    seal: Seal,
+    damage: OnceLock<String>,
+}
+
+struct Writer {
+    connection: SqliteConnection,
+    /// Whether it failed. SQLite and its driver may then disagree on whether a transaction is open.
+    has_failed: bool,
 }
 
 impl File {
-    /// Opens a file, or creates it, and creates the tables that it lacks.
-    async fn open(path: PathBuf, runtime: &Handle) -> Result<Self, sqlx::Error> {
-        let options = SqliteConnectOptions::new()
-            .filename(&path)
-            .create_if_missing(true)
-            .journal_mode(SqliteJournalMode::Wal)
-            .synchronous(SqliteSynchronous::Off)
-            // As in MySQL with the collation of the official schema.
-            .pragma("case_sensitive_like", "ON")
-            .disable_statement_logging();
-        let mut writer = options.connect().await?;
-        sqlx::raw_sql(SCHEMA).execute(&mut writer).await?;
+    async fn open(path: &Path, runtime: &Handle) -> anyhow::Result<Self> {
+        let options = sqlite::options(path, SqliteJournalMode::Wal);
+        let mut connection = sqlite::open(options.clone()).await?;
+        // The first read creates the write-ahead log, which must be there before the seal.
+        sqlx::query("SELECT count(*) FROM users").execute(&mut connection).await?;
         // The pool starts a task, also when a thread outside the runtime opens it.
         let _runtime = runtime.enter();
         let readers = SqlitePoolOptions::new()
             .max_connections(READERS_MAX)
             .idle_timeout(IDLE)
             .test_before_acquire(false)
-            .connect_lazy_with(options);
-        Ok(File { path, readers, writer: Mutex::new(writer) })
+            .connect_lazy_with(options.clone());
+        let writer = Mutex::new(Writer { connection, has_failed: false });
+        Ok(File { options, readers, writer, seal: Seal::of(path), damage: OnceLock::new() })
+    }
+
+    /// Why the file must not be used.
+    fn damage(&self) -> Option<&String> {
+        if let Some(path) = self.seal.broken() {
+            self.condemn(format!("{} was changed, cut or removed by something else", path.display()));
+        }
+        self.damage.get()
+    }
+
+    fn condemn(&self, why: String) {
+        self.damage.get_or_init(|| {
+            tracing::error!(why, "the working copy of the embedded database is damaged, and is made anew from the log");
+            why
+        });
+    }
+
+    fn check(&self) -> Result<(), DatabaseError> {
+        self.damage().map_or(Ok(()), |why| Err(DatabaseError::Failed(format!("the database is being mended: {why}"))))
+    }
+
+    fn note(&self, error: &sqlx::Error) {
+        if sqlite::is_corrupt(error) || matches!(error, sqlx::Error::ColumnDecode { .. }) {
+            self.condemn(format!("{}: {error}", self.options.get_filename().display()));
+        }
+    }
+
+    async fn apply(&self, statements: &[Statement]) -> anyhow::Result<Outcome> {
+        let mut writer = self.writer.lock().await;
+        self.check()?;
+        self.seal.open();
+        let applied = async {
+            if writer.has_failed {
+                writer.connection = self.options.connect().await?;
+            }
+            sqlite::apply(&mut writer.connection, statements).await
+        };
+        let applied = applied.await.inspect_err(|error| self.note(error));
+        self.seal.close();
+        writer.has_failed = applied.is_err();
+        applied.with_context(|| format!("{} cannot be written", self.options.get_filename().display()))
     }
 }
 
 impl Drop for File {
     fn drop(&mut self) {
-        for ending in ["", "-wal", "-shm"] {
-            let mut path = self.path.clone().into_os_string();
-            path.push(ending);
-            // The next start removes files that remain.
-            let _ = fs::remove_file(path);
-        }
+        // The next start removes files that remain.
+        self.seal.paths.iter().for_each(|path| drop(fs::remove_file(path)));
     }
 }
 
@@ -89,8 +134,8 @@ impl Embedded {
             fs::remove_dir_all(&folder).with_context(|| format!("cannot empty {shown}"))?;
         }
         private::folder(&folder).with_context(|| format!("cannot make {shown}"))?;
-        let (current, opening) = (RwLock::default(), Mutex::default());
-        Ok(Embedded { folder, runtime: Handle::current(), next: AtomicU64::new(0), current, opening })
+        let (current, opening, suspicion) = (RwLock::default(), Mutex::default(), Seldom::every(SUSPICION_PERIOD));
+        Ok(Embedded { folder, runtime: Handle::current(), next: AtomicU64::new(0), current, opening, suspicion })
     }
 
     /// Whether nothing was ever written.
@@ -98,7 +143,7 @@ impl Embedded {
         self.current.read().is_none()
     }
 
-    async fn current(&self) -> Result<Arc<File>, sqlx::Error> {
+    async fn current(&self) -> anyhow::Result<Arc<File>> {
         let current = || self.current.read().clone();
         if let Some(file) = current() {
             return Ok(file);
@@ -107,37 +152,63 @@ impl Embedded {
         if let Some(file) = current() {
             return Ok(file);
         }
-        let file = Arc::new(File::open(self.next_path(), &self.runtime).await?);
-        *self.current.write() = Some(Arc::clone(&file));
-        Ok(file)
+        let file = self.opened(&self.next_path()?, Ok(())).await?;
+        Ok(Arc::clone(self.current.write().get_or_insert(file)))
     }
 
-    fn next_path(&self) -> PathBuf {
-        self.folder.join(format!("{}.db", self.next.fetch_add(1, Ordering::Relaxed)))
+    fn next_path(&self) -> anyhow::Result<PathBuf> {
+        private::folder(&self.folder).with_context(|| format!("cannot make {}", self.folder.display()))?;
+        Ok(self.folder.join(format!("{}.db", self.next.fetch_add(1, Ordering::Relaxed))))
+    }
+
+    /// Opens a new file. Nothing stays of one that could not be filled or opened.
+    async fn opened(&self, path: &Path, filled: anyhow::Result<()>) -> anyhow::Result<Arc<File>> {
+        let file = match filled {
+            Ok(()) => File::open(path, &self.runtime).await.with_context(|| format!("cannot open {}", path.display())),
+            Err(error) => Err(error),
+        };
+        file.map(Arc::new).inspect_err(|_| drop(Seal::of(path).paths.map(fs::remove_file)))
     }
 
     pub(super) async fn query(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
-        drivers::sqlite::query(&self.current().await?.readers, statement).await
-    }
-
-    async fn transact(&self, statements: &[Statement]) -> Result<Vec<u64>, sqlx::Error> {
-        let file = self.current().await?;
-        let mut writer = file.writer.lock().await;
-        drivers::sqlite::commit(writer.begin().await?, statements).await
+        let file = self.current().await.map_err(|error| DatabaseError::Failed(format!("{error:#}")))?;
+        file.check()?;
+        let rows = drivers::sqlite::query(&file.readers, statement).await.inspect_err(|error| file.note(error));
+        file.check()?;
+        let rows = rows?;
+        rows.iter().try_for_each(Row::check_content).inspect_err(|wrong| self.suspect(wrong.to_string()))?;
+        Ok(rows)
     }
 
     /// Executes statements that are in no log.
     pub(super) async fn write(&self, statements: &[Statement]) -> Outcome {
-        Ok(self.transact(statements).await?)
+        let applied = async { self.current().await?.apply(statements).await };
+        applied.await.map_err(|error| DatabaseError::Failed(format!("{error:#}")))?
     }
 
-    /// Executes statements of the log. A refusal that every node comes to is an outcome, anything else an error.
+    /// Executes statements of the log.
     pub(super) fn apply(&self, statements: &[Statement]) -> anyhow::Result<Outcome> {
-        match block_on(self.transact(statements)) {
-            Ok(matched) => Ok(Ok(matched)),
-            Err(error) if is_refusal(&error) => Ok(Err(error.into())),
-            Err(error) => Err(error).context("the embedded database fails"),
+        block_on(async { self.current().await?.apply(statements).await })
+    }
+
+    /// Why the working copy must be replaced.
+    pub(super) fn damage(&self) -> Option<String> {
+        self.current.read().as_ref()?.damage().cloned()
+    }
+
+    /// Has the working copy replaced, unless that was just tried.
+    pub(super) fn suspect(&self, why: String) {
+        if let Some(file) = self.current.read().as_ref().filter(|_| self.suspicion.is_due()) {
+            file.condemn(why);
         }
+    }
+
+    /// The tables as they are now, whatever is written later.
+    pub(super) fn view(&self) -> anyhow::Result<Tables> {
+        let file = block_on(self.current())?;
+        file.check()?;
+        let (options, checked) = (file.options.clone(), Arc::clone(&file));
+        Tables::of_working_copy(&options, Box::new(move || checked.check()))
     }
 
     /// Copies everything into a file, durable.
@@ -147,31 +218,27 @@ impl Embedded {
         let name = path.to_str().context("the path is not UTF-8")?;
         block_on(async {
             let file = self.current().await?;
-            let mut writer = file.writer.lock().await;
-            sqlx::query("VACUUM INTO ?").bind(name).execute(&mut *writer).await
+            sqlx::query("VACUUM INTO ?").bind(name).execute(&mut file.writer.lock().await.connection).await?;
+            anyhow::Ok(file.check()?)
         })?;
         Ok(copy.sync_all()?)
     }
 
-    /// Replaces everything by a copy of such a file, or by nothing.
-    pub(super) fn load(&self, from: Option<&Path>) -> anyhow::Result<()> {
-        let mut next = None;
-        if let Some(from) = from {
-            let path = self.next_path();
-            fs::copy(from, &path).with_context(|| format!("cannot copy {}", from.display()))?;
-            let file = block_on(File::open(path, &self.runtime)).context("the embedded database cannot be read")?;
-            next = Some(Arc::new(file));
-        }
-        let former = std::mem::replace(&mut *self.current.write(), next);
-        drop(former);
+    /// Replaces everything by the file that `fill` writes.
+    pub(super) fn replace(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        let path = self.next_path()?;
+        let filled = fill(&path);
+        self.put(Some(block_on(self.opened(&path, filled))?));
         Ok(())
     }
-}
 
-/// Whether every node refuses the statement, whatever its disk and memory are like.
-fn is_refusal(error: &sqlx::Error) -> bool {
-    /// `SQLITE_ERROR`, `SQLITE_TOOBIG`, `SQLITE_CONSTRAINT`, `SQLITE_MISMATCH` and `SQLITE_RANGE`
-    const REFUSALS: [u32; 5] = [1, 18, 19, 20, 25];
-    let code = error.as_database_error().and_then(|error| error.code()?.parse::<u32>().ok());
-    code.is_some_and(|code| REFUSALS.contains(&(code & 0xff)))
+    /// Removes everything.
+    pub(super) fn clear(&self) {
+        self.put(None);
+    }
+
+    fn put(&self, next: Option<Arc<File>>) {
+        let former = std::mem::replace(&mut *self.current.write(), next);
+        drop(former);
+    }
 }

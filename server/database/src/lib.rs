@@ -27,14 +27,20 @@
 //! - [`page`]: lists by pages
 //! - `dialect`: the two functions in the words of each kind
 //! - `drivers`: runs statements through `sqlx`
-//! - `embedded`, `mysql`: opening, and the schema
+//! - [`tables`], [`refill`]: read and replace whole tables
+//! - `embedded`: the working copy of the embedded database, with its `seal`
+//! - `sqlite`, `mysql`: opening, and the schema
 
 mod dialect;
 mod drivers;
 mod embedded;
 mod mysql;
 pub mod page;
+pub mod refill;
+mod seal;
+mod sqlite;
 pub mod statement;
+pub mod tables;
 pub mod transaction;
 
 use std::fmt;
@@ -43,6 +49,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tandem_common::settings::Settings;
@@ -51,7 +58,9 @@ use tandem_common::tasks::Tasks;
 use tokio::time::timeout;
 
 use self::embedded::Embedded;
+pub use self::sqlite::check_schema;
 pub use self::statement::{Row, Statement, Value, sql};
+use self::tables::Tables;
 use self::transaction::{Changed, Changes, Outcome, Transaction};
 
 /// How long a question or a transaction may take.
@@ -150,7 +159,7 @@ impl Database {
         Box::pin(within(async move {
             match &self.pool {
                 Pool::Embedded(embedded) => embedded.query(&statement).await,
-                Pool::MySql(servers) => drivers::mysql::query(&servers.current(), &statement).await,
+                Pool::MySql(servers) => Ok(drivers::mysql::query(&servers.current(), &statement).await?),
             }
         }))
     }
@@ -227,9 +236,48 @@ impl Database {
     /// # Errors
     /// When it cannot be read.
     pub fn load(&self, path: Option<&Path>) -> anyhow::Result<()> {
-        self.embedded()?.load(path)?;
+        let Some(from) = path else {
+            self.embedded()?.clear();
+            self.changes.add_everything();
+            return Ok(());
+        };
+        self.replace(|to| std::fs::copy(from, to).map(drop).with_context(|| format!("cannot copy {}", from.display())))
+    }
+
+    /// Replaces everything by the SQLite file that `fill` writes at the path that it gets. Blocks.
+    ///
+    /// # Errors
+    /// Those of `fill`, and when the file cannot be read. Everything stays as it was.
+    pub fn replace(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        self.embedded()?.replace(fill)?;
         self.changes.add_everything();
         Ok(())
+    }
+
+    /// The tables as they are now, whatever is written later. Blocks.
+    ///
+    /// # Errors
+    /// When the database does not answer.
+    pub fn view(&self) -> anyhow::Result<Tables> {
+        match &self.pool {
+            Pool::Embedded(embedded) => embedded.view(),
+            Pool::MySql(servers) => Tables::of_pool(servers),
+        }
+    }
+
+    /// Why the files of an embedded database must be [replaced](Database::replace). It answers nothing until then.
+    pub fn damage(&self) -> Option<String> {
+        match &self.pool {
+            Pool::Embedded(embedded) => embedded.damage(),
+            Pool::MySql(_) => None,
+        }
+    }
+
+    /// Reports that an embedded database answered something that was never written.
+    pub fn suspect(&self, why: String) {
+        if let Pool::Embedded(embedded) = &self.pool {
+            embedded.suspect(why);
+        }
     }
 
     fn embedded(&self) -> anyhow::Result<&Embedded> {

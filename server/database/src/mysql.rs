@@ -111,7 +111,7 @@ impl Server {
     }
 
     async fn probe(&self) -> Result<(), DatabaseError> {
-        within(drivers::mysql::query(&self.pool, &sql(PROBE))).await.map(drop)
+        within(async { Ok(drivers::mysql::query(&self.pool, &sql(PROBE)).await.map(drop)?) }).await
     }
 
     /// Makes sure that there are tables, and that they can be written.

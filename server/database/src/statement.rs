@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use md5::{Digest as _, Md5};
 use serde::{Deserialize, Serialize};
 
 use super::DatabaseError;
@@ -62,6 +63,7 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 
 /// An SQL statement with the values of its placeholders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Statement {
     pub(super) text: Cow<'static, str>,
     pub(super) values: Vec<Value>,
@@ -109,7 +111,39 @@ pub struct Row {
     pub(super) values: Vec<Value>,
 }
 
+/// The sum of a content, as the column `md5` has it.
+pub(super) fn md5(content: &str) -> String {
+    Md5::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
 impl Row {
+    /// All values, in the order of the statement.
+    pub fn values(&self) -> &[Value] {
+        &self.values
+    }
+
+    pub(super) fn text_bytes(&self) -> usize {
+        self.values.iter().map(|value| if let Value::Text(text) = value { text.len() } else { 0 }).sum()
+    }
+
+    /// Checks the column `content` against the column `md5`, if the row has both.
+    ///
+    /// # Errors
+    /// If they do not match.
+    pub fn check_content(&self) -> Result<(), DatabaseError> {
+        let text = |name: &str| {
+            let at = self.columns.iter().position(|it| it == name)?;
+            if let Some(Value::Text(text)) = self.values.get(at) { Some(&**text) } else { None }
+        };
+        match (text("content"), text("md5")) {
+            (Some(content), Some(sum)) if md5(content) != sum => {
+                let name = text("data_id").unwrap_or_default();
+                Err(DatabaseError::Failed(format!("a stored content of {name:?} is damaged: its MD5 is not {sum:?}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn value(&self, column: &str) -> Result<&Value, DatabaseError> {
         let at = self.columns.iter().position(|name| name == column);
         let value = at.and_then(|at| self.values.get(at));

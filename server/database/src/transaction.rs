@@ -17,6 +17,7 @@ pub type Outcome = Result<Vec<u64>, DatabaseError>;
 
 /// Statements that are executed together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Transaction {
     /// The statements.
     pub statements: Vec<Statement>,
