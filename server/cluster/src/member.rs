@@ -23,6 +23,10 @@ pub const TANDEM: &str = "tandem";
 const TANDEM_STREAM: &str = "tandemStream";
 /// `extendInfo` key of Tandem nodes: whether the node has a log of persistent data, `true` or `false`.
 pub const HAS_LOG: &str = "tandemLog";
+/// `extendInfo` key with the newest data format that a Tandem node can apply, from format 3 on.
+pub const DATA_FORMAT: &str = "tandemFormat";
+/// `extendInfo` key with the hash of a Tandem node's persistent data at the latest check.
+pub const DIGEST: &str = "tandemDigest";
 /// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
 pub const STREAM_VERSION: u32 = 4;
 const RAFT_PORT: &str = "raftPort";
@@ -127,7 +131,7 @@ impl Member {
 
     /// The member as official members show it, without the properties that only Tandem nodes use.
     pub fn as_official(mut self) -> Self {
-        self.extend_info.retain(|key, _| key != TANDEM && key != TANDEM_STREAM && key != HAS_LOG);
+        self.extend_info.retain(|key, _| !key.starts_with(TANDEM));
         self
     }
 
@@ -153,6 +157,16 @@ impl Member {
             Some(text) => Some(text == "true"),
             None if self.may_be_tandem() => None,
             None => Some(false),
+        }
+    }
+
+    /// The newest data format that the member can apply: 0 for an official one, `None` before its first report.
+    pub fn data_format(&self) -> Option<u32> {
+        match self.extend_text(DATA_FORMAT).and_then(|number| number.parse().ok()) {
+            _ if !self.is_tandem() => self.has_reported().then_some(0),
+            // Format 2 came with this key.
+            None => Some(if self.extend_info.contains_key(HAS_LOG) { 2 } else { 1 }),
+            said => said,
         }
     }
 

@@ -18,6 +18,15 @@ const MIB: usize = 1024 * 1024;
 /// Maximum number of header lines of a request. Tomcat's `maxHeaderCount`.
 pub const HEADER_LINES_MAX: usize = 100;
 
+/// Maximum bytes of the content of a configuration in UTF-8, on every protocol and storage. That of Nacos 2.x.
+pub const CONTENT_BYTES_MAX: usize = 10 * MIB;
+/// Maximum bytes of an archive of configurations, packed or unpacked.
+pub const ARCHIVE_BYTES_MAX: u64 = 2 * 1024 * MIB as u64;
+/// Maximum number of configurations in an archive.
+pub const ARCHIVE_ENTRIES_MAX: usize = 500_000;
+/// A request with the largest content, of which URL encoding or JSON make three bytes for each.
+const PUBLICATION_BYTES: usize = 3 * CONTENT_BYTES_MAX + MIB;
+
 /// Limits of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Limits {
@@ -30,9 +39,11 @@ pub struct Limits {
     pub parameter_bytes: usize,
     /// Bytes of a POST form that becomes parameters; a larger one is ignored. Tomcat's `maxPostSize`.
     pub post_form_bytes: usize,
+    /// Bytes of the body or form that publishes a configuration.
+    pub publication_bytes: usize,
     /// Bytes of any other body of a client.
     pub client_body_bytes: usize,
-    /// Bytes of a message of a client that speaks gRPC. The official default.
+    /// Bytes of a message of a client that speaks gRPC.
     pub message_bytes: usize,
     /// Bytes of a body of another member. Whole Distro lists are the largest.
     pub member_body_bytes: usize,
@@ -89,11 +100,12 @@ impl Default for Limits {
             parameters: 10_000,
             parameter_bytes: MIB,
             post_form_bytes: 2 * MIB,
+            publication_bytes: PUBLICATION_BYTES,
             client_body_bytes: 4 * MIB,
-            message_bytes: 10 * MIB,
+            message_bytes: PUBLICATION_BYTES,
             member_body_bytes: 64 * MIB,
             small_bytes: 8 * 1024,
-            bodies: Shares { all: 192 * MIB, reserved: 160 * MIB },
+            bodies: Shares { all: 208 * MIB, reserved: 160 * MIB },
             answers: Shares { all: 640 * MIB, reserved: 512 * MIB },
             patience: Duration::from_secs(1),
             connections: Shares { all: 16 * 1024, reserved: 256 },

@@ -3,6 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use prost::Message as _;
 use serde::Serialize;
 use tandem_database::transaction::Transaction;
 use tandem_naming::datum::keys::{SWITCH_KEY, list_key, meta_key};
@@ -10,6 +11,7 @@ use tandem_naming::datum::record;
 use tandem_naming::model::validate::name_of;
 use tandem_naming::model::{Instance, ServiceId, ServiceState};
 use tandem_naming::switches::SwitchDomain;
+use tandem_raft::format::{FORMAT, Format};
 
 use super::messages::WriteRequest;
 
@@ -19,6 +21,13 @@ pub const GROUP: &str = "naming_persistent_service";
 /// Key in the `extendInfo` of a request with a transaction of the embedded database.
 pub const TRANSACTION: &str = "tandem.transaction";
 
+/// Key in the `extendInfo` of a request with the data format that it needs, from format 3 on.
+pub const NEEDS: &str = "tandem.format";
+/// Key in the `extendInfo` of a request at which every member hashes its state.
+pub const CHECK: &str = "tandem.check";
+
+/// Maximum bytes of an entry that official members and formats 1 and 2 take.
+pub const SMALL_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// Longest file name of common file systems. Official members store each key in a file of its name.
 const KEY_BYTES_MAX: usize = 255;
 
@@ -146,16 +155,39 @@ pub fn batch(entries: &[Entry]) -> WriteRequest {
     }
 }
 
-/// The request with a transaction of the embedded database. It also removes no keys at all, which is what official
-/// members do with it: they have no such database.
+/// The request with a transaction of the embedded database.
 pub fn transaction(transaction: &Transaction) -> WriteRequest {
-    let text = serde_json::to_string(transaction).unwrap_or_default();
+    let mut request = of_tandem(TRANSACTION, serde_json::to_string(transaction).unwrap_or_default());
+    if request.encoded_len() > SMALL_BYTES_MAX {
+        request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
+    }
+    request
+}
+
+/// The request at which every member hashes its state. It also puts the format of this program in force.
+pub fn check() -> WriteRequest {
+    let mut request = of_tandem(CHECK, String::new());
+    request.extend_info.insert(NEEDS.to_owned(), FORMAT.to_string());
+    request
+}
+
+/// The data format that a member needs for a request.
+pub fn format_of(request: &WriteRequest) -> Format {
+    match request.extend_info.get(NEEDS) {
+        Some(number) => number.parse().unwrap_or(Format::MAX),
+        None if request.extend_info.contains_key(TRANSACTION) => 2,
+        None => 1,
+    }
+}
+
+/// A request for Tandem nodes. It also removes no keys at all, which is what official members do with it.
+fn of_tandem(key: &str, value: String) -> WriteRequest {
     let nothing = Batch { keys: Vec::new(), values: Vec::new() };
     WriteRequest {
         group: GROUP.to_owned(),
         data: serde_json::to_vec(&nothing).unwrap_or_default(),
         operation: "Delete".to_owned(),
-        extend_info: [(TRANSACTION.to_owned(), text)].into(),
+        extend_info: [(key.to_owned(), value)].into(),
         ..WriteRequest::default()
     }
 }

@@ -5,6 +5,9 @@
 //! # Layout
 //! - [`writer`]: persistent writes of this node and of other members
 //! - [`state`]: the state machine: from log entries to services, instances and switches
+//! - [`replica`]: runs the state machine in a node, and mends what is damaged meanwhile
+//! - [`disk`]: log and snapshots at rest: reading, mending and replacing them
+//! - [`backup`]: all data in one file
 //! - [`entries`]: entries for the log, and what must never get into it
 //! - [`plan`]: the log entries that a write needs
 //! - [`persisted`]: the part of a service that the group keeps
@@ -12,11 +15,14 @@
 //! - [`messages`]: Nacos' own messages on the port of the group
 //! - [`before_jraft`]: official members that still use the protocol before JRaft
 
+pub mod backup;
 pub mod before_jraft;
+pub mod disk;
 pub mod entries;
 pub mod member;
 pub mod messages;
 pub mod persisted;
 pub mod plan;
+pub mod replica;
 pub mod state;
 pub mod writer;

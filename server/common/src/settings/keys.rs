@@ -92,6 +92,7 @@ pub const KEYS: &[(&str, Use)] = &[
         "nacos.core.protocol.raft.data.snapshot_interval_secs",
         Honoured("interval of Raft snapshots, s; 0: no periodic ones [1800]"),
     ),
+    ("tandem.check-interval-secs", Honoured("interval at which members compare their persistent data, s [600]")),
     (
         "nacos.core.protocol.raft.data.election_timeout_ms",
         Honoured("Raft election timeout, ms; at least 5000 with official members [5000]"),

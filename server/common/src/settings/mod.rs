@@ -219,6 +219,8 @@ pub struct RaftSettings {
     pub request_timeout: Duration,
     /// `nacos.core.protocol.raft.data.snapshot_interval_secs`: time between two snapshots. Zero for none.
     pub snapshot_interval: Duration,
+    /// `tandem.check-interval-secs`: time between two comparisons of the replicas.
+    pub check_interval: Duration,
 }
 
 impl Default for RaftSettings {
@@ -227,6 +229,7 @@ impl Default for RaftSettings {
             election_timeout: None,
             request_timeout: Duration::from_millis(5_000),
             snapshot_interval: Duration::from_secs(1_800),
+            check_interval: Duration::from_secs(600),
         }
     }
 }

@@ -216,7 +216,9 @@ fn raft(layers: &Layers) -> Result<RaftSettings, SettingsError> {
     let election = key("election_timeout_ms");
     let default = RaftSettings::default();
     let interval = default.snapshot_interval.as_secs();
+    let check = number(layers, "tandem.check-interval-secs", default.check_interval.as_secs(), 1, 31_536_000)?;
     Ok(RaftSettings {
+        check_interval: Duration::from_secs(check),
         election_timeout: match layers.get(&election)? {
             Some(_) => Some(millis(layers, &election, Duration::ZERO, 100)?),
             None => None,

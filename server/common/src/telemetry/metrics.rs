@@ -30,6 +30,9 @@ const WRITES_FORWARDED: [&str; 2] = ["tandem_writes_forwarded_total", "tandem_be
 const WRITE_BATCHES: [&str; 2] = ["tandem_write_batches_total", "tandem_beat_batches_total"];
 const BEATS: &str = "tandem_beats_total";
 const MEMBERS: &str = "tandem_members";
+const STORAGE_HEALTHY: &str = "tandem_storage_healthy";
+const STORAGE_REPAIRS: &str = "tandem_storage_repairs_total";
+const STORAGE_CHECKS: &str = "tandem_storage_checks_total";
 
 /// Upper bounds of the buckets of all histograms, seconds. Requests take about a millisecond, replication a few, and a
 /// dead peer seconds.
@@ -111,6 +114,15 @@ fn describe() {
     }
     describe_counter!(BEATS, "Beats received from clients and from members that forward them");
     describe_gauge!(MEMBERS, "Members by state, as this node sees them");
+    describe_gauge!(STORAGE_HEALTHY, "1 while this node applies the changes of persistent data");
+    describe_counter!(STORAGE_REPAIRS, "Damaged or differing persistent data that was replaced, by what it was");
+    describe_counter!(STORAGE_CHECKS, "Comparisons of this node's persistent data with that of the other members");
+    for what in REPAIRS {
+        counter!(STORAGE_REPAIRS, "what" => what).absolute(0);
+    }
+    for result in ["equal", "different"] {
+        counter!(STORAGE_CHECKS, "result" => result).absolute(0);
+    }
     for (module, name, value) in MONITORS {
         gauge!(MONITOR, "module" => module, "name" => name).set(value);
     }
@@ -224,6 +236,32 @@ fn backlogs_of(exposed: &str) -> BTreeMap<String, Backlog> {
     backlogs
 }
 
+/// What was replaced because it was damaged.
+#[derive(Debug, Clone, Copy)]
+pub enum Repair {
+    /// The working copy of the embedded database.
+    Database,
+    /// A snapshot.
+    Snapshot,
+    /// The log of a node alone.
+    Log,
+    /// All persistent data, by that of the leader.
+    Replica,
+}
+
+/// The labels of [`Repair`], in its order.
+const REPAIRS: [&str; 4] = ["database", "snapshot", "log", "replica"];
+
+/// Counts a repair.
+pub fn repaired(what: Repair) {
+    counter!(STORAGE_REPAIRS, "what" => REPAIRS[what as usize]).increment(1);
+}
+
+/// Counts a comparison of replicas.
+pub fn compared(is_equal: bool) {
+    counter!(STORAGE_CHECKS, "result" => if is_equal { "equal" } else { "different" }).increment(1);
+}
+
 /// Counts a beat.
 pub fn beat() {
     if HANDLE.get().is_some() {
@@ -246,6 +284,8 @@ pub struct Figures {
     pub push_costs: Option<(Duration, Duration)>,
     /// Whether this node leads the group that keeps persistent data.
     pub leads: bool,
+    /// Whether this node applies the changes of that group.
+    pub is_storage_healthy: bool,
     /// Configurations.
     pub configs: usize,
     /// Clients that wait for a change of a configuration.
@@ -269,6 +309,7 @@ pub fn render(figures: &Figures) -> Option<String> {
     monitor("maxPushCost").set(longest);
     monitor("avgPushCost").set(average);
     monitor("leaderStatus").set(f64::from(u8::from(figures.leads)));
+    gauge!(STORAGE_HEALTHY).set(f64::from(u8::from(figures.is_storage_healthy)));
     let config = |name: &'static str, value: f64| gauge!(MONITOR, "module" => "config", "name" => name).set(value);
     config("configCount", figures.configs as f64);
     config("longPolling", figures.polls as f64);

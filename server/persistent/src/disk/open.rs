@@ -7,6 +7,7 @@ use tandem_raft::core::reconcile::reconcile;
 use tandem_raft::core::store::{Snapshots as _, Store as _, StoreError};
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
+use tandem_raft::store::remains::Remains;
 use tandem_raft::{Payload, private};
 
 use super::folder::Folder;
@@ -25,7 +26,7 @@ pub(crate) fn open(folder: &Folder) -> Result<(Journal, Archive), StoreError> {
     let archive = Archive::at(folder.snapshots());
     let (mut intact, mut damaged) = (Vec::new(), Vec::new());
     let log = match folder.exists() && !Journal::is_in(&folder.log()) {
-        true => Err(StoreError::Damaged("the files of the log are missing".to_owned()).at(&folder.log())),
+        true => Err(StoreError::Damaged(Remains::read(&folder.log())?.damage.unwrap_or_default())),
         false => Journal::open(&folder.log()),
     };
     for index in archive.indices()? {

@@ -80,8 +80,8 @@ impl GroupMember {
                 (Condition::NotUnderstood(why), _) => tasks.fail(why),
                 (Condition::Failed(why), _) => restart(why),
                 (_, Some(why)) if !is_alone => restart(format!("persistent data is damaged: {why}")),
-                (_, Some(why)) if rescue.is_due() => {
-                    error!(why, "persistent data is damaged on disk; make a backup now (docs/backup.md)");
+                (_, Some(_)) if rescue.is_due() => {
+                    // No snapshot is made without a new entry.
                     let _ = timeout(WAIT_MAX, self.propose_check()).await;
                     let _ = timeout(WAIT_MAX, self.group.snapshot()).await;
                 }

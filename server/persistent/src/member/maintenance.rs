@@ -16,12 +16,20 @@ impl GroupMember {
         let peers = || value.split(',').map(peer).collect::<Result<Vec<_>, _>>();
         match command {
             "transferLeader" => transfer(&self.client, GROUP, &self.leader()?, &peer(value)?).await,
+            // A standalone node has no port to call, and a large snapshot takes longer than a call may.
+            "doSnapshot" if self.is_only_voter() || peer(value)? == *self.group.me() => {
+                self.group.snapshot().await.map_err(|error| error.to_string())
+            }
             "doSnapshot" => snapshot(&self.client, GROUP, &peer(value)?).await,
             "removePeer" => self.remove(&[peer(value)?]).await,
             "removePeers" => self.remove(&peers()?).await,
             "changePeers" | "restRaftCluster" => change_peers(&self.client, GROUP, &self.leader()?, &peers()?).await,
             other => Err(format!("Not support command : {other}")),
         }
+    }
+
+    fn is_only_voter(&self) -> bool {
+        self.group.status().configuration.has_peers(std::slice::from_ref(self.group.me()))
     }
 
     fn leader(&self) -> Result<PeerId, String> {

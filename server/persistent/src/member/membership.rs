@@ -88,7 +88,7 @@ fn has_voter(member: &Member, me: &PeerId) -> bool {
 }
 
 /// The leader according to the other members. Only addresses of the member list are accepted.
-async fn leader(client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
+pub(super) async fn leader(client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
     let others = listed.iter().filter(|peer| *peer != me);
     let asked = join_all(others.map(|peer| client.leader(peer.endpoint(), GROUP, ASK_TIMEOUT))).await;
     let named = asked.into_iter().filter_map(|answer| PeerId::parse(&answer.ok()??));
@@ -133,6 +133,7 @@ impl GroupMember {
                     if let Founding::Without(down) = founding {
                         tracing::warn!(?down, "the group for persistent data is founded without members that are down");
                     }
+                    self.formats.founded();
                     self.group.found(Configuration::of(listed));
                 }
                 sleep(ASK_TIMEOUT).await;
@@ -148,6 +149,20 @@ impl GroupMember {
     pub(super) fn is_alone(&self, members: &Members) -> bool {
         let voters = self.group.status().configuration;
         !voters.is_joint() && voters.has_peers(std::slice::from_ref(self.group.me())) && !members.peers().is_empty()
+    }
+
+    /// Why the group of this node's log cannot have a leader among the listed members, if so.
+    pub(super) fn stranded(&self, members: &Members) -> Option<String> {
+        let (voters, listed) = (self.group.status().configuration, listed(members));
+        let gone: Vec<&str> = voters.voters().filter(|it| !listed.contains(it)).map(PeerId::as_str).collect();
+        (!gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter))).then(|| {
+            format!(
+                "the persistent data belongs to a cluster with {} (Raft ports), which the member list lacks, so it \
+                 has no majority. List them again; or, if they are lost or have moved, stop all nodes and run \
+                 `tandem-server recover` at one of them (docs/backup.md)",
+                gone.join(", ")
+            )
+        })
     }
 
     /// The leader of another group of the listed members, if this member is alone in a group with data.
@@ -183,8 +198,8 @@ impl GroupMember {
             if let Some(leader) = other.filter(|_| apart >= APART_FOR) {
                 return tasks.fail(format!(
                     "this node has persistent data of its own, and so have the other members, led by {leader}: they \
-                     cannot be joined. Stop the nodes whose persistent data is not needed, remove data/protocol/raft \
-                     below their home directories ({} here) and start them again",
+                     cannot be joined. Stop the nodes whose persistent data is not needed, move data/protocol/raft \
+                     out of their home directories ({} here) and start them again",
                     settings.home.display()
                 ));
             }

@@ -10,18 +10,25 @@
 //! | with data, from a time alone | another group with data | the node stops and says which folder to remove (`membership`) |
 //!
 //! # Layout
+//! - `stored`: opens log and snapshots, and decides what becomes of damaged ones
+//! - `care`: watches over the replica while the node runs
+//! - `comparison`: whether the replica differs from those of the others
+//! - [`formats`]: which data formats the members can apply
 //! - `carry_over`: turns the log of a standalone node into that of a cluster member
 //! - [`maintenance`]: operator commands: leadership transfer, snapshot, other voters
 //! - `admission`: access to the raft port
 //! - `membership`: keeps the voters in line with the member list
 
 mod admission;
+mod care;
 mod carry_over;
+mod comparison;
+pub mod formats;
 pub mod maintenance;
 mod membership;
+mod stored;
 
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -40,23 +47,23 @@ use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_raft::core::options::{Options, Timing};
-use tandem_raft::core::reconcile::reconcile;
-use tandem_raft::core::store::Snapshots as _;
 use tandem_raft::core::{Configuration, PeerId};
 use tandem_raft::driver::network::Readers;
 use tandem_raft::driver::{GroupOptions, Parts, RaftGroup};
-use tandem_raft::private;
-use tandem_raft::snapshot::Archive;
-use tandem_raft::store::Journal;
+use tandem_raft::format::ENTRY_BYTES_MAX;
 use tandem_raft::transport::client::RaftClient;
 use tandem_raft::transport::peers::Peers;
 use tandem_raft::transport::server::{Application, ApplicationCall, CONNECTIONS_MAX, RaftServer};
 use tokio::net::TcpListener;
+use tokio::time::Instant;
 
-use self::carry_over::carry_over;
+use self::formats::Formats;
+pub use self::stored::Stored;
 use super::before_jraft::{BeforeJraft, Blocked};
+use super::disk::folder::Folder;
 use super::entries::GROUP;
 use super::messages::{self, ReadRequest, WriteRequest};
+use super::replica::Replica;
 use super::state::{NamingData, NamingState};
 use super::writer::Writer;
 use super::writer::consensus::GroupConsensus;
@@ -65,6 +72,8 @@ use super::writer::consensus::GroupConsensus;
 const PORT_OFFSET: i32 = 1000;
 /// Time between two checks whether this node has caught up with the group.
 const CATCH_UP: Duration = Duration::from_millis(250);
+/// Time after which a node that has not caught up looks for the reason.
+const CATCH_UP_QUIET: Duration = Duration::from_secs(3);
 /// Longest wait of a client until a write that another member handled is visible here.
 const APPLIED_MAX: Duration = Duration::from_millis(500);
 /// Time between two heartbeats of a leader, ms. Tandem followers with short election timeouts depend on it.
@@ -72,8 +81,6 @@ const HEARTBEAT_MS: u64 = Timing::FAST.heartbeat_ms;
 
 /// How long calls may take to finish when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(2);
-/// Peer name of a standalone node without a usable address. No other node calls it.
-const ANY_NAME: &str = "127.0.0.1:7848";
 /// Key in the `extendInfo` of member reports: leader, voters and term of each group (compat/spec/jraft.md §1).
 const RAFT_META_DATA: &str = "raftMetaData";
 /// Election timeout of a standalone node, ms.
@@ -82,11 +89,18 @@ const ALONE_MS: u64 = 10;
 /// This node as a member of the group.
 #[derive(Debug)]
 pub struct GroupMember {
-    group: Arc<RaftGroup>,
+    pub(crate) group: Arc<RaftGroup>,
     /// Handles persistent writes.
     pub writer: Arc<Writer>,
     client: Arc<RaftClient>,
     before_jraft: Arc<BeforeJraft>,
+    pub(crate) replica: Arc<Replica>,
+    formats: Arc<Formats>,
+    folder: Folder,
+    /// Why the node must start again.
+    restart: OnceLock<String>,
+    /// Set once all committed entries were applied here.
+    pub(crate) has_caught_up: OnceLock<()>,
 }
 
 /// The parts of the node that a member needs.
@@ -115,7 +129,8 @@ impl GroupMember {
     /// One sentence about the port or the disk.
     pub async fn start(stored: Stored, dependencies: Dependencies<'_>, tasks: &Tasks) -> anyhow::Result<Arc<Self>> {
         let Dependencies { settings, members, callers, registry, switches, before_jraft, database } = dependencies;
-        let Stored { me, store, archive } = stored;
+        let Stored { me, folder, store, archive } = stored;
+        let (store, archive) = (Arc::new(store), Arc::new(archive));
         let client = Arc::new(RaftClient::default());
         let initial = match settings.standalone {
             true => Configuration::of([me.clone()]),
@@ -127,12 +142,18 @@ impl GroupMember {
             true => machine,
             false => machine.with_database(Arc::clone(database)),
         };
+        let replica = Replica::new(machine, Arc::clone(&store));
+        let formats = Arc::new(Formats::new(Arc::clone(members), Arc::clone(&replica)));
         let readers = Arc::new(Readers::default());
         let options = GroupOptions {
             group: GROUP.to_owned(),
             me,
             initial,
-            options: Options { timing: timing(settings, members), ..Options::default() },
+            options: Options {
+                timing: timing(settings, members),
+                proposal_bytes_max: ENTRY_BYTES_MAX,
+                ..Options::default()
+            },
             snapshot_interval: Some(settings.raft.snapshot_interval).filter(|interval| !interval.is_zero()),
         };
         let listener = match settings.standalone {
@@ -140,9 +161,9 @@ impl GroupMember {
             false => Some(listen(settings)?),
         };
         let parts = Parts {
-            store: Arc::new(store),
+            store,
             snapshots: archive as _,
-            machine: Box::new(machine),
+            machine: replica.machine(),
             network: Arc::new(Peers::new(Arc::clone(&client))),
             readers: Arc::clone(&readers),
         };
@@ -155,6 +176,7 @@ impl GroupMember {
             members: Arc::clone(members),
             before_jraft: Arc::clone(before_jraft),
             standalone: settings.standalone,
+            formats: Arc::clone(&formats),
         };
         let writer = Arc::new(Writer::new(Arc::new(consensus), data, Arc::clone(registry), Arc::clone(switches)));
         if !database.is_shared() {
@@ -162,7 +184,17 @@ impl GroupMember {
             database.write_through(journal);
         }
         let before_jraft = Arc::clone(before_jraft);
-        let this = Arc::new(GroupMember { group, writer, client, before_jraft });
+        let this = Arc::new(GroupMember {
+            group,
+            writer,
+            client,
+            before_jraft,
+            replica,
+            formats,
+            folder,
+            restart: OnceLock::new(),
+            has_caught_up: OnceLock::new(),
+        });
         if let Some(listener) = listener {
             let application = Arc::new(NacosCalls(Arc::clone(&this.writer)));
             let admission = admission::OfMembers {
@@ -193,6 +225,7 @@ impl GroupMember {
         });
         let group = Arc::clone(&self.group);
         tasks.keep("raft group", async move { group.panicked().await });
+        tasks.keep("care of the replica", Arc::clone(self).care(settings.clone(), Arc::clone(members), tasks.clone()));
         if settings.standalone {
             return;
         }
@@ -206,7 +239,7 @@ impl GroupMember {
     /// well (compat/spec/membership.md §7.3). A node that was standalone waits for a second voter, so that every write
     /// it acknowledges is on two disks. Returns whether the data is here.
     pub async fn catch_up(self: Arc<Self>, members: Arc<Members>, status: Arc<Status>) -> bool {
-        let mut said = false;
+        let (mut said, mut said_stranded, begun) = (false, false, Instant::now());
         loop {
             match self.group.read().await {
                 Ok(_) if self.is_alone(&members) => {
@@ -226,8 +259,13 @@ impl GroupMember {
                 tracing::error!(why, "this node left the group; persistent data is not served");
                 return false;
             }
+            if let Some(why) = self.stranded(&members).filter(|_| !said_stranded && begun.elapsed() >= CATCH_UP_QUIET) {
+                tracing::error!("{why}");
+                said_stranded = true;
+            }
             tokio::time::sleep(CATCH_UP).await;
         }
+        self.has_caught_up.get_or_init(|| ());
         let at = self.group.applied_index();
         tracing::info!(leader = ?self.group.status().leader, applied = at, "persistent data is here");
         true
@@ -243,75 +281,6 @@ impl GroupMember {
     /// Whether the group has a record of the service.
     pub fn holds(&self, id: &ServiceId) -> bool {
         self.writer.holds(id)
-    }
-}
-
-/// The opened log and snapshots of this node.
-#[derive(Debug)]
-pub struct Stored {
-    me: PeerId,
-    store: Journal,
-    archive: Arc<Archive>,
-}
-
-impl Stored {
-    /// Opens log and snapshots, and adds to the member reports whether there is a log. Call it before the first report.
-    ///
-    /// # Errors
-    /// One sentence if the files cannot be used or belong to another kind of node.
-    pub async fn open(settings: &Settings, members: &Members) -> anyhow::Result<Self> {
-        let folder = settings.home.join("data/protocol/raft").join(GROUP).join("tandem");
-        let me = peer_of(&settings.ip, i32::from(settings.port));
-        if settings.standalone {
-            let opened = tokio::task::spawn_blocking(move || Self::open_files(&folder)).await?;
-            let (store, archive) = opened.context("persistent data cannot be loaded")?;
-            let me = alone(settings, store.configuration()?.as_ref())?;
-            return Ok(Stored { me, store, archive });
-        }
-        let me = me.with_context(|| {
-            format!("{} cannot take part in consensus: its port would be that less 1000", settings.address())
-        })?;
-        let opened = tokio::task::spawn_blocking(move || {
-            let (store, archive) = Self::open_files(&folder)?;
-            reconcile(&store, archive.latest()?.as_ref())?;
-            let has_log = carry_over(&store, &me)?;
-            anyhow::Ok((Stored { me, store, archive }, has_log))
-        });
-        let (stored, has_log) = opened.await?.context("persistent data cannot be loaded")?;
-        members.say(HAS_LOG, has_log.to_string().into());
-        Ok(stored)
-    }
-
-    /// Snapshots without a log are refused: the log holds term and vote.
-    fn open_files(folder: &Path) -> anyhow::Result<(Journal, Arc<Archive>)> {
-        private::folder(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-        let (log, snapshots): (PathBuf, PathBuf) = (folder.join("log"), folder.join("snapshot"));
-        let archive = Archive::open(&snapshots)?;
-        if !Journal::is_in(&log) && archive.latest()?.is_some() {
-            anyhow::bail!(
-                "{} has snapshots and no log, so term and vote are lost: bring the log back, or remove all of {} while \
-                 the other members have the data",
-                folder.display(),
-                folder.display()
-            );
-        }
-        Ok((Journal::open(&log)?, Arc::new(archive)))
-    }
-}
-
-/// The name of a standalone node: the name in its log, even if its address has changed.
-fn alone(settings: &Settings, stored: Option<&Configuration>) -> anyhow::Result<PeerId> {
-    match stored.map(|configuration| configuration.voters().cloned().collect::<Vec<_>>()).as_deref() {
-        None | Some([]) => peer_of(&settings.ip, i32::from(settings.port))
-            .or_else(|| PeerId::parse(ANY_NAME))
-            .context("a standalone node needs a name"),
-        Some([me]) => Ok(me.clone()),
-        Some(voters) => anyhow::bail!(
-            "the persistent data in {} belongs to a cluster of {}: start this node as a member of it, or remove \
-             data/protocol/raft there",
-            settings.home.display(),
-            voters.iter().map(PeerId::as_str).collect::<Vec<_>>().join(", ")
-        ),
     }
 }
 

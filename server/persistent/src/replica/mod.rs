@@ -149,7 +149,10 @@ impl Replica {
         if let Err(StoreError::Damaged(why)) = &result
             && !is_overtaken()
         {
-            self.lost_history.lock().get_or_insert_with(|| why.clone());
+            self.lost_history.lock().get_or_insert_with(|| {
+                error!(why, "persistent data is damaged on disk; without other members, make a backup now");
+                why.clone()
+            });
         }
         result
     }

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::path::Path;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use tandem_naming::datum::keys::namespace;
 use tandem_raft::private;
@@ -13,8 +15,11 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
 use super::KeyValues;
 
-/// The only file in a snapshot of this group.
-pub(super) const FILE: &str = "naming_persistent.zip";
+/// The file of a snapshot with the naming data.
+pub(crate) const FILE: &str = "naming_persistent.zip";
+/// The file inside the archive with the keys that are no file names, which only a standalone node accepts: pairs of key
+/// and value in base64, as JSON.
+const ODD_KEYS: &str = "tandem_keys";
 /// The folder inside the archive.
 const FOLDER: &str = "naming_persistent";
 /// Maximum unpacked size, bytes. It is far more than any cluster contains, and protects against damaged archives.
@@ -24,12 +29,13 @@ const BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;
 ///
 /// # Errors
 /// If it cannot be written.
-pub(super) fn write(path: &Path, held: &KeyValues) -> io::Result<()> {
+pub(crate) fn write(path: &Path, held: &KeyValues) -> io::Result<()> {
     let mut zip = ZipWriter::new(BufWriter::new(private::create(path)?));
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
+    let mut odd = Vec::new();
     for (key, value) in held {
-        let Some(key) = std::str::from_utf8(key).ok().filter(|key| is_file_name(key)) else {
-            tracing::warn!(?key, "a key that is no valid file name was left out of a snapshot");
+        let Some(key) = std::str::from_utf8(key).ok().filter(|key| is_file_name(key) && *key != ODD_KEYS) else {
+            odd.push([key, value].map(|bytes| STANDARD.encode(bytes)));
             continue;
         };
         let name = match namespace(key) {
@@ -39,6 +45,10 @@ pub(super) fn write(path: &Path, held: &KeyValues) -> io::Result<()> {
         zip.start_file(name, options)?;
         zip.write_all(value)?;
     }
+    if !odd.is_empty() {
+        zip.start_file(ODD_KEYS, options)?;
+        serde_json::to_writer(&mut zip, &odd)?;
+    }
     zip.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
 }
 
@@ -46,7 +56,7 @@ pub(super) fn write(path: &Path, held: &KeyValues) -> io::Result<()> {
 ///
 /// # Errors
 /// If the file is no archive, or a file in it is damaged.
-pub(super) fn read(path: &Path) -> io::Result<KeyValues> {
+pub(crate) fn read(path: &Path) -> io::Result<KeyValues> {
     unpack(BufReader::new(File::open(path)?))
 }
 
@@ -65,6 +75,12 @@ pub fn unpack(archive: impl Read + Seek) -> io::Result<KeyValues> {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it unpacks to more than any cluster holds"));
         }
         held.insert(key, value.into());
+    }
+    if let Some(odd) = held.remove(ODD_KEYS.as_bytes()) {
+        let decoded = |text: String| STANDARD.decode(text).map(Bytes::from).map_err(io::Error::other);
+        for [key, value] in serde_json::from_slice::<Vec<[String; 2]>>(&odd)? {
+            held.insert(decoded(key)?, decoded(value)?);
+        }
     }
     Ok(held)
 }

@@ -1,6 +1,7 @@
 //! Parses log entries: each is a serialised `WriteRequest` whose data are keys and values (compat/spec/jraft.md §7).
 //!
-//! Some entries stop official members for good (§9). Here, an invalid entry has no effect on any member.
+//! Some entries stop official members for good (§9). Here, an invalid entry of theirs has no effect on any member.
+//! An entry of Tandem's own that is not understood stops the node: other members may have applied it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,9 +9,13 @@ use bytes::Bytes;
 use prost::Message as _;
 use serde::Deserialize;
 use tandem_database::transaction::Transaction;
+use tandem_raft::Index;
+use tandem_raft::core::store::StoreError;
+use tandem_raft::format::{FORMAT, Format};
 
-use super::super::entries::{GROUP, TRANSACTION};
-use super::super::messages::WriteRequest;
+use crate::entries::{CHECK, GROUP, NEEDS, TRANSACTION, format_of};
+use crate::messages::WriteRequest;
+use crate::writer::EXPECTED;
 
 /// The effect of a log entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +26,8 @@ pub enum Command {
     Delete(Vec<Bytes>),
     /// Changes the embedded database.
     Transaction(Transaction),
+    /// Has every member hash its state.
+    Check,
 }
 
 /// Why an entry has no effect.
@@ -47,6 +54,35 @@ pub enum Skipped {
     /// Not statements that change rows.
     #[error("its transaction is not accepted: {0}")]
     Transaction(String),
+    /// A newer release wrote it.
+    #[error("{0}, and this program reads up to format {FORMAT}")]
+    Newer(String),
+}
+
+/// An entry that this program understands.
+#[derive(Debug)]
+pub struct Understood {
+    /// The data format that it needs.
+    pub format: Format,
+    /// Its effect, or why it has none on any member.
+    pub command: Result<Command, Skipped>,
+}
+
+impl Understood {
+    /// Parses the data of the entry at `index`.
+    ///
+    /// # Errors
+    /// [`StoreError::Newer`] if it must be neither applied nor skipped.
+    pub fn read(index: Index, data: &[u8]) -> Result<Self, StoreError> {
+        let request = WriteRequest::decode(data).map_err(|error| Skipped::NoRequest(error.to_string()));
+        let format = request.as_ref().map_or(1, format_of);
+        match request.and_then(|request| Command::of(&request)) {
+            Err(why @ (Skipped::Newer(_) | Skipped::Transaction(_))) => {
+                Err(StoreError::Newer(format!("entry {index} of the log is not understood ({why})")))
+            }
+            command => Ok(Understood { format, command }),
+        }
+    }
 }
 
 /// Keys and values as Jackson writes lists of byte arrays.
@@ -73,8 +109,19 @@ impl Command {
     /// # Errors
     /// The reason why the request has no effect.
     pub fn of(request: &WriteRequest) -> Result<Self, Skipped> {
+        if format_of(request) > FORMAT {
+            return Err(Skipped::Newer(format!("it has format {}", format_of(request))));
+        }
+        let is_unknown =
+            |key: &&String| key.starts_with("tandem.") && ![TRANSACTION, NEEDS, CHECK, EXPECTED].contains(&&***key);
+        if let Some(key) = request.extend_info.keys().find(is_unknown) {
+            return Err(Skipped::Newer(format!("it has the key {key:?}")));
+        }
         if request.group != GROUP && !request.group.is_empty() {
             return Err(Skipped::Group(request.group.clone()));
+        }
+        if request.extend_info.contains_key(CHECK) {
+            return Ok(Command::Check);
         }
         if let Some(text) = request.extend_info.get(TRANSACTION) {
             let transaction: Transaction =
@@ -104,7 +151,7 @@ impl Command {
         match self {
             Command::Write(pairs) => pairs.iter().map(|(key, _)| key).collect(),
             Command::Delete(keys) => keys.iter().collect(),
-            Command::Transaction(_) => Vec::new(),
+            Command::Transaction(_) | Command::Check => Vec::new(),
         }
     }
 }

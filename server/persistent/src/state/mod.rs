@@ -15,7 +15,6 @@ pub mod command;
 pub mod project;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,14 +27,13 @@ use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_raft::core::store::{Applied, ApplyError, StateMachine, StoreError};
 use tandem_raft::core::{Index, SnapshotMeta};
+use tandem_raft::format::Format;
 use tandem_raft::snapshot::Archive;
 
-use self::command::{Command, Skipped};
+use self::command::{Command, Skipped, Understood};
 use self::project::Projection;
+use super::disk::snapshots::{self, DATABASE_FILE};
 use super::persisted::Persisted;
-
-/// The file of a snapshot with the embedded database. Official members leave it alone.
-const DATABASE_FILE: &str = "tandem.db";
 
 /// Keys and values. Keys are UTF-8 in practice, but the protocol does not enforce it.
 pub type KeyValues = BTreeMap<Bytes, Bytes>;
@@ -113,6 +111,11 @@ impl NamingData {
         fingerprint(&self.held.read(), keys.iter().map(AsRef::as_ref))
     }
 
+    /// The whole table. It shares the values.
+    pub fn all(&self) -> KeyValues {
+        self.held.read().clone()
+    }
+
     fn write(&self, pairs: Vec<(Bytes, Bytes)>) {
         let mut held = self.held.write();
         for (key, value) in pairs {
@@ -157,18 +160,22 @@ fn fingerprint<'a>(held: &KeyValues, keys: impl Iterator<Item = &'a [u8]>) -> St
 /// Applies the log to [`NamingData`], and keeps it in snapshots.
 #[derive(Debug)]
 pub struct NamingState {
-    data: Arc<NamingData>,
-    archive: Arc<Archive>,
+    pub(crate) data: Arc<NamingData>,
+    pub(crate) archive: Arc<Archive>,
     /// `None` where a MySQL server has the data.
-    database: Option<Arc<Database>>,
-    /// Whether the log ever changed the embedded database.
-    has_transactions: bool,
+    pub(crate) database: Option<Arc<Database>>,
+    /// Whether the log ever changed the embedded database, also if this node has none.
+    pub(crate) has_transactions: bool,
+    /// The newest format of any entry so far.
+    pub(crate) format: Format,
+    /// The state is that after this entry.
+    pub(crate) applied: Index,
 }
 
 impl NamingState {
     /// Applies entries to `data`, with snapshots in `archive`.
     pub fn new(data: Arc<NamingData>, archive: Arc<Archive>) -> Self {
-        NamingState { data, archive, database: None, has_transactions: false }
+        NamingState { data, archive, database: None, has_transactions: false, format: 1, applied: 0 }
     }
 
     /// The same with an embedded database.
@@ -177,61 +184,61 @@ impl NamingState {
         NamingState { database: Some(database), ..self }
     }
 
-    fn transact(&mut self, index: Index, transaction: &Transaction) -> Result<Applied, ApplyError> {
-        let Some(database) = &self.database else { return Ok(Skipped::NoDatabase.into()) };
-        let outcome =
-            database.apply(transaction).map_err(|error| ApplyError { index, reason: format!("{error:#}") })?;
+    /// Applies an entry. After an error nothing has changed, and it can be tried again.
+    pub(crate) fn execute(&mut self, index: Index, entry: &Understood) -> anyhow::Result<Applied> {
+        let mut applied = Applied { success: true, ..Applied::default() };
+        match &entry.command {
+            Ok(Command::Write(pairs)) => self.data.write(pairs.clone()),
+            Ok(Command::Delete(keys)) => self.data.delete(keys.clone()),
+            Ok(Command::Transaction(transaction)) => applied = self.transact(transaction)?,
+            Ok(Command::Check) => {}
+            Err(skipped) => {
+                tracing::warn!(index, %skipped, "an entry of the log changes nothing");
+                applied = skipped.clone().into();
+            }
+        }
+        (self.format, self.applied) = (self.format.max(entry.format), index);
+        Ok(applied)
+    }
+
+    fn transact(&mut self, transaction: &Transaction) -> anyhow::Result<Applied> {
+        let outcome = self.database.as_ref().map(|database| database.apply(transaction)).transpose()?;
         self.has_transactions = true;
-        let data = serde_json::to_vec(&outcome).unwrap_or_default().into();
-        Ok(Applied { success: true, err_msg: String::new(), data })
+        let Some(outcome) = outcome else { return Ok(Skipped::NoDatabase.into()) };
+        Ok(Applied { success: true, err_msg: String::new(), data: serde_json::to_vec(&outcome)?.into() })
     }
 }
 
 impl StateMachine for NamingState {
     fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError> {
-        match Command::read(data) {
-            Ok(Command::Write(pairs)) => self.data.write(pairs),
-            Ok(Command::Delete(keys)) => self.data.delete(keys),
-            Ok(Command::Transaction(transaction)) => return self.transact(index, &transaction),
-            Err(skipped) => {
-                tracing::warn!(index, %skipped, "an entry of the log changes nothing");
-                return Ok(skipped.into());
-            }
-        }
-        Ok(Applied { success: true, ..Applied::default() })
+        let applied = Understood::read(index, data).map_err(Into::into).and_then(|it| self.execute(index, &it));
+        applied.map_err(|error| ApplyError { index, reason: format!("{error:#}") })
     }
 
+    /// Takes the database from its working copy, and stops all writes meanwhile.
     fn save(&mut self, meta: &SnapshotMeta) -> Result<(), StoreError> {
-        // The table is copied, but its values are shared.
-        let held = self.data.held.read().clone();
-        let database = self.database.as_ref().filter(|_| self.has_transactions);
-        let files: Vec<_> = [archive::FILE].into_iter().chain(database.map(|_| DATABASE_FILE)).collect();
-        self.archive.save(meta, &files, |folder| {
-            archive::write(&folder.join(archive::FILE), &held)?;
-            match database {
-                Some(database) => database.save(&folder.join(DATABASE_FILE)).map_err(io::Error::other),
-                None => Ok(()),
+        self.archive.make(meta, |folder| {
+            match &self.database {
+                _ if !self.has_transactions => {}
+                Some(database) => database.save(&folder.join(DATABASE_FILE)).map_err(snapshots::failed)?,
+                None => return Err(StoreError::Damaged("only the log has the embedded database".to_owned())),
             }
+            Ok((self.format, snapshots::complete(folder, &self.data.all())?))
         })
     }
 
     fn load(&mut self) -> Result<Option<SnapshotMeta>, StoreError> {
-        let (meta, held, copy) = match self.archive.load()? {
-            Some((meta, folder)) => {
-                let path = folder.join(archive::FILE);
-                let unreadable =
-                    |error| StoreError::Damaged(format!("the snapshot {} cannot be read: {error}", path.display()));
-                let copy = Some(folder.join(DATABASE_FILE)).filter(|path| path.exists());
-                (Some(meta), archive::read(&path).map_err(unreadable)?, copy)
-            }
-            None => (None, KeyValues::new(), None),
-        };
+        let newest = self.archive.indices()?.pop().map(|index| snapshots::intact(&self.archive, index)).transpose()?;
+        let held = newest.as_ref().map(snapshots::naming).transpose()?.unwrap_or_default();
+        let copy = newest.as_ref().and_then(snapshots::database);
         if let Some(database) = &self.database {
-            database.load(copy.as_deref()).map_err(|error| StoreError::Damaged(format!("{error:#}")))?;
-            self.has_transactions = copy.is_some();
+            database.load(copy.as_deref()).map_err(snapshots::failed)?;
         }
+        self.has_transactions = copy.is_some();
+        self.format = newest.as_ref().map_or(1, snapshots::format);
+        self.applied = newest.as_ref().map_or(0, |it| it.meta.last_included_index);
         self.data.replace(held);
-        Ok(meta)
+        Ok(newest.map(|it| it.meta))
     }
 }
 

@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tandem_cluster::member::Member;
 use tandem_cluster::members::Members;
 use tandem_raft::core::message::{RaftError, Status};
 use tandem_raft::core::store::Applied;
 use tandem_raft::driver::{NotDone, RaftGroup};
+use tandem_raft::format::{FORMAT, Format};
 use tandem_raft::transport::client::RaftClient;
 use tandem_raft::{Index, PeerId};
 
 use super::Consensus;
 use crate::before_jraft::{BeforeJraft, Blocked};
-use crate::member::is_tandem;
+use crate::member::formats::Formats;
+use crate::member::{is_tandem, peer_of_member};
 use crate::messages::{Forwarded, WriteRequest, forward};
 
 /// Timeout of a read, as in official members (compat/spec/jraft.md §2).
@@ -35,6 +38,8 @@ pub struct GroupConsensus {
     pub before_jraft: Arc<BeforeJraft>,
     /// Whether the node runs in standalone mode.
     pub standalone: bool,
+    /// The data formats of the members.
+    pub formats: Arc<Formats>,
 }
 
 impl Consensus for GroupConsensus {
@@ -70,6 +75,14 @@ impl Consensus for GroupConsensus {
 
     fn all_may_be_tandem(&self) -> bool {
         self.members.all_may_be_tandem()
+    }
+
+    fn obstacle(&self, format: Format) -> Option<String> {
+        let status = self.group.status();
+        let is_newest = |it: &Member| peer_of_member(it) == status.leader && it.data_format() >= Some(FORMAT);
+        // Such a leader decides for itself, and may know more.
+        let is_left = status.leader.as_ref() != Some(self.group.me()) && self.members.peers().iter().any(is_newest);
+        self.formats.obstacle(format, &status.configuration).filter(|_| !is_left)
     }
 
     fn is_shared(&self) -> bool {

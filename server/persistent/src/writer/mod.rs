@@ -35,6 +35,7 @@ use tandem_raft::core::message::{RaftError, Role, Status};
 use tandem_raft::core::store::Applied;
 use tandem_raft::core::types::{Index, PeerId, Term};
 use tandem_raft::driver::NotDone;
+use tandem_raft::format::Format;
 
 use self::service_lock::ServiceLocks;
 use self::write_attempt::{Failure, Unconfirmed};
@@ -49,6 +50,8 @@ use super::state::NamingData;
 pub const EXPECTED: &str = "tandem.expected";
 /// Answer of a Tandem leader when those records have changed.
 pub const CHANGED_MEANWHILE: &str = "changed meanwhile";
+/// How the answer of a Tandem leader begins that keeps a write out of the log for good.
+const REFUSED: &str = "the change is refused";
 
 /// Time limit of a write, including the waits for its lock and for a leader.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -77,6 +80,11 @@ pub trait Consensus: std::fmt::Debug + Send + Sync {
 
     /// Whether no member is known to be official.
     fn all_may_be_tandem(&self) -> bool;
+
+    /// Why the members cannot take an entry of this data format.
+    fn obstacle(&self, _format: Format) -> Option<String> {
+        None
+    }
 
     /// Whether the group can have other members.
     fn is_shared(&self) -> bool;

@@ -1,16 +1,22 @@
 //! Transactions of the embedded database. Every member executes them in the order of the log.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use prost::Message as _;
 use tandem_database::transaction::{Outcome, Transaction};
 use tandem_database::{DatabaseError, Journal};
-use tandem_raft::core::options::Options;
+use tandem_raft::format::ENTRY_BYTES_MAX;
 
 use super::write_attempt::{NOT_LEADER, NotApplied};
-use super::{Forwarded, RETRY, WRITE_TIMEOUT, Writer};
-use crate::entries;
+use super::{Forwarded, REFUSED, RETRY, WRITE_TIMEOUT, Writer};
+use crate::entries::{self, SMALL_BYTES_MAX};
 use crate::messages::WriteRequest;
+
+const UNKNOWN: &str = "it is not known whether the change was committed";
+/// What a transaction may take longer for each MiB.
+const TIME_PER_MIB: Duration = Duration::from_secs(1);
 
 impl Journal for Writer {
     fn write(&self, transaction: Transaction) -> BoxFuture<'_, Outcome> {
@@ -22,20 +28,37 @@ impl Journal for Writer {
                 ));
             }
             let request = entries::transaction(&transaction);
-            let (bytes, bytes_max) = (request.encoded_len(), Options::default().proposal_bytes_max);
+            let (bytes, bytes_max) = (request.encoded_len(), ENTRY_BYTES_MAX);
             if bytes > bytes_max {
                 let why = format!(
                     "a change of {bytes} bytes is too large for the embedded database, which takes {bytes_max}"
                 );
                 return Err(DatabaseError::Failed(why));
             }
-            let late = |_| DatabaseError::failed("the cluster has no leader, or no majority of its members");
-            tokio::time::timeout(WRITE_TIMEOUT, self.until_committed(&request)).await.map_err(late)?
+            let late = |_| match self.consensus.is_shared() {
+                true => DatabaseError::failed("the cluster has no leader, or no majority of its members"),
+                false => DatabaseError::failed(format!("{UNKNOWN}: the disk is full, fails or is too slow")),
+            };
+            let mebibytes = u32::try_from(bytes >> 20).unwrap_or(u32::MAX);
+            tokio::time::timeout(WRITE_TIMEOUT + TIME_PER_MIB * mebibytes, self.until_committed(&request))
+                .await
+                .map_err(late)?
         })
     }
 }
 
 impl Writer {
+    /// Refuses a request that not all members could apply.
+    pub(super) fn check_format(&self, request: &WriteRequest) -> Result<(), NotApplied> {
+        let (format, bytes) = (entries::format_of(request), request.encoded_len());
+        let obstacle = match format {
+            1 if bytes > SMALL_BYTES_MAX => Some(format!("it has {bytes} bytes, and members take {SMALL_BYTES_MAX}")),
+            1 => None,
+            _ => self.consensus.obstacle(format),
+        };
+        obstacle.map_or(Ok(()), |why| Err(NotApplied::Refused(format!("{REFUSED}: {why}"))))
+    }
+
     /// Repeats attempts as long as the transaction is certainly not in the log.
     async fn until_committed(&self, request: &WriteRequest) -> Outcome {
         loop {
@@ -49,10 +72,9 @@ impl Writer {
                     tracing::debug!(why, "a transaction is tried again");
                     tokio::time::sleep(RETRY).await;
                 }
+                Err(NotApplied::Refused(why)) if why.starts_with(REFUSED) => return Err(DatabaseError::Failed(why)),
                 Err(NotApplied::Unknown(why) | NotApplied::Refused(why)) => {
-                    return Err(DatabaseError::failed(format!(
-                        "it is not known whether the change was committed: {why}"
-                    )));
+                    return Err(DatabaseError::failed(format!("{UNKNOWN}: {why}")));
                 }
             }
         }
@@ -65,6 +87,7 @@ impl Writer {
             return self.propose(request).await.map(|(_, outcome)| outcome);
         }
         let Some(leader) = status.leader else { return Err(NotApplied::NotLogged("there is no leader".to_owned())) };
+        self.check_format(request)?;
         let answer = match self.consensus.forward(&leader, request.clone()).await {
             Forwarded::Answered(answer) => answer,
             Forwarded::NotSent(why) => return Err(NotApplied::NotLogged(why)),
@@ -76,6 +99,7 @@ impl Writer {
                 Ok(answer.data.into())
             }
             false if answer.err_msg.starts_with(NOT_LEADER) => Err(NotApplied::NotLogged(answer.err_msg)),
+            false if answer.err_msg.starts_with(REFUSED) => Err(NotApplied::Refused(answer.err_msg)),
             false => Err(NotApplied::Unknown(answer.err_msg)),
         }
     }

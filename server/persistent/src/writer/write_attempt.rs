@@ -281,6 +281,7 @@ impl Writer {
 
     /// Commits a request as the leader. Returns the index of its entry, and what the state machine answers.
     pub(super) async fn propose(&self, request: &WriteRequest) -> Result<(Index, Bytes), NotApplied> {
+        self.check_format(request)?;
         match self.consensus.propose(request.encode_to_vec().into()).await {
             Ok((index, Applied { success: true, data, .. })) => Ok((index, data)),
             Ok((_, applied)) => Err(NotApplied::Refused(applied.err_msg)),
