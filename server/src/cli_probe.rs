@@ -37,7 +37,7 @@ pub fn ask(endpoint: &Endpoint) -> anyhow::Result<()> {
 }
 
 /// The address to ask. A node that listens on all addresses listens on loopback as well, at least in IPv4.
-fn host(listen: Option<IpAddr>) -> IpAddr {
+pub(crate) fn host(listen: Option<IpAddr>) -> IpAddr {
     listen.filter(|address| !address.is_unspecified()).unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST))
 }
 

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::Poll;
 
 use tandem_common::tasks;
@@ -9,6 +10,8 @@ use tokio::sync::Semaphore;
 
 /// A request with more bytes than this in its query and body is large. Smaller ones are read within a few milliseconds.
 const SMALL_BYTES_MAX: usize = 64 * 1024;
+/// Large archives and backups at a time. Each archive may take its size on disk.
+const TRANSFERS_MAX: usize = 4;
 
 /// Whether a request of this size is read apart from the others.
 pub fn is_large(bytes: usize) -> bool {
@@ -22,11 +25,17 @@ pub struct LargeRequests {
     pub clients: Semaphore,
     /// Held while a large request of a member is read.
     pub members: Semaphore,
+    /// Held while a large archive or a backup is transferred.
+    pub transfers: Arc<Semaphore>,
 }
 
 impl Default for LargeRequests {
     fn default() -> Self {
-        LargeRequests { clients: Semaphore::new(1), members: Semaphore::new(1) }
+        LargeRequests {
+            clients: Semaphore::new(1),
+            members: Semaphore::new(1),
+            transfers: Arc::new(Semaphore::new(TRANSFERS_MAX)),
+        }
     }
 }
 

@@ -7,9 +7,11 @@
 //! - [`grpc`]: the protocol of clients from 2.0 on
 //! - [`large_requests`]: which requests wait for each other
 //! - [`console`]: namespaces, and the static files of an official console
+//! - [`cli`]: the command line, and the commands for backups and damaged folders
 //! - [`cli_probe`]: the health check of containers
 //! - `fuzz`: fuzz targets; compiled only for them and for tests
 
+pub mod cli;
 pub mod cli_probe;
 pub mod console;
 #[cfg(any(test, fuzzing))]

@@ -6,20 +6,24 @@
 //! 2. [`Node::stop`] stops the background tasks within its `STOP_MAX`. A Raft leader transfers its leadership first.
 //!    Changes that were not replicated yet are not sent any more: the next beats of the clients bring them to the new
 //!    owner.
-//! 3. The process ends: with 0, or with 1 when a background task had failed.
+//! 3. The process ends: with 0, or with 1 when a background task had failed. A node that stopped in order to mend its
+//!    persistent data starts again in the same process.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
+use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tandem_common::listener;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
+use tandem_server::cli::Cli;
 use tandem_server::cli_probe;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
@@ -29,7 +33,7 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// Exit code of a node that could not start.
+/// Exit code of a node that could not start, and of a command that could not do its work.
 const EXIT_NOT_STARTED: u8 = 2;
 
 /// Exit code of a node that had to stop while it ran.
@@ -37,6 +41,9 @@ const EXIT_FAILED: u8 = 1;
 
 /// Exit code of `--health` for a node that does not serve. Docker reserves all codes except 0 and 1.
 const EXIT_UNHEALTHY: u8 = 1;
+
+/// Pause before a node starts again by itself, so that a cause that lasts does not keep the machine busy.
+const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
 /// Settings of glibc's allocator, bytes.
 const MALLOC_SETTINGS: [(&str, &str); 2] = [
@@ -47,12 +54,14 @@ const MALLOC_SETTINGS: [(&str, &str); 2] = [
 ];
 
 fn main() -> ExitCode {
-    let flags: Flags = tandem_cli::parse_or_exit(std::env::args_os());
+    let Cli { flags, command } = tandem_cli::parse_or_exit(std::env::args_os());
     // Names or values that are not text are not meant for this program.
     let environment: BTreeMap<_, _> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
-    let (done, failure) = if flags.health {
+    let (done, failure) = if let Some(command) = command {
+        (command.run(environment), EXIT_NOT_STARTED)
+    } else if flags.health {
         (ask_health(&flags, environment).map(|()| ExitCode::SUCCESS), EXIT_UNHEALTHY)
     } else {
         (start(&flags, environment), EXIT_NOT_STARTED)
@@ -86,12 +95,17 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
 /// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
 fn apply_malloc_settings() {
     let missing: Vec<_> = MALLOC_SETTINGS.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()).collect();
-    if cfg!(target_env = "gnu")
-        && !missing.is_empty()
-        && let Ok(program) = std::env::current_exe()
-    {
-        // This returns only if it fails. The node can do without.
-        let _ = Command::new(program).args(std::env::args_os().skip(1)).envs(missing).exec();
+    if cfg!(target_env = "gnu") && !missing.is_empty() {
+        // The node can do without.
+        let _ = execute_again(missing);
+    }
+}
+
+/// Replaces this process by a new start of the program, with more variables. Returns only if that fails.
+fn execute_again(variables: Vec<(&str, &str)>) -> std::io::Error {
+    match std::env::current_exe() {
+        Ok(program) => Command::new(program).args(std::env::args_os().skip(1)).envs(variables).exec(),
+        Err(error) => error,
     }
 }
 
@@ -119,29 +133,27 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     let node = Node::new(settings);
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
     let stopping = CancellationToken::new();
-    let stop = stopping.clone();
-    tokio::spawn(async move {
-        tokio::select! {
-            () = signal => {}
-            () = failed => {}
-        }
-        stop.cancel();
-    });
+    let (stop, signalled) = (stopping.clone(), tokio::spawn(signal).map(drop).shared());
+    let either = futures::future::select(signalled.clone(), Box::pin(failed));
+    tokio::spawn(either.map(move |_| stop.cancel()));
     // The port is open from the start, because members that start together ask each other before any of them is ready.
     // The status keeps clients out until then.
     let serving = tokio::spawn(server::serve(listener, Arc::clone(&node), stopping.clone().cancelled_owned()));
-    let serving_grpc = grpc_listener
-        .map(|listener| tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), stopping.cancelled_owned())));
-    node.start().await?;
-    tracing::info!(
-        version = env!("CARGO_PKG_VERSION"),
-        commit = tandem_cli::COMMIT,
-        address = node.settings.address(),
-        grpc_port,
-        mode = if node.settings.standalone { "standalone" } else { "cluster" },
-        home = %node.settings.home.display(),
-        "serving"
-    );
+    let serving_grpc = grpc_listener.map(|listener| {
+        tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), stopping.clone().cancelled_owned()))
+    });
+    // A node with damaged data may wait for the other members for long.
+    if stopping.run_until_cancelled(node.start()).await.transpose()?.is_some() {
+        tracing::info!(
+            version = env!("CARGO_PKG_VERSION"),
+            commit = tandem_cli::COMMIT,
+            address = node.settings.address(),
+            grpc_port,
+            mode = if node.settings.standalone { "standalone" } else { "cluster" },
+            home = %node.settings.home.display(),
+            "serving"
+        );
+    }
     let served = serving.await;
     if let Some(serving) = serving_grpc {
         serving.await.context("serving clients from 2.0 on ended early")?;
@@ -149,6 +161,11 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     node.stop().await;
     tracing::info!("stopped");
     served.context("serving ended early")?.context("serving stopped")?;
+    if node.persistent.get().is_some_and(|member| member.wants_restart())
+        && tokio::time::timeout(RESTART_PAUSE, signalled).await.is_err()
+    {
+        tracing::error!(error = %execute_again(Vec::new()), "this node cannot start again by itself");
+    }
     // The log contains the reason.
     Ok(if node.tasks.has_failed() { ExitCode::from(EXIT_FAILED) } else { ExitCode::SUCCESS })
 }
@@ -168,7 +185,7 @@ fn listen(address: Option<IpAddr>, port: u16, origin: &str) -> anyhow::Result<Tc
 }
 
 /// Completes at SIGTERM or SIGINT.
-fn stop_signal() -> anyhow::Result<impl Future<Output = ()>> {
+fn stop_signal() -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {
     let mut terminate = signal(SignalKind::terminate()).context("cannot wait for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("cannot wait for SIGINT")?;
     Ok(async move {

@@ -229,6 +229,18 @@ impl Node {
         self.database.get().ok_or_else(|| DatabaseError::Failed("the database is not open yet".to_owned()))
     }
 
+    /// The database, for answers to clients.
+    ///
+    /// # Errors
+    /// While an embedded one lacks changes that other nodes have.
+    pub fn current_database(&self) -> Result<&Arc<Database>, DatabaseError> {
+        // The users are read when the log has been applied.
+        match self.auth.get().is_some() && !self.has_stale_configs() {
+            true => self.database(),
+            false => Err(DatabaseError::Failed("this node does not have the present data yet".to_owned())),
+        }
+    }
+
     /// Users and permissions.
     ///
     /// # Errors
@@ -247,7 +259,17 @@ impl Node {
     pub fn is_ready(&self) -> bool {
         let has_configs = self.configs.get().is_some() || !self.serves_configs();
         let has_parts = has_configs && self.auth.get().is_some();
-        self.status.current().serves_clients() && has_parts && !self.tasks.has_failed()
+        self.status.current().serves_clients() && has_parts && !self.tasks.has_failed() && !self.is_behind()
+    }
+
+    /// Whether this node has stopped applying the changes of persistent data.
+    pub fn is_behind(&self) -> bool {
+        self.persistent.get().is_some_and(|member| member.trouble().is_some())
+    }
+
+    /// Whether other members may have newer configurations than this node can get.
+    pub fn has_stale_configs(&self) -> bool {
+        !self.settings.standalone && self.settings.storage == StorageSettings::Embedded && self.is_behind()
     }
 
     /// Starts the reports to the other members, and learns their state from the answers.

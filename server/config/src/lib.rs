@@ -152,10 +152,10 @@ impl Configs {
         if item.version_for(reader).is_some_and(|(_, release)| release.content.is_none()) {
             item = Arc::new(self.store.item(key).await?);
         }
-        let version = item.version_for(reader).and_then(|(kind, release)| {
-            let content = release.content.clone()?;
-            Some((kind, release.clone(), content))
+        let version = item.version_for(reader).map(|(kind, release)| {
+            release.content.clone().map(|content| (kind, release.clone(), content)).ok_or_else(|| store::damaged(key))
         });
+        let version = version.transpose()?;
         let file_type = item.file_type.clone().unwrap_or_else(|| file_type::DEFAULT.into());
         Ok(Some(Served { file_type, version }))
     }

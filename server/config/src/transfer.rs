@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::Serialize;
+use tandem_common::tasks;
 use tandem_database::DatabaseError;
 
 use super::Configs;
@@ -68,13 +69,25 @@ impl Configs {
         policy: Policy,
         source: &Source,
     ) -> Result<Outcome, ConfigError> {
+        self.transfer_each(&mut configs.into_iter().map(Ok), policy, source).await
+    }
+
+    /// As [`Configs::transfer`], for configurations that are read meanwhile.
+    ///
+    /// # Errors
+    /// As there, and those of `configs`.
+    pub async fn transfer_each(
+        self: &Arc<Self>,
+        configs: &mut (dyn Iterator<Item = Result<(ConfigKey, Formal), ConfigError>> + Send),
+        policy: Policy,
+        source: &Source,
+    ) -> Result<Outcome, ConfigError> {
         let left = |key: &ConfigKey| {
             let [data_id, group, _] = key.parts();
             Left { data_id, group }
         };
         let mut outcome = Outcome::default();
-        let mut configs = configs.into_iter();
-        while let Some((key, mut formal)) = configs.next() {
+        while let Some((key, mut formal)) = configs.next().transpose()? {
             let [data_id, group, _] = key.parts();
             validate::names(&data_id, &group)?;
             validate::content(&formal.content)?;
@@ -84,7 +97,7 @@ impl Configs {
                 Err(DatabaseError::Duplicate(_)) => match policy {
                     Policy::Abort => {
                         outcome.failed.push(left(&key));
-                        outcome.left.extend(configs.by_ref().map(|(key, _)| left(&key)));
+                        tasks::wait(|| outcome.left.extend(configs.flatten().map(|(key, _)| left(&key))));
                         break;
                     }
                     Policy::Skip => {

@@ -1,12 +1,12 @@
 //! Rules for published configurations, with the official messages (compat/spec/config-auth-console.md §2.1). Lengths
-//! count UTF-16 units, as Java does.
+//! count UTF-16 units, as Java does, except that of a content.
 
 use tandem_common::java;
 
 use super::error::ConfigError;
 
-/// Most characters of a content.
-pub const CONTENT_MAX: usize = 10 * 1024 * 1024;
+/// Most bytes of a content.
+pub const CONTENT_MAX: usize = tandem_common::limits::CONTENT_BYTES_MAX;
 /// Most characters of a data id or group. MySQL takes 255, the official embedded database more.
 const NAME_MAX: usize = 512;
 
@@ -64,10 +64,15 @@ pub fn content(content: &str) -> Result<(), ConfigError> {
     if java::is_blank(content) {
         return refused(format!("content is blank : {content}"));
     }
-    if is_longer(content, CONTENT_MAX) {
-        return refused(format!("invalid content, over {CONTENT_MAX}"));
+    if content.len() > CONTENT_MAX {
+        return refused(too_large());
     }
     Ok(())
+}
+
+/// The message for a content beyond [`CONTENT_MAX`], which begins as the official one.
+pub fn too_large() -> String {
+    format!("invalid content, over {CONTENT_MAX} bytes ({} MiB)", CONTENT_MAX >> 20)
 }
 
 /// The tag of a release.

@@ -236,7 +236,7 @@ async fn read(client: &Client, mut body: RecvStream) -> Result<Bytes, Failure> {
         body.flow_control().release_capacity(data.len()).map_err(broken)?;
         let length = bytes.len() + data.len();
         if length > limits.message_bytes + PREFIX_BYTES {
-            return Err(exhausted("the message is too large"));
+            return Err(exhausted(&format!("the message is too large: {}", tandem_config::validate::too_large())));
         }
         let more = length.saturating_sub(limits.small_bytes).saturating_sub(share.amount());
         if !share.grow_within(more, limits.patience).await {

@@ -13,6 +13,7 @@
 //! - [`forward`]: hands a request to the owner of its service
 //! - [`request`], [`response`]: what controllers take and give; [`rest_result`]: the envelope of the core and console
 //!   APIs
+//! - [`streams`]: bodies that are too large for memory
 //! - [`headers`]: the headers of a request
 //! - [`params`]: required, optional and Spring-bound parameters
 //! - [`form`]: turns query strings and bodies into parameters
@@ -38,3 +39,4 @@ pub mod response;
 pub mod rest_result;
 pub mod routes;
 pub mod server;
+pub mod streams;

@@ -28,6 +28,7 @@ use super::forward::{self, Filtered};
 use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
 use super::routes::{Found, Route, Router};
+use super::streams::Upload;
 use super::{console_files, cors, error_page, firewall, guard};
 use crate::node::Node;
 
@@ -42,13 +43,31 @@ const CONFIGS: &str = "/v1/cs/";
 const LOADING_MAX: Duration = Duration::from_millis(1500);
 
 /// Answers one complete request.
-pub async fn handle(node: &Arc<Node>, router: &Router, parts: Head, body: Bytes, peer: SocketAddr) -> Response {
+pub fn handle<'a>(
+    node: &'a Arc<Node>,
+    router: &'a Router,
+    parts: Head,
+    body: Bytes,
+    peer: SocketAddr,
+) -> impl Future<Output = Response> + 'a {
+    handle_with(node, router, parts, (body, None), peer)
+}
+
+/// Answers a request with its body, or with an upload that still arrives.
+pub(super) async fn handle_with(
+    node: &Arc<Node>,
+    router: &Router,
+    parts: Head,
+    (body, upload): (Bytes, Option<Upload>),
+    peer: SocketAddr,
+) -> Response {
     let accept_header = content_type::header(&parts.headers);
     let accept = Accept(&accept_header);
     let mut request = match admit(node, parts, body, peer, accept) {
         Ok(request) => request,
         Err(refusal) => return refusal,
     };
+    request.upload = upload;
     let naming = is_naming(&request.path);
     if naming && let Some(refusal) = traffic(node, &request) {
         return refusal;
@@ -194,9 +213,10 @@ fn admit(
         return Err(refusal);
     }
     let limits = &node.settings.limits;
-    let pairs = pairs(&parts, &body, limits, accept)?;
+    let form_max = if is_publication(&path) { limits.publication_bytes } else { limits.post_form_bytes };
+    let pairs = pairs(&parts, &body, (limits, form_max), accept)?;
     // The content of a configuration may fill its form.
-    let longest_max = if path.starts_with(CONFIGS) { limits.post_form_bytes } else { limits.parameter_bytes };
+    let longest_max = if path.starts_with(CONFIGS) { form_max } else { limits.parameter_bytes };
     if pairs.longest() > longest_max {
         return Err(error_page::tomcat(413));
     }
@@ -217,7 +237,19 @@ fn admit(
     }
     let params = pairs.into_params(is_naming(&path));
     let Head { path: raw_path, query: raw_query, headers, .. } = parts;
-    Ok(Request { method, raw_path, path, raw_query, headers, params, body, peer, is_member: false, user: None })
+    Ok(Request {
+        method,
+        raw_path,
+        path,
+        raw_query,
+        headers,
+        params,
+        body,
+        upload: None,
+        peer,
+        is_member: false,
+        user: None,
+    })
 }
 
 /// The path below the context path. `None` for other paths.
@@ -227,7 +259,12 @@ pub(super) fn below_context<'a>(node: &Node, path: &'a str) -> Option<&'a str> {
 
 /// Reads the parameters of the query, then those of a form body. Tomcat reads `POST` forms, always as UTF-8. Spring
 /// reads the other forms and is stricter.
-fn pairs(parts: &Head, body: &Bytes, limits: &Limits, accept: Accept<'_>) -> Result<Pairs, Response> {
+fn pairs(
+    parts: &Head,
+    body: &Bytes,
+    (limits, form_max): (&Limits, usize),
+    accept: Accept<'_>,
+) -> Result<Pairs, Response> {
     const FORM: &str = "application/x-www-form-urlencoded";
     const MULTIPART: &str = "multipart/form-data";
     let mut pairs = Pairs::at_most(limits.parameters);
@@ -245,7 +282,7 @@ fn pairs(parts: &Head, body: &Bytes, limits: &Limits, accept: Accept<'_>) -> Res
         _ if boundary.is_none() && media.to_ascii_lowercase().starts_with("multipart/") => {
             return Err(error_page::of_error(&without_boundary(), accept));
         }
-        Method::POST if body.len() > limits.post_form_bytes => {}
+        Method::POST if body.len() > form_max => {}
         Method::POST if media == FORM => pairs.add_urlencoded(body),
         Method::POST if media == MULTIPART => pairs.add_multipart(boundary.unwrap_or_default(), body),
         Method::PUT | Method::PATCH | Method::DELETE if media.eq_ignore_ascii_case(FORM) => {
@@ -282,6 +319,11 @@ fn redirect(node: &Node, parts: &Head) -> Response {
     response.headers.push(("location", format!("http://{host}{}/{query}", node.settings.context_path)));
     response.chunked = true;
     response
+}
+
+/// Whether configurations are published and imported at this path.
+pub(super) fn is_publication(path: &str) -> bool {
+    matches!(path, "/v1/cs/configs" | "/v1/cs/configs/")
 }
 
 fn is_naming(path: &str) -> bool {

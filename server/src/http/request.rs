@@ -10,6 +10,7 @@ use tandem_auth::User;
 use tandem_common::java::{self, charset::Charset};
 
 use super::headers::Headers;
+use super::streams::Upload;
 use crate::node::Node;
 
 /// A complete request.
@@ -29,6 +30,8 @@ pub struct Request {
     pub params: Params,
     /// Body as sent. The parameters of a form are in `params` as well.
     pub body: Bytes,
+    /// A body that still arrives, instead of `body`.
+    pub upload: Option<Upload>,
     /// Address of the client's connection.
     pub peer: SocketAddr,
     /// Whether the caller may speak as a member or an operator. Only set on routes for them.
@@ -48,6 +51,7 @@ impl Request {
             headers: Headers::default(),
             params,
             body: Bytes::new(),
+            upload: None,
             peer: SocketAddr::from(([127, 0, 0, 1], node.settings.port)),
             is_member: false,
             user: None,
@@ -173,6 +177,7 @@ mod tests {
                 (http::HeaderName::from_static(name), http::HeaderValue::from_str(value).unwrap())
             });
             let request = Request {
+                upload: None,
                 method: Method::GET,
                 raw_path: String::new(),
                 path: String::new(),

@@ -13,6 +13,8 @@ use tandem_config::error::ConfigError;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
 
+use super::streams::Download;
+
 /// Content type of JSON answers.
 pub const JSON: &str = "application/json;charset=UTF-8";
 /// Content type of text answers.
@@ -35,6 +37,8 @@ pub struct Response {
     pub is_fixed: bool,
     /// The real answer, for which the client has to wait. The request is forgotten meanwhile.
     pub later: Option<Later>,
+    /// A body that is sent instead of `body`.
+    pub download: Option<Box<Download>>,
 }
 
 /// An answer that comes later. The lock only lets several threads refer to it.

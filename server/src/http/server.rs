@@ -11,12 +11,18 @@ use futures::future::BoxFuture;
 use tandem_common::budget::Asker;
 use tandem_common::limits::Limits;
 use tandem_common::listener;
+use tandem_config::validate;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
-use super::connection::{AnswerForm, Connection};
+use super::connection::body::Transfer;
+use super::connection::head::Head;
+use super::connection::{AnswerForm, Connection, Unread};
+use super::form::ContentType;
+use super::response::Response;
 use super::routes::{self, Router};
+use super::streams::Upload;
 use super::{error_page, firewall, pipeline};
 use crate::node::Node;
 
@@ -96,6 +102,7 @@ async fn serve_requests(
             Err(refusal) => return connection.refuse(refusal).await,
         };
         let mut form = AnswerForm::by(&head);
+        let mut is_publication = false;
         let body = if transfer.left() == Some(0) && !head.expects_continue() {
             Ok(memory.hold(Bytes::new()))
         } else {
@@ -109,8 +116,13 @@ async fn serve_requests(
                 if head.expects_continue() {
                     connection.go_on().await?;
                 }
+                is_publication = below.is_some_and(pipeline::is_publication);
+                if is_publication && is_large_import(&head, &transfer, limits) {
+                    return Box::pin(import(connection, server, head, transfer, peer)).await;
+                }
                 let bytes_max = match below.is_some_and(|path| server.router.is_for_members(path)) {
                     true => limits.member_body_bytes,
+                    false if is_publication => limits.publication_bytes,
                     false => limits.client_body_bytes,
                 };
                 connection.body(transfer, bytes_max, memory).await
@@ -123,6 +135,9 @@ async fn serve_requests(
                 let mut work = Box::pin(pipeline::handle(node, &server.router, head, body, peer));
                 node.large_requests.handle(bytes, asker.is_member, work.as_mut()).await
             }
+            Err(Unread::TooLarge) if is_publication => {
+                Response { status: 413, ..Response::text(validate::too_large()) }
+            }
             Err(unread) => {
                 debug!(%peer, ?unread, "cannot read a body");
                 error_page::tomcat(unread.status())
@@ -132,6 +147,9 @@ async fn serve_requests(
             // Listeners of configurations take an empty answer for no change, and ask another node.
             response = connection.wait(response).await.unwrap_or_else(|| error_page::empty(200));
         }
+        if response.download.is_some() {
+            return Box::pin(connection.download(response, form)).await;
+        }
         let held = node.budgets.answers.take(asker, response.body.len().saturating_sub(limits.small_bytes));
         if held.is_none() {
             response = error_page::tomcat(503);
@@ -140,4 +158,26 @@ async fn serve_requests(
             return Ok(());
         }
     }
+}
+
+/// Whether a request at the path of configurations brings an archive that may not fit into memory.
+fn is_large_import(head: &Head, transfer: &Transfer, limits: &Limits) -> bool {
+    head.query.as_deref().is_some_and(|query| query.split('&').any(|pair| pair == "import=true"))
+        && ContentType(head.headers.text("content-type").unwrap_or_default()).media() == "multipart/form-data"
+        && transfer.left().is_none_or(|bytes| bytes > limits.client_body_bytes as u64)
+}
+
+/// Answers such a request, as the last one of its connection: its body may stay unread.
+async fn import(
+    connection: &mut Connection<'_, TcpStream>,
+    server: &Server,
+    head: Head,
+    transfer: Transfer,
+    peer: SocketAddr,
+) -> io::Result<()> {
+    let ((pieces, upload), mut form) = (Upload::open(), AnswerForm::by(&head));
+    form.keep_alive = false;
+    let work = pipeline::handle_with(&server.node, &server.router, head, (Bytes::new(), Some(upload)), peer);
+    let ((), response) = tokio::join!(connection.upload(transfer, pieces), work);
+    connection.answer(&response, form).await.map(drop)
 }

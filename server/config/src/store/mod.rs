@@ -50,22 +50,30 @@ impl Store {
         self.database.write_about(keys.iter().map(ToString::to_string).collect(), transaction).await
     }
 
-    /// All versions of a configuration; an empty item when there are none.
+    /// All versions of a configuration; an empty item when there are none. A damaged version has no content.
     ///
     /// # Errors
     /// Those of the database.
     pub async fn item(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
         let text = format!(
-            "SELECT 1 AS kind, '' AS name, type, content, TO_MILLIS(gmt_modified) AS modified FROM config_info WHERE {KEY} \
-             UNION ALL SELECT 2, beta_ips, NULL, content, TO_MILLIS(gmt_modified) FROM config_info_beta WHERE {KEY} \
-             UNION ALL SELECT 3, tag_id, NULL, content, TO_MILLIS(gmt_modified) FROM config_info_tag WHERE {KEY}"
+            "SELECT 1 AS kind, '' AS name, type, content, md5 AS stored_md5, TO_MILLIS(gmt_modified) AS modified \
+             FROM config_info WHERE {KEY} \
+             UNION ALL SELECT 2, beta_ips, NULL, content, md5, TO_MILLIS(gmt_modified) FROM config_info_beta WHERE {KEY} \
+             UNION ALL SELECT 3, tag_id, NULL, content, md5, TO_MILLIS(gmt_modified) FROM config_info_tag WHERE {KEY}"
         );
         let statement = (0..3).fold(sql(text), |statement, _| of_key(statement, key));
         let mut item = Item::default();
         for row in self.database.query(statement).await? {
             let content = Bytes::copy_from_slice(row.text("content")?.as_bytes());
-            let md5 = releases::md5(&content).into();
-            let release = Release { md5, content: Some(content), modified_ms: row.integer("modified")? };
+            let (md5, stored) = (releases::md5(&content).into(), row.text("stored_md5")?);
+            let mut release = Release { md5, content: Some(content), modified_ms: row.integer("modified")? };
+            // In MySQL, people edit contents and leave the sum.
+            if release.md5 != stored && !self.database.is_shared() {
+                let why = damaged(key).to_string();
+                tracing::error!("{why}");
+                self.database.suspect(why);
+                (release.md5, release.content) = (stored, None);
+            }
             let name = row.text("name")?;
             match row.integer("kind")? {
                 1 => (item.file_type, item.formal) = (row.optional("type")?, Some(release)),
@@ -108,6 +116,13 @@ impl Store {
         }
         Ok(all)
     }
+}
+
+pub(crate) fn damaged(key: &ConfigKey) -> DatabaseError {
+    DatabaseError::Failed(format!(
+        "the stored content of {:?} is damaged: if that lasts, publish it again",
+        key.as_str()
+    ))
 }
 
 fn of_key(statement: Statement, key: &ConfigKey) -> Statement {

@@ -1,15 +1,20 @@
 //! Lists of configurations, and all that is known of one (compat/spec/config-auth-console.md §2.3, §2.4).
 
 use serde::Serialize;
+use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
 use super::write::placeholders;
 use super::{KEY, Store, of_key};
+use crate::archive;
 use crate::key::ConfigKey;
 
-/// Configurations in one export.
-const EXPORT_MAX: i64 = 10_000;
+/// Maximum number of ids that a request may name.
+const IDS_MAX: usize = 10_000;
+/// Configurations, and bytes of their contents, that an export reads at a time.
+const PART_IDS: usize = 500;
+const PART_BYTES: u64 = 4 * 1024 * 1024;
 
 /// A configuration in a list. Official nodes give ids as texts and leave the sum out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -130,8 +135,8 @@ impl Store {
         // As there, patterns are looked up in the index of names.
         let order = if search.is_blur { "a.data_id, a.group_id, a.tenant_id" } else { "a.id" };
         let rows = format!(
-            "SELECT a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.type FROM config_info a {condition} \
-             ORDER BY {order}"
+            "SELECT a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.md5, a.type FROM config_info a \
+             {condition} ORDER BY {order}"
         );
         let has_type = !search.is_blur && search.config_tags.is_empty();
         let listed = |row: &Row| {
@@ -191,7 +196,8 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn beta(&self, key: &ConfigKey) -> Result<Option<Listed>, DatabaseError> {
-        let statement = sql(format!("SELECT id, app_name, content, beta_ips FROM config_info_beta WHERE {KEY}"));
+        let statement =
+            sql(format!("SELECT id, data_id, app_name, content, md5, beta_ips FROM config_info_beta WHERE {KEY}"));
         let rows = self.database.query(of_key(statement, key)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let [data_id, group, tenant] = key.parts();
@@ -208,21 +214,38 @@ impl Store {
         }))
     }
 
+    /// The ids of what [`Store::export`] finds, in parts that each take little memory.
+    ///
+    /// # Errors
+    /// If it is more than an archive may hold, and those of the database.
+    pub async fn export_parts(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>, DatabaseError> {
+        let found = chosen("a.id, octet_length(a.content) AS bytes", ids, search)?;
+        let found = self.database.query(found.and(" LIMIT ?").bind(ARCHIVE_ENTRIES_MAX as i64 + 1)).await?;
+        let (mut parts, mut of_part, mut of_all) = (Vec::<Vec<i64>>::new(), 0, 0);
+        for row in &found {
+            let (id, bytes) = (row.integer("id")?, row.integer("bytes")?.unsigned_abs());
+            match parts.last_mut().filter(|part| part.len() < PART_IDS && of_part < PART_BYTES) {
+                Some(part) => part.push(id),
+                None => {
+                    parts.push(vec![id]);
+                    of_part = 0;
+                }
+            }
+            (of_part, of_all) = (of_part + bytes, of_all + bytes);
+        }
+        match found.len() <= ARCHIVE_ENTRIES_MAX && of_all <= ARCHIVE_BYTES_MAX {
+            true => Ok(parts),
+            false => Err(DatabaseError::Failed(format!("{}: export less, or make a backup", archive::too_large()))),
+        }
+    }
+
     /// The configurations with these ids, or without ids all that a search finds.
     ///
     /// # Errors
     /// Those of the database.
     pub async fn export(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Exported>, DatabaseError> {
-        let columns = "a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.type";
-        let statement = if ids.is_empty() {
-            let (condition, bind) = search.condition();
-            bind(sql(format!("SELECT {columns} FROM config_info a {condition} ORDER BY a.id LIMIT {EXPORT_MAX}")))
-        } else {
-            let ids = ids.get(..ids.len().min(EXPORT_MAX as usize)).unwrap_or_default();
-            let condition = placeholders(ids.len());
-            let text = format!("SELECT {columns} FROM config_info a WHERE a.id IN ({condition}) ORDER BY a.id");
-            sql(text).bind_all(ids.iter().copied())
-        };
+        let statement =
+            chosen("a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.md5, a.type", ids, search)?;
         let exported = |row: &Row| {
             Ok(Exported {
                 id: row.integer("id")?,
@@ -233,6 +256,21 @@ impl Store {
             })
         };
         self.database.query(statement).await?.iter().map(exported).collect()
+    }
+}
+
+/// Selects these columns of the configurations with these ids, or without ids of all that a search finds.
+fn chosen(columns: &str, ids: &[i64], search: Search<'_>) -> Result<Statement, DatabaseError> {
+    let selected = |condition: &str| sql(format!("SELECT {columns} FROM config_info a {condition} ORDER BY a.id"));
+    match ids.len() {
+        0 => {
+            let (condition, bind) = search.condition();
+            Ok(bind(selected(&condition)))
+        }
+        count @ ..=IDS_MAX => {
+            Ok(selected(&format!("WHERE a.id IN ({})", placeholders(count))).bind_all(ids.iter().copied()))
+        }
+        _ => Err(DatabaseError::Failed(format!("a request may name at most {IDS_MAX} ids"))),
     }
 }
 

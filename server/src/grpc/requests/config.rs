@@ -82,6 +82,9 @@ impl Asked {
 }
 
 fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
+    if client.node.has_stale_configs() {
+        return Err(Refusal::answer(SERVER_ERROR, "this node cannot apply changes at the moment"));
+    }
     let configs = client.node.configs.get().filter(|_| client.node.serves_configs());
     configs.ok_or_else(|| Refusal::answer(SERVER_ERROR, "this node serves no configurations"))
 }

@@ -17,6 +17,7 @@ use tandem_config::store::write::{Formal, Source, Special};
 use tandem_config::{Configs, Served, validate};
 use time::OffsetDateTime;
 use time::macros::format_description;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::{config_list, config_transfer};
 use crate::http::guard::Resource;
@@ -173,7 +174,16 @@ fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Respo
     headers.push(("Content-MD5", release.md5.to_string()));
     headers.extend(NOT_CACHED.map(|(name, value)| (name, value.to_owned())));
     headers.push(("Last-Modified", http_date(release.modified_ms)));
-    Response { status: 200, content_type, headers, body, chunked: is_direct, is_fixed: true, later: None }
+    Response {
+        status: 200,
+        content_type,
+        headers,
+        body,
+        chunked: is_direct,
+        is_fixed: true,
+        later: None,
+        download: None,
+    }
 }
 
 /// A time as headers have it.
@@ -190,7 +200,19 @@ impl Node {
     /// # Errors
     /// While it loads.
     pub fn configs(&self) -> Result<&Arc<Configs>, ApiError> {
-        let why = "this node still loads its configurations";
-        self.configs.get().ok_or_else(|| ApiError { status: 503, causes: vec![why.to_owned()] })
+        let unavailable = |why: &str| ApiError { status: 503, causes: vec![why.to_owned()] };
+        if self.has_stale_configs() {
+            return Err(unavailable("this node cannot apply changes at the moment; its log says why"));
+        }
+        self.configs.get().ok_or_else(|| unavailable("this node still loads its configurations"))
+    }
+
+    /// A turn for an archive or a backup that goes through the disk or takes long.
+    ///
+    /// # Errors
+    /// While all turns are taken.
+    pub fn large_transfer(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+        let busy = |_| ApiError { status: 503, causes: vec!["too many large transfers at once; try again".to_owned()] };
+        Arc::clone(&self.large_requests.transfers).try_acquire_owned().map_err(busy)
     }
 }

@@ -1,27 +1,33 @@
 //! Export, import and clone of configurations (compat/spec/config-auth-console.md §2.7, §2.8).
 
 use std::collections::HashMap;
+use std::io::{self, BufReader, Cursor, Read, Seek};
 use std::sync::Arc;
 
 use serde_json::json;
 use tandem_auth::resource::Action;
-use tandem_common::java;
 use tandem_common::java::jackson::bean;
-use tandem_config::archive::{self, Unusable};
+use tandem_common::{java, tasks};
+use tandem_config::archive::{self, Packer, Unpacker, Unusable};
+use tandem_config::error::ConfigError;
 use tandem_config::key::ConfigKey;
 use tandem_config::store::search::{Exported, Search};
 use tandem_config::store::write::Formal;
 use tandem_config::transfer::Policy;
+use tandem_config::validate;
+use tempfile::SpooledData;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::config::{plain_tenant, source};
+use super::config_upload;
 use crate::console::namespaces;
 use crate::http::form;
-use crate::http::request::Request;
+use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::rest_result::{self, with_status};
 use crate::http::routes::Answer;
+use crate::http::streams::Download;
 use crate::node::Node;
 
 /// The official codes and messages of a transfer that does nothing.
@@ -43,9 +49,8 @@ fn refused((code, message): (u32, &str)) -> Result<Response, ApiError> {
 }
 
 /// How to treat configurations that already exist.
-fn policy(request: &Request) -> Result<Policy, ApiError> {
+fn policy(name: &str) -> Result<Policy, ApiError> {
     const CLASS: &str = "com.alibaba.nacos.config.server.model.SameConfigPolicy";
-    let name = request.params.spring_optional("policy", "");
     Policy::named(name).ok_or_else(|| {
         let inner = format!("No enum constant {CLASS}.{name}");
         let middle = format!(
@@ -78,11 +83,25 @@ pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
         };
         let configs = node.configs()?;
         let _turn = configs.lists.acquire().await;
-        let found = configs.store.export(&ids, search).await?;
-        for config in &found {
-            request.check(&config.key, Action::Read)?;
+        let in_memory = node.settings.limits.client_body_bytes;
+        let mut packer = Packer::new(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")));
+        for ids in configs.store.export_parts(&ids, search).await? {
+            let found = configs.store.export(&ids, search).await?;
+            found.iter().try_for_each(|config| request.check(&config.key, Action::Read))?;
+            tasks::wait(|| packer.add(&found)).map_err(unwritable)?;
         }
-        let archive = archive::write(&found).map_err(|error| ApiError::internal(error.to_string()))?;
+        let (body, download) = match packer.finish().map_err(unwritable)?.into_inner() {
+            SpooledData::InMemory(archive) => (archive.into_inner(), None),
+            SpooledData::OnDisk(mut file) => {
+                let (turn, length) = (node.large_transfer()?, file.metadata().map_err(unwritable)?.len());
+                let download = Download::of(Some(length), move |out| {
+                    let _turn = turn;
+                    file.rewind()?;
+                    Ok(io::copy(&mut file, out).map(drop)?)
+                });
+                (Vec::new(), Some(Box::new(download)))
+            }
+        };
         let format = format_description!("[year][month][day][hour][minute][second]");
         let time = OffsetDateTime::now_utc().format(format).unwrap_or_default();
         let name = format!("attachment;filename=nacos_config_export_{time}.zip");
@@ -90,39 +109,65 @@ pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
             status: 200,
             content_type: Some("application/octet-stream;charset=UTF-8".into()),
             headers: vec![("Content-Disposition", name)],
-            body: archive.into(),
+            body: body.into(),
+            download,
             is_fixed: true,
             ..Response::default()
         })
     })
 }
 
+fn unwritable(error: impl std::fmt::Display) -> ApiError {
+    ApiError::internal(format!("the archive cannot be written: {error}"))
+}
+
 /// `import=true`
 pub(super) fn import<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let policy = policy(request)?;
-        let Some(file) = form::file(request.header("content-type"), &request.body, "file") else {
-            return with_status(200, NO_DATA.0, NO_DATA.1, Some(json!({})));
-        };
-        let (configs, tenant) = (node.configs()?, plain_tenant(request.params.spring_optional("namespace", "")));
-        request.check(&ConfigKey::new("", "", tenant), Action::Write)?;
-        if !namespaces::exists(node.database()?, tenant).await? {
-            return refused(NO_NAMESPACE);
+        let mut params = request.params.clone();
+        match request.upload.as_ref().and_then(|upload| upload.take()) {
+            Some(pieces) => {
+                let _turn = node.large_transfer()?;
+                let file = config_upload::receive(node, request, pieces, &mut params).await?;
+                import_file(node, request, &params, file.map(BufReader::new)).await
+            }
+            None => {
+                let file = form::file(request.header("content-type"), &request.body, "file");
+                import_file(node, request, &params, file.map(Cursor::new)).await
+            }
         }
-        let _turn = configs.transfers.acquire().await;
-        let imported = match archive::read(file) {
-            Ok(imported) => imported,
-            Err(Unusable::Meta) => return refused(BAD_META),
-            Err(Unusable::Name) => return refused(BAD_NAME),
-            Err(Unusable::Empty) => return refused(NO_DATA),
-        };
-        let imported = imported.into_iter().map(|config| {
-            let key = ConfigKey::new(&config.data_id, &config.group, tenant);
-            (key, Formal { content: config.content.into(), app_name: config.app_name, ..Formal::default() })
-        });
-        let outcome = configs.transfer(imported.collect(), policy, &source(request)).await?;
-        with_status(200, 200, "导入成功", Some(outcome))
     })
+}
+
+async fn import_file(
+    node: &Node,
+    request: &Request,
+    params: &Params,
+    file: Option<impl Read + Seek + Send>,
+) -> Result<Response, ApiError> {
+    let policy = policy(params.spring_optional("policy", ""))?;
+    let Some(file) = file else { return with_status(200, NO_DATA.0, NO_DATA.1, Some(json!({}))) };
+    let (configs, tenant) = (node.configs()?, plain_tenant(params.spring_optional("namespace", "")));
+    request.check(&ConfigKey::new("", "", tenant), Action::Write)?;
+    if !namespaces::exists(node.database()?, tenant).await? {
+        return refused(NO_NAMESPACE);
+    }
+    let _turn = configs.transfers.acquire().await;
+    let unpacker = match tasks::wait(|| Unpacker::open(file)) {
+        Ok(unpacker) => unpacker,
+        Err(Unusable::Meta) => return refused(BAD_META),
+        Err(Unusable::Name) => return refused(BAD_NAME),
+        Err(Unusable::Empty) => return refused(NO_DATA),
+        Err(Unusable::LargeContent) => return refused((BAD_NAME.0, &validate::too_large())),
+        Err(Unusable::Large) => return refused((BAD_NAME.0, &archive::too_large())),
+    };
+    let mut imported = unpacker.map(|config| {
+        let config = config.map_err(|_| ConfigError::Refused("the archive cannot be read any more".to_owned()))?;
+        let key = ConfigKey::new(&config.data_id, &config.group, tenant);
+        Ok((key, Formal { content: config.content.into(), app_name: config.app_name, ..Formal::default() }))
+    });
+    let outcome = configs.transfer_each(&mut imported, policy, &source(request)).await?;
+    with_status(200, 200, "导入成功", Some(outcome))
 }
 
 /// A configuration to clone, and its new name.
@@ -140,7 +185,7 @@ pub(super) fn clone<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
     Box::pin(async {
         let tenant = plain_tenant(request.params.spring_required("tenant")?);
         let chosen: Vec<Chosen> = rest_result::body(request, CLONE)?;
-        let policy = policy(request)?;
+        let policy = policy(request.params.spring_optional("policy", ""))?;
         if chosen.is_empty() {
             return refused(NOTHING_CHOSEN);
         }

@@ -8,7 +8,7 @@
 //! - [`catalog`]: `CatalogController`, the data of the official console
 //! - [`legacy`]: `ApiController`, the paths of clients before 1.0
 //! - [`config`]: `ConfigController`; its lists, listeners and archives are in `config_list`, `config_listener` and
-//!   `config_transfer`, former versions and capacities in `config_history`
+//!   `config_transfer` with `config_upload`, former versions and capacities in `config_history`
 //! - [`console`]: health and state; [`namespaces`]: `NamespaceController`
 //! - [`users`]: `UserController` with the login; [`roles`]: `RoleController` and `PermissionController`
 
@@ -21,6 +21,7 @@ mod config_history;
 mod config_list;
 mod config_listener;
 mod config_transfer;
+mod config_upload;
 pub mod console;
 pub mod health;
 pub mod instance;

@@ -31,7 +31,7 @@ pub fn routes() -> Vec<Route> {
 /// The list, one namespace, or whether one exists.
 fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let (params, database) = (&request.params, node.database()?);
+        let (params, database) = (&request.params, node.current_database()?);
         if params.get("show") == Some("all") {
             let id = params.spring_required("namespaceId")?;
             let id = if java::is_blank(id) { "" } else { id };
@@ -52,7 +52,7 @@ fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let id = java::trim(params.spring_required("customNamespaceId")?);
         let name = params.spring_required("namespaceName")?;
         let description = params.get_joined("namespaceDesc");
-        Response::json(&namespaces::create(node.database()?, id, name, description).await?)
+        Response::json(&namespaces::create(node.current_database()?, id, name, description).await?)
     })
 }
 
@@ -61,14 +61,14 @@ fn rename<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let params = &request.params;
         let id = params.spring_required("namespace")?;
         let name = params.spring_required("namespaceShowName")?;
-        namespaces::rename(node.database()?, id, name, params.get_joined("namespaceDesc")).await?;
+        namespaces::rename(node.current_database()?, id, name, params.get_joined("namespaceDesc")).await?;
         Response::json(&true)
     })
 }
 
 fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        namespaces::remove(node.database()?, request.params.spring_required("namespaceId")?).await?;
+        namespaces::remove(node.current_database()?, request.params.spring_required("namespaceId")?).await?;
         Response::json(&true)
     })
 }

@@ -80,8 +80,9 @@ pub(super) fn frame(
     for (name, value) in response.headers.iter().filter(|(name, _)| *name == language) {
         header(text, name, value);
     }
+    let length = response.download.as_ref().and_then(|it| it.length).unwrap_or(response.body.len() as u64);
     match framing {
-        Framing::Length => number::<10>(text, "Content-Length: ", response.body.len() as u64, "\r\n"),
+        Framing::Length => number::<10>(text, "Content-Length: ", length, "\r\n"),
         Framing::Chunks => text.extend_from_slice(b"Transfer-Encoding: chunked\r\n"),
         Framing::Unframed => {}
     }

@@ -5,11 +5,13 @@
 //! - [`head`]: request line and headers
 //! - [`body`]: lengths and chunks
 //! - `answer`: status line, headers and framing of answers
+//! - `streamed`: bodies that are too large for memory
 //! - this file: the connection, with its timeouts and its memory
 
 mod answer;
 pub mod body;
 pub mod head;
+mod streamed;
 
 use std::io;
 use std::pin::{Pin, pin};

@@ -65,6 +65,7 @@ pub(crate) fn figures(node: &Node) -> Figures {
         unanswered,
         push_costs: node.pushes.costs(),
         leads: node.persistent.get().is_some_and(|member| member.is_leader()),
+        is_storage_healthy: node.persistent.get().is_some_and(|member| member.trouble().is_none()),
         configs: configs.map_or(0, |configs| configs.cache.len()),
         polls: configs.map_or(0, |configs| configs.polls.len()),
         config_calls: configs.map(|configs| configs.calls()).unwrap_or_default(),

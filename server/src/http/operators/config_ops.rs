@@ -27,6 +27,9 @@ fn health<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
             let server = why.split(": ").next().unwrap_or_default();
             down += &format!("master db ({server}) down. ");
         }
+        if node.is_behind() {
+            down += "this node applies no changes. ";
+        }
         if !node.members.is_named() {
             down += &format!("server ip {} is not in the serverList of address server. ", node.settings.ip);
         }

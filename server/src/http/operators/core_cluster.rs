@@ -97,13 +97,14 @@ fn server_leave<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Commands for the consensus group. A standalone node answers as if it had no group, because there is no other member.
+/// Commands for the consensus group. A standalone node makes snapshots, and otherwise answers as if it had no group.
 fn raft_ops<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let commands: IndexMap<String, String> = body(request, SIGNATURES.raft_ops)?;
         let text = |key| commands.get(key).map_or("null", String::as_str);
         let is_ours = commands.get("groupId").is_none_or(|group| group == GROUP);
-        if let Some(raft) = node.persistent.get().filter(|_| is_ours && !node.settings.standalone) {
+        let is_possible = !node.settings.standalone || text("command") == "doSnapshot";
+        if let Some(raft) = node.persistent.get().filter(|_| is_ours && is_possible) {
             return match raft.maintain(text("command"), text("value")).await {
                 Ok(()) => done(),
                 Err(why) => failed(500, why),

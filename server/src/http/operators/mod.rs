@@ -1,4 +1,4 @@
-//! Endpoints for operators and their tools. Everybody may read. Changes need an operator
+//! Endpoints for operators and their tools. Everybody may read. Changes and backups need an operator
 //! ([`Caller::Operator`](super::routes::Caller::Operator)); [`tandem_cluster::callers`] says which callers count as
 //! one.
 //!
@@ -6,12 +6,14 @@
 //! - [`operator`]: `OperatorController`, switches and figures of naming; `host_load`: figures of the host for it
 //! - [`core_cluster`]: the member list, and commands for the consensus group
 //! - [`config_ops`]: upkeep of configurations
+//! - [`backup`]: all persistent data in one file
 //! - [`status_page`]: the page at the address of the official console
 //! - [`actuator`]: health for probes, metrics for Prometheus
 
 use super::routes::Route;
 
 pub mod actuator;
+pub mod backup;
 pub mod config_ops;
 pub mod core_cluster;
 mod host_load;
@@ -20,6 +22,13 @@ pub mod status_page;
 
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
-    [operator::routes(), core_cluster::routes(), config_ops::routes(), status_page::routes(), actuator::routes()]
-        .concat()
+    [
+        operator::routes(),
+        core_cluster::routes(),
+        config_ops::routes(),
+        backup::routes(),
+        status_page::routes(),
+        actuator::routes(),
+    ]
+    .concat()
 }
