@@ -128,7 +128,7 @@ fn with_authentication_only_an_administrator_gets_a_backup() {
     let (file, url) = (folder.path().join("backup"), format!("http://127.0.0.1:{}/nacos/", node.port));
     let backup = ["backup", text(&file), "--from", &url];
     let by = |user, password| tool(&[&backup[..], &["--user", user]].concat(), &[("NACOS_PASSWORD", password)]);
-    for (code, said) in [tool(&backup, &[]), by("ann0", "secret"), by("nacos", "nacos")] {
+    for (code, said) in [tool(&backup, &[]), by("zoe0", "secret"), by("nacos", "nacos")] {
         assert!(code == 2 && said.contains("--user") && files(folder.path()).is_empty(), "{said}");
     }
     node.until("the administrator gets it", |_| by("nacos", "own secret").0 == 0);

@@ -16,7 +16,7 @@ use crate::process::{Process, ports};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
 /// What a busy machine may take for anything.
-const PATIENCE: Duration = Duration::from_secs(90);
+const PATIENCE: Duration = Duration::from_secs(25);
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 
 pub(super) struct Node {
@@ -273,8 +273,8 @@ impl Node {
                 format!("{config}&content=password%3D密{number}&type=properties&desc=d&config_tags=x,y"),
             ),
             ("POST /v1/cs/configs", format!("{config}&content=tagged&tag=blue")),
-            ("POST /v1/auth/users", format!("username=ann{number}&password=secret")),
-            ("POST /v1/auth/roles", format!("username=ann{number}&role=reader{number}")),
+            ("POST /v1/auth/users", format!("username=zoe{number}&password=secret")),
+            ("POST /v1/auth/roles", format!("username=zoe{number}&role=reader{number}")),
             ("POST /v1/auth/permissions", format!("role=reader{number}&resource=ns{number}:*:*&action=r")),
         ] {
             self.write(line, &form);

@@ -41,7 +41,7 @@ fn the_folders_of_former_releases_open_whole() {
             }
         };
         let (mut node, mut restored) = (Node::new(), Node::new());
-        copy(&fixture.join("protocol"), &node.data().join("protocol"));
+        copy(&fixture.join("data"), &node.data());
         let backup = node.home.path().join("backup");
         assert!(node.run(&["inspect"]).contains("format 1 or 2"));
         node.run(&["backup", text(&backup)]);
