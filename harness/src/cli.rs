@@ -38,8 +38,8 @@ Examples:
   tandem conform http://127.0.0.1:8848    API compatibility of a server without data of value
   tandem fault kill-and-restart 3xtandem  a fault under load
 
-Targets: [Nx]tandem, [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into one
-cluster; or a running cluster, http://HOST:PORT[/CONTEXT],...
+Targets: [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into
+one cluster; or a running cluster, http://HOST:PORT[/CONTEXT],...
 
 Exit codes: 0 passed, 1 a check failed, 2 could not run.";
 

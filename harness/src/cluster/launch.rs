@@ -10,6 +10,7 @@ use http::Uri;
 use tokio::net::TcpStream;
 
 use super::docker::{self, Container, Contents};
+use super::former::Source;
 use super::nacos::{self, Nacos};
 use super::options::{LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::Ports;
@@ -149,6 +150,10 @@ async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>)
             let (guard, progress) = (guard.clone(), options.progress.clone());
             blocking(move || Tandem::find(&guard, progress.as_ref())).await.map(Launcher::Tandem)
         }
+        Kind::Former(commit) => {
+            let (commit, guard, progress) = (commit.clone(), guard.clone(), options.progress.clone());
+            blocking(move || Tandem::former(&commit, &guard, progress.as_ref())).await.map(Launcher::Tandem)
+        }
         Kind::Nacos(version) => find_nacos(version.clone(), options, guard).await,
         Kind::Docker(image) => {
             options.progress.status(&format!("looking for the image {image}"));
@@ -165,12 +170,15 @@ async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>)
     }
 }
 
-/// Checks that the versions of a target are available on this machine, without downloading them.
+/// Checks that the versions of a target are available on this machine, without downloading or building them.
 ///
 /// # Errors
 /// When a version is not available.
 pub async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<()> {
     for group in &spec.groups {
+        if let Kind::Former(commit) = &group.kind {
+            Source::find(commit)?;
+        }
         let Kind::Nacos(Some(version)) = &group.kind else { continue };
         if options.nacos_home.is_some() || Artifact::of(version).is_some() {
             continue;

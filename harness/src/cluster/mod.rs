@@ -4,7 +4,8 @@
 //! when it is shut down or dropped. If the harness is killed, its guard process does it.
 //!
 //! - [`spec`]: the grammar; [`options`]: launch options; [`launch()`]: starts a cluster from both
-//! - `tandem`, `nacos`, `rnacos`, `docker`: one launcher each; `reference` and `java` serve `nacos`
+//! - `tandem`, `nacos`, `rnacos`, `docker`: one launcher each; `former` serves `tandem`, `reference` and `java` serve
+//!   `nacos`
 //! - `seat`, `ports`, `process`, `ready`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
 
@@ -19,6 +20,7 @@ use tempfile::TempDir;
 
 mod control;
 pub(crate) mod docker;
+mod former;
 mod hang;
 mod interrupt;
 pub(crate) mod java;

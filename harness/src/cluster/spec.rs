@@ -3,7 +3,8 @@
 //! ```text
 //! target  = group { "+" group }
 //! group   = [ N "x" ] kind
-//! kind    = "tandem" | "nacos" [ "@" VERSION ] | "docker:" IMAGE | "rnacos" [ "@" VERSION ] | [ "url:" ] URL{","URL}
+//! kind    = "tandem" [ "@" COMMIT ] | "nacos" [ "@" VERSION ] | "docker:" IMAGE | "rnacos" [ "@" VERSION ]
+//!         | [ "url:" ] URL{","URL}
 //! ```
 //! A [`TargetSpec`] says only what was written; whether this machine can start it is the launcher's business.
 
@@ -39,6 +40,8 @@ pub struct Group {
 pub enum Kind {
     /// This project's own server.
     Tandem,
+    /// This project's server as of a former commit.
+    Former(Commit),
     /// Real Nacos, of a version or of whichever the launcher takes by default.
     Nacos(Option<String>),
     /// A container of an image, `name[:tag]`.
@@ -49,6 +52,10 @@ pub enum Kind {
     Url(Vec<String>),
 }
 
+/// A commit id or its beginning: 7 to 40 hexadecimal digits, so git can never take it for an option or a path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Commit(String);
+
 /// Why a target could not be read; every variant prints as one sentence.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SpecError {
@@ -57,7 +64,7 @@ pub enum SpecError {
     EmptyGroup(String),
     /// Not one of the kinds of the grammar.
     #[error(
-        "{0:?} is no kind of target; the kinds are tandem, nacos[@VERSION], docker:IMAGE, rnacos[@VERSION], http://HOST:PORT{hint}",
+        "{0:?} is no kind of target; the kinds are tandem[@COMMIT], nacos[@VERSION], docker:IMAGE, rnacos[@VERSION], http://HOST:PORT{hint}",
         hint = nearest_kind(.0)
     )]
     UnknownKind(String),
@@ -70,6 +77,9 @@ pub enum SpecError {
     /// `@` without a version, or one with characters that no version has.
     #[error("{0:?} names no usable version after the @; write for example nacos@1.4.1")]
     Version(String),
+    /// Something else than a commit id after `tandem@`.
+    #[error("{0:?} is no commit id of 7 to 40 hexadecimal digits; write for example tandem@1f58d26")]
+    Commit(String),
     /// `docker:` without an image, or one with characters that no image reference has.
     #[error("{0:?} names no usable image; write for example docker:nacos/nacos-server:1.4.1")]
     Image(String),
@@ -111,12 +121,12 @@ impl TargetSpec {
 
     /// Whether every node is this project's own.
     pub fn is_all_tandem(&self) -> bool {
-        self.groups.iter().all(|group| group.kind == Kind::Tandem)
+        self.groups.iter().all(|group| matches!(group.kind, Kind::Tandem | Kind::Former(_)))
     }
 
     /// Whether every node can be started as a process of this machine.
     pub fn is_of_processes(&self) -> bool {
-        self.groups.iter().all(|group| matches!(group.kind, Kind::Tandem | Kind::Nacos(_) | Kind::Rnacos(_)))
+        self.node_kinds().all(|kind| matches!(kind, Kind::Tandem | Kind::Former(_) | Kind::Nacos(_) | Kind::Rnacos(_)))
     }
 
     /// Checks that the servers can be members of one cluster.
@@ -211,10 +221,20 @@ impl FromStr for Kind {
         };
         match (name, version) {
             ("tandem", None) => Ok(Self::Tandem),
+            ("tandem", Some(commit)) => commit.parse().map(Self::Former),
             ("nacos", version) => parse_version(text, version).map(Self::Nacos),
             ("rnacos", version) => parse_version(text, version).map(Self::Rnacos),
             _ => Err(SpecError::UnknownKind(text.to_owned())),
         }
+    }
+}
+
+impl FromStr for Commit {
+    type Err = SpecError;
+
+    fn from_str(text: &str) -> Result<Self, SpecError> {
+        let is_id = (7..=40).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if is_id { Ok(Self(text.to_ascii_lowercase())) } else { Err(SpecError::Commit(text.to_owned())) }
     }
 }
 
@@ -279,6 +299,7 @@ impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Tandem => f.write_str("tandem"),
+            Self::Former(commit) => write!(f, "tandem@{commit}"),
             Self::Nacos(None) => f.write_str("nacos"),
             Self::Nacos(Some(version)) => write!(f, "nacos@{version}"),
             Self::Docker(image) => write!(f, "docker:{image}"),
@@ -286,6 +307,12 @@ impl fmt::Display for Kind {
             Self::Rnacos(Some(version)) => write!(f, "rnacos@{version}"),
             Self::Url(urls) => f.write_str(&urls.join(",")),
         }
+    }
+}
+
+impl fmt::Display for Commit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
     }
 }
 
@@ -318,6 +345,7 @@ mod tests {
         for (text, nodes) in [
             ("tandem", 1),
             ("3xtandem", 3),
+            ("2xtandem@1f58d26+tandem", 3),
             ("3xnacos@1.4.1", 3),
             ("2xnacos+tandem", 3),
             ("docker:nacos/nacos-server:1.4.1", 1),
@@ -344,7 +372,9 @@ mod tests {
             ("", SpecError::EmptyGroup(String::new())),
             ("tandem+", SpecError::EmptyGroup("tandem+".into())),
             ("eureka", SpecError::UnknownKind("eureka".into())),
-            ("tandem@1", SpecError::UnknownKind("tandem@1".into())),
+            ("tandem@1", SpecError::Commit("1".into())),
+            ("tandem@--output=x", SpecError::Commit("--output=x".into())),
+            ("tandem@../1f58d26", SpecError::Commit("../1f58d26".into())),
             ("0xtandem", SpecError::Count("0xtandem".into(), "0".into())),
             ("65xtandem", SpecError::Count("65xtandem".into(), "65".into())),
             ("99999999999999999999xnacos", {
@@ -368,6 +398,7 @@ mod tests {
         let version = || proptest::option::of("[0-9]{1,2}(\\.[0-9]{1,2}){0,3}(-[a-z]{1,5})?");
         prop_oneof![
             Just(Kind::Tandem),
+            "[0-9a-f]{7,40}".prop_map(|id| Kind::Former(Commit(id))),
             version().prop_map(Kind::Nacos),
             version().prop_map(Kind::Rnacos),
             "[a-z][a-z0-9]{0,8}(/[a-z][a-z0-9-]{0,8}){0,2}(:v?[0-9.]{1,6})?".prop_map(Kind::Docker),

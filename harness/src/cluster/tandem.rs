@@ -10,14 +10,16 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail};
 use parking_lot::Mutex;
 
+use super::former::Source;
 use super::java::ask;
 use super::process::{CommandLine, Running};
 use super::progress::Progress;
 use super::seat::Seat;
+use super::spec::Commit;
 use crate::guard::Guard;
 
 /// Name of the server's executable.
-const PROGRAM: &str = "tandem-server";
+pub(super) const PROGRAM: &str = "tandem-server";
 
 /// Environment variable with the path of the executable.
 const PROGRAM_VARIABLE: &str = "TANDEM_SERVER_BIN";
@@ -27,8 +29,18 @@ const PROGRAM_VARIABLE: &str = "TANDEM_SERVER_BIN";
 pub(crate) struct Tandem {
     program: PathBuf,
     pub(crate) version: String,
-    /// Built by this process from the checkout, and with which profile.
-    built: Option<&'static str>,
+    origin: Origin,
+}
+
+/// Where a program comes from.
+#[derive(Debug, Clone)]
+enum Origin {
+    /// The file was there.
+    Given,
+    /// This process built it from the checkout, with this profile.
+    Built(&'static str),
+    /// It was built from a former commit.
+    Former(Commit),
 }
 
 /// The result of cargo, which is called only once per process. So every round of a run measures the same binary, even
@@ -51,13 +63,22 @@ impl Tandem {
     /// Finds the executable: `$TANDEM_SERVER_BIN`; or the result of a build, if cargo runs the harness; or the file
     /// next to the harness. Blocks while cargo builds.
     pub(crate) fn find(guard: &Guard, progress: &dyn Progress) -> anyhow::Result<Self> {
-        let (program, built) = if let Some(named) = std::env::var_os(PROGRAM_VARIABLE) {
-            (PathBuf::from(named), None)
+        let (program, origin) = if let Some(named) = std::env::var_os(PROGRAM_VARIABLE) {
+            (PathBuf::from(named), Origin::Given)
         } else if let Some(workspace) = checkout() {
-            (build_once(&workspace, guard, progress)?, Some(profile()))
+            (build_once(&workspace, guard, progress)?, Origin::Built(profile()))
         } else {
-            (beside_own()?, None)
+            (beside_own()?, Origin::Given)
         };
+        Self::of(program, origin)
+    }
+
+    /// Finds the executable of a former commit in the cache. Blocks while cargo builds it.
+    pub(crate) fn former(commit: &Commit, guard: &Guard, progress: &dyn Progress) -> anyhow::Result<Self> {
+        Self::of(Source::find(commit)?.program(guard, progress)?, Origin::Former(commit.clone()))
+    }
+
+    fn of(program: PathBuf, origin: Origin) -> anyhow::Result<Self> {
         if !program.is_file() {
             bail!("{} is no file, so there is no {PROGRAM} to start", program.display());
         }
@@ -65,14 +86,15 @@ impl Tandem {
             .ok()
             .and_then(|said| said.split_whitespace().nth(1).map(str::to_owned))
             .unwrap_or_else(|| "unknown".to_owned());
-        Ok(Self { program, version, built })
+        Ok(Self { program, version, origin })
     }
 
     /// Description of the launch with the build profile, which affects all figures.
     pub(crate) fn launch(&self) -> String {
-        match self.built {
-            Some(profile) => format!("process ({profile} profile)"),
-            None => "process".to_owned(),
+        match &self.origin {
+            Origin::Given => "process".to_owned(),
+            Origin::Built(profile) => format!("process ({profile} profile)"),
+            Origin::Former(commit) => format!("process (commit {commit}, not optimised)"),
         }
     }
 
@@ -97,7 +119,7 @@ impl Tandem {
 }
 
 /// The workspace, if cargo runs this process.
-fn checkout() -> Option<PathBuf> {
+pub(super) fn checkout() -> Option<PathBuf> {
     std::env::var_os("CARGO")?;
     let package = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR")?);
     let workspace = package.parent()?.to_owned();
@@ -124,17 +146,31 @@ fn build_once(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyho
     Ok(program)
 }
 
-/// Builds the server. Cargo's messages contain the path of the executable.
+/// Builds the server of the checkout.
 fn build(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyhow::Result<PathBuf> {
     let profile = profile();
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // These select what is compiled already: any other selection gives the libraries other features.
     let selection: &[&str] = match profile {
         "test" => &["test", "--no-run", "--workspace", "--test", "integration"],
         _ => &["build", "--bin", PROGRAM, "--profile", profile],
     };
+    progress.status(&format!("building {PROGRAM} ({profile})"));
+    let select = |cargo: &mut Command| {
+        cargo.args(selection);
+    };
+    build_with(workspace, select, guard, progress)
+}
+
+/// Runs cargo with the arguments that `select` adds. Its messages contain the path of the executable.
+pub(super) fn build_with(
+    workspace: &Path,
+    select: impl FnOnce(&mut Command),
+    guard: &Guard,
+    progress: &dyn Progress,
+) -> anyhow::Result<PathBuf> {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    select(&mut command);
     command
-        .args(selection)
         .arg("--message-format=json-render-diagnostics")
         .current_dir(workspace)
         .stdin(Stdio::null())
@@ -146,7 +182,6 @@ fn build(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyhow::Re
             command.env_remove(name);
         }
     }
-    progress.status(&format!("building {PROGRAM} ({profile})"));
     let mut cargo = Running::spawn(command, guard)?;
     let (messages, diagnostics) = match (cargo.child_mut().stdout.take(), cargo.child_mut().stderr.take()) {
         (Some(stdout), Some(stderr)) => (stdout, stderr),
@@ -197,7 +232,7 @@ mod tests {
 
     #[test]
     fn the_command_keeps_the_launch_contract() {
-        let tandem = Tandem { program: "/bin/t".into(), version: "1".into(), built: None };
+        let tandem = Tandem { program: "/bin/t".into(), version: "1".into(), origin: Origin::Given };
         let seat = Seat { ip: "127.0.0.1".to_owned(), port: 14_000, home: "/n".into(), ..Seat::default() };
         let args = tandem.command(&seat).args;
         let args: Vec<&str> = args.iter().map(|arg| arg.to_str().unwrap()).collect();
