@@ -43,6 +43,12 @@ named! {
         LinearizableReads = "linearizable-reads",
         /// Persistent writes through nodes without a fault are acknowledged again in time.
         WritePause = "write-pause",
+        /// At the end, every node serves every acknowledged configuration.
+        NoLostConfig = "no-lost-config",
+        /// No node serves a configuration whose publish was refused.
+        NoRefusedConfig = "no-refused-config",
+        /// At the end, all nodes have the same registers and configurations.
+        EqualReplicas = "equal-replicas",
     }
 }
 

@@ -1,6 +1,7 @@
 //! A history prepared for checkers: faults with their ends, owed and departed periods of instances, and looks compared
 //! with the owed instances.
 
+use super::configs::content_name;
 use super::finding::{Evidence, seconds};
 use super::lifetimes::{self, Lifetime};
 use super::looks::{self, Looks};
@@ -199,6 +200,8 @@ pub(super) fn latest(event: &Event) -> Us {
         Event::Look(it) => it.done,
         Event::Push(it) => it.at,
         Event::Persistent(it) => it.done,
+        Event::Publish(it) => it.done,
+        Event::ConfigRead(it) => it.done,
         Event::Change(it) => it.shown.unwrap_or(it.done).max(it.done),
         Event::Unsent { due } => *due,
     }
@@ -254,6 +257,15 @@ fn describe(event: &Event) -> String {
             };
             let (register, node, sent) = (it.register, it.node, seconds(it.sent));
             format!("{action} on register {register} ({}) at node {node}, sent at {sent}: {outcome}", it.on)
+        }
+        Event::Publish(it) => {
+            let (config, node, sent) = (it.config, it.node, seconds(it.sent));
+            format!("publish of configuration {config} at node {node}, sent at {sent}: {}", it.response)
+        }
+        Event::ConfigRead(it) => {
+            let (config, node, sent) = (it.config, it.node, seconds(it.sent));
+            let content = content_name(it.content.as_deref());
+            format!("read of configuration {config} at node {node}, sent at {sent}: {content}")
         }
         Event::Change(it) => {
             let made = if it.is_made { "acknowledged" } else { "not acknowledged" };

@@ -22,7 +22,7 @@ use super::registers::{self, Entry, Register, value_name};
 use crate::history::Us;
 
 /// Kinds of faults after which a node may show an older state: its process was stopped or replaced, or could not write.
-const FORGETFUL: [&str; 7] = ["kill", "stop", "empty", "become", "full-disk", "read-only", "remove-member"];
+const FORGETFUL: [&str; 8] = ["kill", "stop", "empty", "become", "upgrade", "full-disk", "read-only", "remove-member"];
 
 pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let registers = registers::registers(history);

@@ -10,6 +10,7 @@ use crate::results::{TimelineEvent, TimelineSample};
 
 mod agreement;
 mod availability;
+mod configs;
 mod curves;
 mod emptied;
 mod finding;
@@ -18,11 +19,14 @@ mod lifetimes;
 mod linear;
 mod looks;
 mod lost;
+mod lost_config;
 mod lost_write;
 mod reads;
 mod ready;
 mod record;
+mod refused_config;
 mod registers;
+mod replicas;
 mod resurrection;
 mod sync;
 mod visibility;
@@ -108,6 +112,10 @@ fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
         Check::LinearizableWrites => write_order::check(history),
         Check::LinearizableReads => reads::check(history),
         Check::WritePause => write_pause::check(history),
+        Check::NoLostConfig => lost_config::check(history),
+        Check::NoRefusedConfig => refused_config::check(history),
+        // Only on demand: it would repeat most violations of the checks on registers.
+        Check::EqualReplicas => is_named.then(|| replicas::check(history)).flatten(),
     };
     let missing = || {
         let mut finding = Finding::new(check);

@@ -37,7 +37,7 @@ impl Judgement {
             outcome: outcome(self.verdict),
             recovery_ms: self.recovery_us().map(ms),
             unrecovered_ms: self.unrecovered_us().map(ms),
-            lost_acked: count(Check::NoLostInstance) + count(Check::NoLostWrite),
+            lost_acked: count(Check::NoLostInstance) + count(Check::NoLostWrite) + count(Check::NoLostConfig),
             resurrected: count(Check::NoResurrection),
             violations: self.unready.iter().cloned().chain(wrong).collect(),
             timeline: self.timeline.clone(),

@@ -87,6 +87,8 @@ pub struct Cluster {
     guard: Option<Arc<Guard>>,
     /// The network between the nodes, if the cluster has its own.
     fabric: Option<Fabric>,
+    /// The server that upgraded nodes run, once [`Self::prepare_upgrade`] has found it.
+    upgrade: Option<tandem::Tandem>,
 }
 
 /// A member of a running cluster.
@@ -100,6 +102,8 @@ pub struct Node {
     pub launch: String,
     /// Exact name of the program: coordinates and hash, image, or path.
     pub artifact: String,
+    /// Whether the node runs the Tandem server of a former commit, so that it can be upgraded.
+    pub is_former: bool,
     /// `host:port` of the HTTP API.
     pub address: String,
     /// Context path, normally `/nacos`.
@@ -213,6 +217,7 @@ impl Cluster {
             _ports: None,
             guard: None,
             fabric: None,
+            upgrade: None,
         })
     }
 

@@ -48,6 +48,11 @@ pub(crate) fn state(pid: u32) -> Option<String> {
     stat_fields(pid)?.into_iter().next()
 }
 
+/// The file that a process executes.
+pub(crate) fn program(pid: u32) -> Option<PathBuf> {
+    std::fs::read_link(format!("/proc/{pid}/exe")).ok()
+}
+
 /// User and system time used so far, seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> Option<f64> {
     let ticks = stat_field(pid, 14)? + stat_field(pid, 15)?;

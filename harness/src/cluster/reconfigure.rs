@@ -1,11 +1,12 @@
-//! Changes to a running cluster: the data and member list of a node, its kind of server, and the number of nodes.
+//! Changes to a running cluster: the data and member list of a node, its kind or version of server, and the number
+//! of nodes.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 
 use super::launch::{Launcher, find_launchers, home};
 use super::options::LaunchOptions;
@@ -96,6 +97,33 @@ impl Cluster {
             seat.write_members(&self.members)?;
         }
         Ok(())
+    }
+
+    /// Finds the server of this tree for [`Self::upgrade_node`]. Cargo may have to build it, so call this before any load.
+    ///
+    /// # Errors
+    /// When the nodes are not ours, or there is no such server.
+    pub async fn prepare_upgrade(&mut self, options: &LaunchOptions) -> anyhow::Result<()> {
+        let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
+        if let Launcher::Tandem(tandem) = find_one(&Kind::Tandem, options, &guard).await?.as_ref() {
+            self.upgrade = Some(tandem.clone());
+        }
+        Ok(())
+    }
+
+    /// Stops a node of a former commit, and starts the server of this tree with the same folder and arguments. Does not
+    /// wait until the cluster is ready; see [`Self::wait_ready`].
+    ///
+    /// # Errors
+    /// When the node runs no former commit, or [`Self::prepare_upgrade`] was not called.
+    pub async fn upgrade_node(&mut self, i: usize) -> anyhow::Result<()> {
+        let tandem = self.upgrade.clone().context("no upgrade was prepared")?;
+        ensure!(self.node(i)?.is_former, "node {i} of {} runs no former commit", self.target);
+        self.stop_node(i).await?;
+        let (Slot::Process { command, .. }, node) = self.slot(i)? else { bail!("node {i} is no process") };
+        (node.launch, node.artifact, node.is_former) = (tandem.launch(), tandem.artifact(), false);
+        (node.version, command.program) = (tandem.version, tandem.program);
+        self.start_node(i).await
     }
 
     /// The official members, if the new node `i` is one of them and they are no majority. Without a majority, such a

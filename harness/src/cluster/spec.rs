@@ -124,6 +124,11 @@ impl TargetSpec {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Tandem | Kind::Former(_)))
     }
 
+    /// Whether a node runs the server of a former commit.
+    pub fn has_former(&self) -> bool {
+        self.node_kinds().any(|kind| matches!(kind, Kind::Former(_)))
+    }
+
     /// Whether every node can be started as a process of this machine.
     pub fn is_of_processes(&self) -> bool {
         self.node_kinds().all(|kind| matches!(kind, Kind::Tandem | Kind::Former(_) | Kind::Nacos(_) | Kind::Rnacos(_)))

@@ -27,7 +27,7 @@ const PROGRAM_VARIABLE: &str = "TANDEM_SERVER_BIN";
 /// A Tandem server that can be started any number of times.
 #[derive(Debug, Clone)]
 pub(crate) struct Tandem {
-    program: PathBuf,
+    pub(super) program: PathBuf,
     pub(crate) version: String,
     origin: Origin,
 }
@@ -96,6 +96,11 @@ impl Tandem {
             Origin::Built(profile) => format!("process ({profile} profile)"),
             Origin::Former(commit) => format!("process (commit {commit}, not optimised)"),
         }
+    }
+
+    /// Whether this is the server of a former commit.
+    pub(crate) fn is_former(&self) -> bool {
+        matches!(self.origin, Origin::Former(_))
     }
 
     /// Exact name of the program.

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::record::Record;
 use super::{Ending, Parts, Plan};
-use crate::cluster::{Cluster, Progress, TargetSpec};
+use crate::cluster::{Cluster, NodeKind, Progress, TargetSpec};
 use crate::results::Results;
 use crate::scenario::{self, JudgedRun, Scenario};
 
@@ -22,8 +22,8 @@ const READY_LIMIT: Duration = Duration::from_secs(150);
 struct Seat {
     target: TargetSpec,
     cluster: Option<Cluster>,
-    /// Kinds of the nodes after the launch.
-    kinds: Vec<&'static str>,
+    /// Kind of each node after the launch, and whether it ran a former commit.
+    kinds: Vec<(NodeKind, bool)>,
 }
 
 /// The result of a scenario at a target.
@@ -177,8 +177,8 @@ async fn launch(parts: &Parts, target: &TargetSpec, stop: &CancellationToken, pr
     Ok(Seat { target: target.clone(), cluster: Some(cluster), kinds })
 }
 
-fn kinds(cluster: &Cluster) -> Vec<&'static str> {
-    cluster.nodes.iter().map(|it| it.kind.name()).collect()
+fn kinds(cluster: &Cluster) -> Vec<(NodeKind, bool)> {
+    cluster.nodes.iter().map(|it| (it.kind, it.is_former)).collect()
 }
 
 /// Runs a scenario at a target, after its cluster has become usable.
@@ -186,7 +186,8 @@ async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenar
     let (name, target) = (scenario.name.clone(), seat.target.to_string());
     let skipped = |is_unsuitable, reason| Done::Skipped { scenario: name, target, is_unsuitable, reason };
     if let Some(cluster) = &seat.cluster
-        && let Some(reason) = scenario.unsuitable(scenario::shape_of(cluster), cluster.nodes.len())
+        && let Some(reason) =
+            scenario.unsuitable(scenario::shape_of(cluster), cluster.nodes.len(), seat.target.has_former())
     {
         return skipped(true, reason);
     }

@@ -59,6 +59,10 @@ pub enum Event {
     Push(Push),
     /// An operation on persistent data at a node.
     Persistent(Persistent),
+    /// A publish of a configuration at a node.
+    Publish(Publish),
+    /// An answered read of a configuration at a node.
+    ConfigRead(ConfigRead),
     /// A change that a probe made at one node, and the time when another node showed it.
     Change(Change),
     /// An operation that was due but not sent, because the generator was too busy.
@@ -290,6 +294,41 @@ pub struct Persistent {
     pub outcome: Outcome,
 }
 
+/// The publish that creates a configuration. No other operation of the run changes it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Publish {
+    /// Number of the configuration.
+    pub config: u32,
+    /// The published content.
+    pub content: String,
+    /// Node that received the request.
+    pub node: usize,
+    /// Time at which the request was sent.
+    pub sent: Us,
+    /// Time of the answer or failure.
+    pub done: Us,
+    /// Status and beginning of the body, or why there was no answer.
+    pub response: String,
+    /// Result of the publish; never a value.
+    pub outcome: Outcome,
+}
+
+/// An answered read of a configuration.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ConfigRead {
+    /// Number of the configuration.
+    pub config: u32,
+    /// Node that received the request.
+    pub node: usize,
+    /// Time at which the request was sent.
+    pub sent: Us,
+    /// Time of the answer.
+    pub done: Us,
+    /// The content; absent when the node has no such configuration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<String>,
+}
+
 /// An action on a register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -302,7 +341,7 @@ pub enum Action {
     Read,
 }
 
-/// The result of an operation on a register.
+/// The result of an operation on a register, or of a publish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {

@@ -3,14 +3,16 @@
 //! [`capability`] checks whether a cluster supports an action, [`apply`] performs it, and [`proof`] checks its effect
 //! afterwards. Without a proof, observations during the fault mean nothing.
 //!
-//! - `process`, `links`, `disk`, `clock`, `members`: one kind of action each
+//! - `process`, `links`, `disk`, `clock`, `members`, `upgrade`: one kind of action each
 
 mod clock;
 mod disk;
 mod links;
 mod members;
 mod process;
+mod upgrade;
 
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail};
@@ -38,6 +40,12 @@ pub enum Action {
     /// Starts killed or stopped nodes. Does not wait until they are usable.
     Start {
         /// Nodes to start.
+        nodes: Vec<usize>,
+    },
+    /// Sends SIGTERM to nodes of a former commit, and starts the program of this tree on their data. Needs
+    /// [`Cluster::prepare_upgrade`]. Does not wait until the nodes are usable.
+    Upgrade {
+        /// Nodes to upgrade.
         nodes: Vec<usize>,
     },
     /// Sends SIGSTOP. Sockets stay open, but the node does not answer.
@@ -154,6 +162,8 @@ pub struct Applied {
 struct Before {
     /// Process of each node.
     pids: Vec<Option<process::Identity>>,
+    /// Program of each node.
+    programs: Vec<Option<PathBuf>>,
     /// Packet counters of all directions that the action affects.
     links: links::Tally,
     /// Number of removed files.
@@ -191,6 +201,7 @@ pub fn capability(action: &Action, cluster: &Cluster) -> Result<(), String> {
         Action::Kill { .. }
         | Action::Stop { .. }
         | Action::Start { .. }
+        | Action::Upgrade { .. }
         | Action::Pause { .. }
         | Action::Resume { .. } => process::capability(cluster, &nodes_of(action)),
         Action::ClockJump { nodes, .. } => clock::capability(cluster, nodes),
@@ -214,6 +225,12 @@ pub async fn apply(cluster: &mut Cluster, action: &Action) -> anyhow::Result<App
         | Action::Start { nodes }
         | Action::Pause { nodes }
         | Action::Resume { nodes } => process::control(cluster, nodes, action).await?,
+        Action::Upgrade { nodes } => {
+            before.programs = upgrade::programs(cluster);
+            for node in nodes {
+                cluster.upgrade_node(*node).await?;
+            }
+        }
         Action::Wipe { nodes } => before.removed = disk::wipe(cluster, nodes)?,
         Action::Partition { groups, one_way } => {
             let directions = links::between(groups, *one_way);
@@ -249,6 +266,7 @@ pub async fn proof(cluster: &Cluster, applied: &Applied) -> Proof {
     match &applied.action {
         Action::Kill { nodes } | Action::Stop { nodes } => process::are_gone(nodes, &before.pids),
         Action::Start { nodes } => process::are_new(cluster, nodes, &before.pids),
+        Action::Upgrade { nodes } => upgrade::are_upgraded(cluster, nodes, &before.programs),
         Action::Pause { nodes } => process::are_frozen(cluster, nodes, true),
         Action::Resume { nodes } => process::are_frozen(cluster, nodes, false),
         Action::Wipe { nodes } => disk::are_empty(cluster, nodes, before.removed),
@@ -294,6 +312,7 @@ fn nodes_of(action: &Action) -> Vec<usize> {
         | Action::Start { nodes }
         | Action::Pause { nodes }
         | Action::Resume { nodes }
+        | Action::Upgrade { nodes }
         | Action::Wipe { nodes }
         | Action::DiskFull { nodes }
         | Action::DiskReadOnly { nodes }

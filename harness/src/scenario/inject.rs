@@ -102,6 +102,9 @@ pub(super) async fn begin(
             if undo.is_empty() {
                 begun.proof = Some(proof(cluster, &begun.done).await);
             }
+            if action == Action::Upgrade {
+                begun.restarted = nodes.to_vec();
+            }
             begun.undo = undo;
         }
     }
@@ -187,6 +190,7 @@ fn deeds(action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> (Vec<D
         }
         Action::TransferLeader => (nodes.into_iter().map(|to| Deed::TransferLeader { to }).collect(), Vec::new()),
         Action::Snapshot => (vec![Deed::Snapshot { nodes }], Vec::new()),
+        Action::Upgrade => (vec![Deed::Upgrade { nodes }], Vec::new()),
         // A node can only be replaced if the harness can stop it.
         Action::Become => (vec![Deed::Stop { nodes }], Vec::new()),
         Action::TouchMembers | Action::Heal | Action::WaitReady | Action::Random => (Vec::new(), Vec::new()),
@@ -251,6 +255,7 @@ fn words(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: 
         Action::RemoveMember => format!("{one} {are} struck off the member lists"),
         Action::TouchMembers => format!("the member lists of {one} are written again"),
         Action::Become => format!("{} takes the seat of {one}", step.kind.as_deref().unwrap_or_default()),
+        Action::Upgrade => format!("{one} {are} upgraded"),
         Action::TransferLeader => format!("the leader hands over to {one}"),
         Action::Snapshot => format!("{one} take a snapshot of the persistent data"),
         Action::Heal | Action::WaitReady | Action::Random => action.to_string(),

@@ -23,7 +23,7 @@ use crate::history::{Event, Header, Phase, Recorder, Us};
 use crate::network::Fabric;
 use crate::stats::derived_seed;
 use crate::workload::{
-    Load, Observer, Population, Probe, RegisterPlan, Registers, Server, Stay, Subscribers, all_show,
+    Configs, Load, Observer, Population, Probe, RegisterPlan, Registers, Server, Stay, Subscribers, all_show,
 };
 
 /// How long to wait for a leader of the persistent group.
@@ -64,7 +64,7 @@ pub fn shape_of(cluster: &Cluster) -> Shape {
 /// skipping the scenario.
 pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_>) -> Result<Vec<Event>> {
     let shape = shape_of(cluster);
-    if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len()) {
+    if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len(), cluster.nodes.iter().any(|it| it.is_former)) {
         bail!("{reason}");
     }
     if let Some(reason) = scenario.steps.iter().find_map(|step| inject::impossible(cluster, step)) {
@@ -72,6 +72,9 @@ pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_
     }
     if scenario.load.grpc_at.is_some() && cluster.nodes.iter().filter(|it| it.serves_grpc()).count() < 2 {
         bail!("fewer than two of its nodes serve clients that speak gRPC");
+    }
+    if scenario.upgrades() {
+        cluster.prepare_upgrade(context.options).await?;
     }
     if scenario.load.registers > 0 || scenario.needs_leader() {
         // Before the switch, official nodes write persistent data with another protocol, and faults of the Raft group
@@ -115,8 +118,9 @@ pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_
     // Instances of clients that speak gRPC end with their clients, so the last looks come first.
     clients.load.over.cancel();
     finish(loading).await;
-    if let Some(registers) = clients.registers {
-        registers.clear().await;
+    // An upgraded cluster is no longer its target, so no later scenario uses it.
+    if !scenario.upgrades() {
+        clients.clear().await;
     }
     Ok(recorder.take())
 }
@@ -162,6 +166,7 @@ struct Clients {
     observers: Vec<Arc<Observer>>,
     subscribers: Arc<Subscribers>,
     registers: Option<Arc<Registers>>,
+    configs: Option<Arc<Configs>>,
     probe: Option<Arc<Probe>>,
 }
 
@@ -220,7 +225,17 @@ impl Clients {
             recorder: recorder.clone(),
             seed: context.seed,
         });
-        let mut clients = Self { recorder, load, observers, subscribers, registers: None, probe: None };
+        let configs = Duration::from_secs(1).checked_div(spec.publishes).map(|pace| {
+            Arc::new(Configs {
+                pace,
+                servers: all.clone(),
+                is_all_tandem: shape_of(cluster) == Shape::Tandem,
+                tag: context.tag.clone(),
+                recorder: recorder.clone(),
+                count: AtomicU32::new(0),
+            })
+        });
+        let mut clients = Self { recorder, load, observers, subscribers, registers: None, configs, probe: None };
         if spec.registers > 0 {
             let registers = Registers {
                 plan: RegisterPlan {
@@ -271,10 +286,23 @@ impl Clients {
         if let Some(registers) = &self.registers {
             tasks.spawn(registers.clone().run(working.clone()));
         }
+        if let Some(configs) = &self.configs {
+            tasks.spawn(configs.clone().run(working.clone()));
+        }
         if let Some(probe) = &self.probe {
             tasks.spawn(probe.clone().run(working.clone()));
         }
         tasks
+    }
+
+    /// Removes the persistent data of the run.
+    async fn clear(self) {
+        if let Some(registers) = self.registers {
+            registers.clear().await;
+        }
+        if let Some(configs) = self.configs {
+            configs.clear().await;
+        }
     }
 }
 
@@ -320,6 +348,9 @@ impl Phases<'_> {
         timeline.pass(LAST_LOOKS).await?;
         if let Some(registers) = &self.clients.registers {
             registers.read_all().await;
+        }
+        if let Some(configs) = &self.clients.configs {
+            configs.read_all().await;
         }
         Ok(())
     }

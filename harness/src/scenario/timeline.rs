@@ -109,7 +109,14 @@ impl<'a> Timeline<'a> {
             Action::WaitReady => self.ready(step).await,
             Action::Random => self.random(step).await,
             action => {
-                let nodes = self.chosen(&step.nodes).await?;
+                let mut nodes = self.chosen(&step.nodes).await?;
+                if action == Action::Upgrade {
+                    // Roles change, so a scenario cannot know which nodes its earlier steps have upgraded.
+                    nodes.retain(|it| self.cluster.nodes.get(*it).is_some_and(|node| node.is_former));
+                    if nodes.is_empty() {
+                        return Ok(());
+                    }
+                }
                 if !step.one_by_one {
                     return self.begin(step, action, nodes).await;
                 }

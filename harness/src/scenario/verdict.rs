@@ -114,7 +114,10 @@ fn official_flaw(check: Check) -> Option<&'static str> {
         | Check::NoLostInstance
         | Check::Availability
         | Check::LinearizableReads
-        | Check::WritePause => None,
+        | Check::WritePause
+        | Check::NoLostConfig
+        | Check::NoRefusedConfig
+        | Check::EqualReplicas => None,
     }
 }
 

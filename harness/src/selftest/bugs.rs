@@ -57,7 +57,7 @@ const ALWAYS: Range<u64> = 0..u64::MAX;
 const PERSISTENT_WRITES: &[&str] = &["-kept-", "metadata=%7B%22value"];
 
 /// All bugs. Times and names refer to the load in `scenario.toml`, and to the conformance cases of one instance.
-pub(super) static BUGS: [Bug; 17] = [
+pub(super) static BUGS: [Bug; 20] = [
     Bug {
         what: "one node shows living instances as unhealthy",
         by: By::History(Check::Agreement),
@@ -145,6 +145,30 @@ pub(super) static BUGS: [Bug; 17] = [
         requests: &["-kept-"],
         when: 7_500..13_500,
         flaw: Flaw::Pretend(500, ""),
+    },
+    Bug {
+        what: "publishes are acknowledged and forgotten",
+        by: By::History(Check::NoLostConfig),
+        nodes: ALL,
+        requests: &["POST ", "/cs/configs?"],
+        when: 8_000..u64::MAX,
+        flaw: Flaw::Pretend(200, "true"),
+    },
+    Bug {
+        what: "one node refuses publishes and executes them",
+        by: By::History(Check::NoRefusedConfig),
+        nodes: &[0],
+        requests: &["POST ", "/cs/configs?"],
+        when: ALWAYS,
+        flaw: Flaw::Misreport("true", "false"),
+    },
+    Bug {
+        what: "one node serves configurations with another content",
+        by: By::History(Check::EqualReplicas),
+        nodes: &[2],
+        requests: &["GET ", "/cs/configs?"],
+        when: ALWAYS,
+        flaw: Flaw::Misreport("value=", "other="),
     },
     Bug {
         what: "an instance has another weight",

@@ -3,9 +3,11 @@
 //!
 //! - [`Population`]: services and instances, and their wire format
 //! - [`Load`]: clients of ephemeral instances, over HTTP or gRPC (`connected`); [`Subscribers`]: receivers of pushes; [`Registers`]: persistent data
+//! - [`Configs`]: publishes of configurations
 //! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
 //! - [`PushSocket`]: the receiving end of pushes
 
+mod configs;
 mod connected;
 mod load;
 mod observer;
@@ -16,6 +18,7 @@ mod registers;
 mod ring;
 mod subscribers;
 
+pub(crate) use configs::Configs;
 pub(crate) use load::{Load, Stay};
 use observer::Shown;
 

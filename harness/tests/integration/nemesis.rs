@@ -208,6 +208,7 @@ fn what_cannot_be_done_is_said_beforehand() {
             context_path: "/nacos".to_owned(),
             pid: None,
             logs: None,
+            is_former: false,
         };
         let cluster = Cluster::of_running("url:x", vec![node(1), node(2)])?;
         for action in [

@@ -5,6 +5,7 @@ use crate::history::{Change, Ended, Event, Fault, OpKind, Phase, Push, Try};
 use crate::results::Outcome;
 use tale::{Fate, S, Tale, op};
 
+mod configs;
 mod order;
 mod registers;
 mod tale;

@@ -279,3 +279,14 @@ fn a_pause_of_writes_counts_at_nodes_that_are_in_service() {
     assert!(says.starts_with("node 1 (tandem) acknowledges no write for 14.000 s after 21.030 s (line "), "{says}");
     assert_eq!(longest(0, 60, 70).0, Verdict::Fail, "no write comes any more");
 }
+
+#[test]
+fn an_indefinite_write_is_applied_at_one_node_only() {
+    let mut tale = Tale { persistent: vec![set(1, 15_000, 1)], ..Tale::default() };
+    tale.header.checks = vec![Check::EqualReplicas.name().to_owned()];
+    tale.persistent.push(operation(0, 30_000, Action::Set(2), Outcome::Indefinite));
+    tale.persistent.extend(all_read(75_000, 1));
+    assert_eq!(judged(&tale).verdict, Verdict::Pass);
+    tale.persistent.push(read(2, 76_000, 2));
+    fails(&tale, &[Check::EqualReplicas], "register 0 differs at the end");
+}

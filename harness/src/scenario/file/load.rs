@@ -40,6 +40,8 @@ pub struct LoadSpec {
     pub turns: u32,
     /// Pause of a process between two operations.
     pub pause: Seconds,
+    /// Publishes per second at each node, one at a time. Each creates a configuration.
+    pub publishes: u32,
     /// Clients that know only some of the servers. By default, all clients know all servers.
     #[serde(rename = "group")]
     pub groups: Vec<Group>,
@@ -77,6 +79,7 @@ impl Default for LoadSpec {
             processes: 1,
             turns: 1,
             pause: Seconds::new(0),
+            publishes: 0,
             groups: Vec::new(),
             grpc_at: None,
             probe: Vec::new(),
@@ -95,6 +98,7 @@ impl LoadSpec {
         ensure!((0.1..=50.0).contains(&self.sweeps), "`sweeps` is 0.1 to 50");
         ensure!(self.subscribers <= 1000, "`subscribers` is at most 1000");
         ensure!(self.registers <= 1000, "`registers` is at most 1000");
+        ensure!(self.publishes <= 1000, "`publishes` is at most 1000");
         ensure!((1..=100).contains(&self.processes), "`processes` is 1 to 100");
         ensure!((1..=10_000).contains(&self.turns), "`turns` is 1 to 10000");
         ensure!(self.beat.is_none_or(|it| it >= Seconds::new(1)), "`beat` is at least 1 s");

@@ -244,6 +244,9 @@ impl Scenario {
             (Check::NoZombie, load.rate > 0 && load.dies > 0, "clients that die: [load] dies = …"),
             (Check::NoResurrection, load.rate > 0 && load.dies != 1, "clients that leave: [load] rate = …"),
             (Check::SyncLatency, !load.probe.is_empty(), "a probe: [load] probe = [0, 1]"),
+            (Check::NoLostConfig, load.publishes > 0, "configurations: [load] publishes = …"),
+            (Check::NoRefusedConfig, load.publishes > 0, "configurations: [load] publishes = …"),
+            (Check::EqualReplicas, load.registers + load.publishes > 0, "[load] registers = … or publishes = …"),
         ] {
             let is_named = self.hold.checks.iter().any(|it| it == check.name());
             ensure!(is_there || !is_named, "the check {:?} needs {what}", check.name());
@@ -255,13 +258,22 @@ impl Scenario {
         Ok(())
     }
 
-    /// The reason why the scenario is meaningless for a target of this shape and size, if any.
-    pub fn unsuitable(&self, shape: Shape, nodes: usize) -> Option<String> {
+    /// The reason why the scenario is meaningless for a target of this shape and size, if any. `has_former` says
+    /// whether a node of the target runs a former commit.
+    pub fn unsuitable(&self, shape: Shape, nodes: usize, has_former: bool) -> Option<String> {
+        if self.upgrades() && !has_former {
+            return Some("there is nothing to upgrade; name a former commit, as in 3xtandem@1f58d26".to_owned());
+        }
         if let Some(it) = self.not_for.iter().find(|it| it.shape == shape) {
             return Some(it.reason.clone());
         }
         let least = self.needs.nodes;
         (nodes < least).then(|| format!("it needs {least} nodes, and the target has {nodes}"))
+    }
+
+    /// Whether a step upgrades nodes.
+    pub fn upgrades(&self) -> bool {
+        self.steps.iter().any(|it| it.action == Action::Upgrade)
     }
 
     /// Whether a step needs to know the leader of the persistent group.

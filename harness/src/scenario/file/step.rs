@@ -44,6 +44,8 @@ pub enum Action {
     TouchMembers,
     /// Another kind of server replaces a node, with the same address and an empty folder.
     Become,
+    /// A node of a former commit is stopped, and started on its data with the program of this tree.
+    Upgrade,
     /// The leader of the persistent group transfers its leadership.
     TransferLeader,
     /// Nodes take a snapshot of the persistent data, and shorten their log up to the snapshot before it.
@@ -166,6 +168,7 @@ impl Step {
                 | Action::Heal
                 | Action::WaitReady
                 | Action::Become
+                | Action::Upgrade
         )
     }
 
@@ -208,7 +211,7 @@ impl Step {
             (
                 "one-by-one",
                 self.one_by_one,
-                matches!(action, A::Kill | A::Stop | A::Empty | A::Become | A::Pause | A::RemoveMember),
+                matches!(action, A::Kill | A::Stop | A::Empty | A::Become | A::Upgrade | A::Pause | A::RemoveMember),
                 false,
             ),
             ("within", self.within.is_some(), action == A::WaitReady || self.one_by_one, false),

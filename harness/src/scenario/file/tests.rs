@@ -52,6 +52,7 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
         (kill, "[hold]\nchecks = [\"no-lost-write\"]\n", "needs persistent data"),
         (kill, "[hold]\nchecks = [\"no-zombie\"]\n", "the check \"no-zombie\" needs clients that die"),
         (kill, "[hold]\nchecks = [\"sync-latency\"]\n", "the check \"sync-latency\" needs a probe"),
+        (kill, "[hold]\nchecks = [\"no-lost-config\"]\n", "needs configurations"),
         (kill, "[lode]\nservices = 1\n[hold]\nchecks = [\"agreement\"]\n", "did you mean \"load\"?"),
     ] {
         let text = told(steps, rest);
@@ -69,6 +70,13 @@ fn groups_share_the_clients_and_a_client_is_in_every_service() {
     // Clients 0 and 1 know two servers, client 2 knows one. Instances 0, 1 and 2 belong to client 0.
     assert_eq!((0..9).map(group).collect::<Vec<_>>(), [2, 2, 2, 2, 2, 2, 1, 1, 1].map(Some));
     assert_eq!(LoadSpec::default().group_of(3).map(|it| it.share), None);
+}
+
+#[test]
+fn an_upgrade_needs_a_node_of_a_former_commit() {
+    let scenario = Scenario::read(&folder().join("rolling-upgrade.toml")).expect("the scenario");
+    assert_eq!(scenario.unsuitable(Shape::Tandem, 3, true), None);
+    assert!(scenario.unsuitable(Shape::Tandem, 3, false).is_some_and(|it| it.contains("nothing to upgrade")));
 }
 
 #[test]

@@ -1,0 +1,74 @@
+//! Violations of the checks on configurations, planted into a correct run.
+
+use super::super::{Check, Verdict};
+use super::tale::{S, Tale};
+use super::{criers, fails, judged};
+use crate::history::{ConfigRead, Event, Outcome, Publish, Us};
+
+const CHECKS: [Check; 3] = [Check::NoLostConfig, Check::NoRefusedConfig, Check::EqualReplicas];
+const THERE: Option<&str> = Some("a=1");
+
+fn publish(config: u32, outcome: Outcome) -> Event {
+    let (content, response) = ("a=1".to_owned(), format!("{outcome:?}"));
+    Event::Publish(Publish { config, content, node: 0, sent: 30 * S, done: 31 * S, response, outcome })
+}
+
+fn read(config: u32, node: usize, at: Us, content: Option<&str>) -> Event {
+    Event::ConfigRead(ConfigRead { config, node, sent: at * S, done: at * S, content: content.map(str::to_owned) })
+}
+
+/// Configuration 0 is acknowledged and kept. Configuration 1 has this outcome, and these last reads from node 0 on.
+fn tale(outcome: Outcome, last: &[Option<&str>]) -> Tale {
+    let mut tale = Tale { others: vec![publish(0, Outcome::Ok), publish(1, outcome)], ..Tale::default() };
+    tale.others.extend((0..3).map(|node| read(0, node, 75, THERE)));
+    tale.others.extend(last.iter().enumerate().map(|(node, content)| read(1, node, 75, *content)));
+    tale.header.checks = CHECKS.map(|it| it.name().to_owned()).into();
+    tale
+}
+
+#[test]
+fn an_indefinite_publish_may_be_at_all_nodes_or_at_none() {
+    for (outcome, content) in
+        [(Outcome::Ok, THERE), (Outcome::Failed, None), (Outcome::Indefinite, THERE), (Outcome::Indefinite, None)]
+    {
+        assert_eq!(judged(&tale(outcome, &[content; 3])).verdict, Verdict::Pass, "{outcome:?}");
+    }
+    let torn = tale(Outcome::Indefinite, &[THERE, None, THERE]);
+    fails(&torn, &[Check::EqualReplicas], "configuration 1 differs at the end: node 0 (tandem) reads \"a=1\", node 1");
+}
+
+#[test]
+fn an_acknowledged_configuration_is_lost_or_changed() {
+    fails(&tale(Outcome::Ok, &[None; 3]), &[Check::NoLostConfig], "node 0 (tandem) reads nothing");
+    fails(&tale(Outcome::Ok, &[Some("a=2"); 3]), &[Check::NoLostConfig], "reads \"a=2\"");
+    let at_one = tale(Outcome::Ok, &[THERE, THERE, None]);
+    fails(&at_one, &[Check::NoLostConfig, Check::EqualReplicas], "node 2 (tandem) reads nothing");
+}
+
+#[test]
+fn a_refused_configuration_is_served_at_the_end_or_for_a_while() {
+    fails(&tale(Outcome::Failed, &[THERE; 3]), &[Check::NoRefusedConfig], "answers \"Failed\" at 31.000 s");
+    let mut for_a_while = tale(Outcome::Failed, &[None; 3]);
+    for_a_while.others.push(read(1, 1, 32, THERE));
+    fails(&for_a_while, &[Check::NoRefusedConfig], "node 1 (tandem) reads \"a=1\" at 32.000 s");
+}
+
+#[test]
+fn a_missing_last_read_is_no_pass() {
+    for (outcome, content, check) in
+        [(Outcome::Ok, THERE, Check::NoLostConfig), (Outcome::Failed, None, Check::NoRefusedConfig)]
+    {
+        let mut tale = tale(outcome, &[content; 2]);
+        tale.others.push(read(1, 2, 32, content));
+        let judgement = judged(&tale);
+        assert_eq!((judgement.verdict, criers(&judgement)), (Verdict::Unknown, vec![check, Check::EqualReplicas]));
+    }
+}
+
+#[test]
+fn a_cluster_that_refuses_every_publish_does_not_pass() {
+    let mut tale = tale(Outcome::Failed, &[None; 3]);
+    tale.others.remove(0);
+    let judgement = judged(&tale);
+    assert_eq!((judgement.verdict, criers(&judgement)), (Verdict::Unknown, vec![Check::NoLostConfig]));
+}

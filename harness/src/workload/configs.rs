@@ -1,0 +1,163 @@
+//! Publishes of configurations. Every publish creates a configuration of its own, so no later one hides its loss.
+//!
+//! | response to a publish | outcome |
+//! |---|---|
+//! | 200 `true` | acknowledged |
+//! | none: a timeout, or the connection broke | indefinite |
+//! | an error with one of the [`UNCERTAIN`] texts | indefinite |
+//! | another 5xx, unless all nodes are Tandem nodes | indefinite: official nodes do not say whether they committed |
+//! | any other response, or no connection | refused |
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use futures::future::join_all;
+use http::Method;
+use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::ring::Server;
+use crate::client::call::Expect;
+use crate::client::{Call, ClientError, NacosClient, Reply};
+use crate::history::{ConfigRead, Event, Outcome, Publish, Recorder};
+
+/// Texts by which a Tandem node says that a change may still be committed.
+const UNCERTAIN: [&str; 2] = ["it is not known whether the change was committed", "the cluster has no leader"];
+
+/// Time limit for the removal of the configurations after a run.
+const CLEAR_LIMIT: Duration = Duration::from_secs(20);
+
+/// The configurations of a run, with a publisher at every node.
+pub(crate) struct Configs {
+    /// Time between two publishes at a node.
+    pub(crate) pace: Duration,
+    pub(crate) servers: Vec<Server>,
+    /// Whether all nodes are Tandem nodes.
+    pub(crate) is_all_tandem: bool,
+    /// Start of every data id.
+    pub(crate) tag: String,
+    pub(crate) recorder: Arc<Recorder>,
+    /// Number of publishes so far.
+    pub(crate) count: AtomicU32,
+}
+
+impl Configs {
+    /// Publishes at every node until `over` is cancelled.
+    pub(crate) async fn run(self: Arc<Self>, over: CancellationToken) {
+        join_all(self.servers.iter().map(|server| self.work(server, &over))).await;
+    }
+
+    async fn work(&self, server: &Server, over: &CancellationToken) {
+        let mut ticks = interval(self.pace);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while over.run_until_cancelled(ticks.tick()).await.is_some() && !over.is_cancelled() {
+            let config = self.count.fetch_add(1, Ordering::Relaxed);
+            // A node may serve a refused configuration now, and lose it before the end.
+            if self.publish(server, config).await == Outcome::Failed {
+                self.read(server, config).await;
+            }
+        }
+    }
+
+    /// Reads every configuration at every node.
+    pub(crate) async fn read_all(&self) {
+        let count = self.count.load(Ordering::Relaxed);
+        let at = async |server| {
+            for config in 0..count {
+                self.read(server, config).await;
+            }
+        };
+        join_all(self.servers.iter().map(at)).await;
+    }
+
+    /// Removes the configurations, as far as the first node does so in time.
+    pub(crate) async fn clear(&self) {
+        let Some((_, client)) = self.servers.first() else { return };
+        let all = async {
+            for config in 0..self.count.load(Ordering::Relaxed) {
+                // A configuration that remains does no harm by itself.
+                let _ = self.send(client, Method::DELETE, config, None).await;
+            }
+        };
+        let _ = timeout(CLEAR_LIMIT, all).await;
+    }
+
+    async fn publish(&self, (node, client): &Server, config: u32) -> Outcome {
+        let content = format!("value={config}");
+        let sent = self.recorder.now();
+        let answer = self.send(client, Method::POST, config, Some(&content)).await;
+        let done = self.recorder.now();
+        let outcome = outcome(&answer, self.is_all_tandem);
+        let response = match answer {
+            Ok(reply) => format!("{} {}", reply.status, String::from_utf8_lossy(&reply.body)),
+            Err(ClientError::Refused { status, body, .. }) => format!("{status} {body}"),
+            Err(error) => error.to_string(),
+        };
+        self.recorder.add(Event::Publish(Publish { config, content, node: *node, sent, done, response, outcome }));
+        outcome
+    }
+
+    async fn read(&self, (node, client): &Server, config: u32) {
+        let sent = self.recorder.now();
+        let content = match self.send(client, Method::GET, config, None).await {
+            Ok(reply) => Some(String::from_utf8_lossy(&reply.body).into_owned()),
+            Err(ClientError::Refused { status: 404, .. }) => None,
+            Err(_) => return,
+        };
+        let done = self.recorder.now();
+        self.recorder.add(Event::ConfigRead(ConfigRead { config, node: *node, sent, done, content }));
+    }
+
+    async fn send(
+        &self,
+        client: &NacosClient,
+        method: Method,
+        config: u32,
+        content: Option<&str>,
+    ) -> Result<Reply, ClientError> {
+        let data_id = format!("{}-config-{config}", self.tag);
+        let mut query = vec![("dataId", data_id.as_str()), ("group", "DEFAULT_GROUP")];
+        query.extend(content.map(|it| ("content", it)));
+        let call = Call { method, expect: Expect::Any, ..Call::get(client.context(), "/v1/cs/configs", &query)? };
+        client.send(&call).await
+    }
+}
+
+fn outcome(answer: &Result<Reply, ClientError>, is_all_tandem: bool) -> Outcome {
+    match answer {
+        Ok(reply) if reply.body == "true" => Outcome::Ok,
+        Err(ClientError::Refused { body, .. }) if UNCERTAIN.iter().any(|it| body.contains(it)) => Outcome::Indefinite,
+        Err(ClientError::Refused { .. }) if is_all_tandem => Outcome::Failed,
+        Err(error) if error.is_indefinite() => Outcome::Indefinite,
+        _ => Outcome::Failed,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_of_tandem_is_a_refusal_unless_it_says_that_the_outcome_is_unknown() {
+        let (address, target) = (String::new, String::new);
+        let ok = |body: &'static str| Ok(Reply { status: 200, body: body.into() });
+        let error = |status, body: &str| {
+            Err(ClientError::Refused { address: address(), target: target(), status, body: body.to_owned() })
+        };
+        let late = ClientError::Timeout { address: address(), target: target(), waited: Duration::ZERO };
+        let unreached = ClientError::Connect { address: address(), reason: String::new() };
+        for (answer, at_tandem, elsewhere) in [
+            (ok("true"), Outcome::Ok, Outcome::Ok),
+            (ok("false"), Outcome::Failed, Outcome::Failed),
+            (error(404, ""), Outcome::Failed, Outcome::Failed),
+            (error(500, "caused: the change is refused"), Outcome::Failed, Outcome::Indefinite),
+            (error(500, "caused: the leader answered something else"), Outcome::Failed, Outcome::Indefinite),
+            (error(500, "caused: the cluster has no leader, or no majority"), Outcome::Indefinite, Outcome::Indefinite),
+            (Err(late), Outcome::Indefinite, Outcome::Indefinite),
+            (Err(unreached), Outcome::Failed, Outcome::Failed),
+        ] {
+            assert_eq!((outcome(&answer, true), outcome(&answer, false)), (at_tandem, elsewhere), "{answer:?}");
+        }
+    }
+}
