@@ -4,7 +4,8 @@
 //! when it is shut down or dropped. If the harness is killed, its guard process does it.
 //!
 //! - [`spec`]: the grammar; [`options`]: launch options; [`launch()`]: starts a cluster from both
-//! - `tandem`, `nacos`, `rnacos`, `docker`: one launcher each; `reference` and `java` serve `nacos`
+//! - `tandem`, `nacos`, `rnacos`, `docker`: one launcher each; `former` serves `tandem`, `reference` and `java` serve
+//!   `nacos`
 //! - `seat`, `ports`, `process`, `ready`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
 
@@ -19,6 +20,7 @@ use tempfile::TempDir;
 
 mod control;
 pub(crate) mod docker;
+mod former;
 mod hang;
 mod interrupt;
 pub(crate) mod java;
@@ -85,6 +87,8 @@ pub struct Cluster {
     guard: Option<Arc<Guard>>,
     /// The network between the nodes, if the cluster has its own.
     fabric: Option<Fabric>,
+    /// The server that upgraded nodes run, once [`Self::prepare_upgrade`] has found it.
+    upgrade: Option<tandem::Tandem>,
 }
 
 /// A member of a running cluster.
@@ -98,6 +102,8 @@ pub struct Node {
     pub launch: String,
     /// Exact name of the program: coordinates and hash, image, or path.
     pub artifact: String,
+    /// Whether the node runs the Tandem server of a former commit, so that it can be upgraded.
+    pub is_former: bool,
     /// `host:port` of the HTTP API.
     pub address: String,
     /// Context path, normally `/nacos`.
@@ -211,6 +217,7 @@ impl Cluster {
             _ports: None,
             guard: None,
             fabric: None,
+            upgrade: None,
         })
     }
 
