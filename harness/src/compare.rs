@@ -310,7 +310,7 @@ impl Runner<'_> {
         }
         let elsewhere = profile.uniform.iter().chain(&profile.mixed).map(Planned::name);
         for name in elsewhere.filter(|name| !plan.iter().any(|it| it.name() == *name)) {
-            self.record.skip(&format!("{name} at {target}"), record::NOT_PLANNED);
+            self.record.skip(&format!("{name} at {target}"), crate::results::NOT_PLANNED);
         }
     }
 

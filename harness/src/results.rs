@@ -15,6 +15,8 @@ pub use fault::{
     Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, TimelineEvent, TimelineSample, unseen_bugs,
 };
 
+/// Reason of a skip that the user chose with the profile.
+pub const NOT_PLANNED: &str = "not in this profile for such a target";
 /// Value of [`Results::schema`] that this version writes and reads.
 pub const SCHEMA: &str = "tandem-results/1";
 

@@ -20,9 +20,6 @@ use crate::report;
 use crate::results::{Conformance, MachineLoad, Outcome, Results, Run, SCHEMA, Skipped, Target};
 use crate::scenario::JudgedRun;
 
-/// Reason of a skip that the user chose with the profile.
-pub const NOT_PLANNED: &str = "not in this profile for such a target";
-
 /// Everything a run has found so far.
 #[derive(Debug)]
 pub struct Record {
@@ -144,7 +141,7 @@ impl Record {
         self.rows.errors_at(target) > 0
             || self.found.windows.iter().any(|it| it.target == target && it.outcome != Outcome::Pass)
             || self.found.faults.iter().any(|it| it.target == target && it.outcome != Outcome::Pass)
-            || self.found.skipped.iter().any(|it| it.what.ends_with(&at) && it.reason != NOT_PLANNED)
+            || self.found.skipped.iter().any(|it| it.what.ends_with(&at) && it.reason != crate::results::NOT_PLANNED)
     }
 
     /// All reasons so far, for an error message.

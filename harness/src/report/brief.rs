@@ -7,7 +7,7 @@ use super::html::headline::subjects;
 use super::score::{self, Score};
 use super::terminal::aligned;
 use super::{format, verdict};
-use crate::results::{Outcome, Results};
+use crate::results::{NOT_PLANNED, Outcome, Results};
 
 /// The most lines of the whole text.
 const LINES_MAX: usize = 25;
@@ -55,9 +55,10 @@ pub fn brief(results: &Results, out: &Path) -> String {
     let failed = failures(results, score.as_ref());
     let nothing = failed.is_empty().then(|| "Failed: nothing".to_owned());
     let warnings = verdict::warnings(results, score.as_ref());
+    let missed = results.skipped.iter().filter(|it| it.reason != NOT_PLANNED);
     let remarks: Vec<String> = (failed.iter().map(|it| format!("Failed: {it}")).chain(nothing))
         .chain(warnings.iter().map(|it| format!("Warning: {it}")))
-        .chain(results.skipped.iter().map(|it| format!("Not measured: {}: {}", it.what, it.reason)))
+        .chain(missed.map(|it| format!("Not measured: {}: {}", it.what, it.reason)))
         .map(|it| format::one_line(&it, WIDTH_MAX))
         .collect();
     // Two lines remain for the number of further remarks, and for the report.
