@@ -63,7 +63,7 @@ macro_rules! driver {
                 let (mut rows, mut columns, mut bytes) = (Vec::new(), None, 0);
                 while let Some(row) = found.try_next().await? {
                     let row = decoded(&row, &mut columns)?;
-                    bytes += row.text_bytes();
+                    bytes += row.values.iter().map(Value::text_bytes).sum::<usize>();
                     if bytes > FOUND_BYTES_MAX {
                         let why = format!("there are more than {} MiB to read; ask for less", FOUND_BYTES_MAX >> 20);
                         return Err(sqlx::Error::InvalidArgument(why));

@@ -87,7 +87,7 @@ impl Refill {
         }
         let mut row = Vec::new();
         for ((name, column), value) in self.columns.iter().zip(values) {
-            let bytes = if let Value::Text(text) = &value { text.len() } else { 0 };
+            let bytes = value.text_bytes();
             match column {
                 Some(_) => row.push(value),
                 None if matches!(value, Value::Null) || value == Value::from("") => {}

@@ -19,6 +19,12 @@ pub enum Value {
     Text(Arc<str>),
 }
 
+impl Value {
+    pub(super) fn text_bytes(&self) -> usize {
+        if let Value::Text(text) = self { text.len() } else { 0 }
+    }
+}
+
 impl From<i64> for Value {
     fn from(value: i64) -> Self {
         Value::Integer(value)
@@ -120,10 +126,6 @@ impl Row {
     /// All values, in the order of the statement.
     pub fn values(&self) -> &[Value] {
         &self.values
-    }
-
-    pub(super) fn text_bytes(&self) -> usize {
-        self.values.iter().map(|value| if let Value::Text(text) = value { text.len() } else { 0 }).sum()
     }
 
     /// Checks the column `content` against the column `md5`, if the row has both.

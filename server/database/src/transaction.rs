@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use super::{DatabaseError, Statement};
+use super::{DatabaseError, Statement, Value};
 
 /// Maximum number of subjects that are kept between two calls of [`Changes::next`]. Beyond it, everything counts as
 /// changed.
@@ -26,6 +26,11 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// Bytes of the texts that it writes.
+    pub fn text_bytes(&self) -> usize {
+        self.statements.iter().flat_map(|statement| &statement.values).map(Value::text_bytes).sum()
+    }
+
     /// Whether all statements only change rows. Statements such as `ATTACH` could write files.
     pub fn is_harmless(&self) -> bool {
         self.statements.iter().all(Statement::changes_rows)

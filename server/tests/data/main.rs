@@ -1,9 +1,19 @@
 //! Persistent data outlives upgrades, bad disks and lost machines. The nodes are processes, as operators run them.
+//!
+//! A program of its own, because these tests keep all processors busy, and others wait for timers.
+
+#![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 mod backup;
 mod damage;
+#[allow(dead_code, reason = "the other test program uses the rest")]
+#[path = "../integration/mariadb.rs"]
+mod mariadb;
 mod mending;
 mod moving;
 mod node;
+#[allow(dead_code, reason = "the other test program uses the rest")]
+#[path = "../integration/process.rs"]
+mod process;
 mod size;
 mod versions;

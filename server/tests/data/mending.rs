@@ -147,6 +147,25 @@ fn a_member_that_differs_reloads_from_the_leader() {
 }
 
 #[test]
+fn running_members_mend_their_files_without_an_operator() {
+    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node {
+        flags: vec!["-Dtandem.check-interval-secs=1".to_owned()],
+        ..Node::new()
+    });
+    start_cluster(&mut nodes);
+    nodes[0].publish("first", "first-AAAA");
+    nodes[1].until_serves("first", "first-AAAA");
+    nodes[1].snapshot();
+    rot(&nodes[1].folder().join("snapshot"), b"first-A", b"first-C");
+    nodes[1].until("the snapshot is made again", |node| repairs(node, "snapshot") == Some(1.0));
+    nodes[2].until_serves("first", "first-AAAA");
+    rot(&nodes[2].folder().join("log"), b"first-A", b"first-C");
+    nodes[2].until("it reloads", |node| repairs(node, "replica") == Some(1.0));
+    nodes.iter().for_each(|node| node.until_serves("first", "first-AAAA"));
+    assert_eq!(repairs(&nodes[0], "replica"), Some(0.0));
+}
+
+#[test]
 fn a_damaged_majority_never_begins_empty() {
     let mut nodes = cluster();
     nodes[0].publish("app", "kept-AAAA");

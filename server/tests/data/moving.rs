@@ -1,7 +1,6 @@
 //! Data gets out of a cluster that has moved, lost its majority, or changed its kind of storage.
 
-use super::node::{Node, cluster, standalone, start_cluster};
-use crate::growth::write_list;
+use super::node::{Node, cluster, list_members, standalone, start_cluster};
 use crate::mariadb::MariaDb;
 use crate::process::ports;
 
@@ -25,8 +24,7 @@ fn a_cluster_moves_to_other_addresses() {
         node.kill();
         [node.port] = ports();
     }
-    let list: String = nodes.iter().map(|node| format!("127.0.0.1:{}\n", node.port)).collect();
-    write_list(nodes[0].home.path(), &list);
+    list_members(&nodes);
     nodes[0].start().until("it says why it is not ready", |node| node.log().contains("tandem-server recover"));
     assert!(nodes[0].log().contains(&format!(":{former}")));
     assert!(nodes[0].tool(&["recover"]).1.contains("stop it first"));

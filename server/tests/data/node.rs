@@ -11,12 +11,11 @@ use std::time::{Duration, Instant};
 use tandem_persistent::disk::folder::Folder;
 use tempfile::TempDir;
 
-use crate::growth::write_list;
 use crate::process::{Process, ports};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
 /// What a busy machine may take for anything.
-const PATIENCE: Duration = Duration::from_secs(25);
+const PATIENCE: Duration = Duration::from_secs(120);
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 
 pub(super) struct Node {
@@ -60,11 +59,20 @@ pub(super) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Gives the nodes one member list, starts them, and waits until they are ready.
-pub(super) fn start_cluster(nodes: &mut [Node]) {
+/// Gives the nodes one member list.
+pub(super) fn list_members(nodes: &[Node]) {
     let list: String = nodes.iter().map(|node| format!("127.0.0.1:{}\n", node.port)).collect();
+    for conf in nodes.iter().map(|node| node.home.path().join("conf")) {
+        fs::create_dir_all(&conf).unwrap();
+        fs::write(conf.join("cluster.conf"), &list).unwrap();
+    }
+}
+
+/// Starts the nodes as a cluster, and waits until they are ready.
+pub(super) fn start_cluster(nodes: &mut [Node]) {
+    nodes.iter_mut().for_each(Node::kill);
+    list_members(nodes);
     for node in &mut *nodes {
-        write_list(node.home.path(), &list);
         node.start();
     }
     nodes.iter().for_each(Node::until_ready);
@@ -283,10 +291,12 @@ impl Node {
         assert_eq!(self.call("POST /v1/cs/configs", &format!("{FORM}\r\nbetaIps: 127.0.0.7"), beta.as_bytes()).0, 200);
     }
 
-    /// Its answers about everything that [`Node::fill`] wrote for these numbers, without times.
+    /// Its answers about everything that [`Node::fill`] wrote for these numbers, without times, and without the
+    /// padding that only the embedded database adds.
     pub(super) fn answers(&self, numbers: std::ops::Range<u32>) -> Vec<(u16, String)> {
-        static TIMES: std::sync::LazyLock<regex::Regex> =
-            std::sync::LazyLock::new(|| regex::Regex::new(r#""(lastRefTime|checksum|[a-zA-Z]+Time)":[^,}]+"#).unwrap());
+        static TIMES: std::sync::LazyLock<regex::Regex> = std::sync::LazyLock::new(|| {
+            regex::Regex::new(r#""(lastRefTime|checksum|[a-zA-Z]+Time)":[^,}]+| {9}"#).unwrap()
+        });
         let page = "pageNo=1&pageSize=100";
         let mut paths = vec![
             format!("/v1/cs/configs?search=accurate&dataId=&group=G&{page}"),

@@ -9,8 +9,8 @@ use super::node::{Node, cluster, standalone};
 use crate::mariadb::MariaDb;
 
 fn takes_10_mib_and_no_more(writer: &Node, readers: &[Node]) {
-    // Of which a form makes three bytes, and JSON two.
-    let (sent, content) = ("%22x".repeat(CONTENT_BYTES_MAX / 2), "\"x".repeat(CONTENT_BYTES_MAX / 2));
+    // A form and JSON both make more of a quotation mark.
+    let [sent, content] = ["%22", "\""].map(|mark| format!("{mark}{}", "x".repeat(63)).repeat(CONTENT_BYTES_MAX / 64));
     writer.publish("large", &sent);
     readers.iter().for_each(|node| node.until("it serves it", |node| node.read("large").1 == content));
     for (sent, status) in [("x".repeat(CONTENT_BYTES_MAX + 1), 500), ("x".repeat(4 * CONTENT_BYTES_MAX), 413)] {

@@ -265,6 +265,7 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
     let mut expected: HashMap<_, _> = OFFICIAL
         .iter()
         .chain(CLOSED_HERE)
+        .chain(&[("GET", "/v1/core/ops/backup", Resource::Named("nacos/admin"), Action::Write)])
         .map(|&(method, path, resource, action)| ((method, path), Guard { resource, action }))
         .collect();
     for route in routes::all() {

@@ -26,6 +26,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("pub-dataId-256", "acknowledged there, but not stored: later lists lack it"),
     ("pub-group-129", "the same"),
     ("pub-group-257", "the same"),
+    ("pub-over-2MiB-form", "stored here, so later lists would have it"),
     ("lp-timeout-30000", "takes half a minute; the time is tested with `config::poll_time`"),
     ("lp-timeout-1000", "takes ten seconds"),
     ("lp-fixed-mismatch", "takes ten seconds"),

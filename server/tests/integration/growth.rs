@@ -247,7 +247,7 @@ fn two_histories_are_refused_in_words_and_none_is_lost() {
     until("a node says what is wrong", || {
         homes.iter().any(|home| {
             let log = std::fs::read_to_string(home.join("log")).unwrap();
-            log.contains("this node has persistent data of its own") && log.contains("remove data/protocol/raft")
+            log.contains("this node has persistent data of its own") && log.contains("move data/protocol/raft")
         })
     });
     let [first, second] = nodes;

@@ -7,7 +7,6 @@ mod command_line;
 mod config;
 mod connection;
 mod container_start;
-mod data;
 mod distro;
 mod durability;
 mod growth;

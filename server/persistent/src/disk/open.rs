@@ -46,7 +46,7 @@ pub(crate) fn open(folder: &Folder) -> Result<(Journal, Archive), StoreError> {
 
     let archive = Archive::open(folder.snapshots())?;
     let needed = stored.snapshot.last_included_index;
-    if needed > 0 && !intact.iter().any(|meta| meta.last_included_index >= needed) {
+    if needed > 0 && !intact.iter().any(|meta| meta.last_included_index > needed || *meta == stored.snapshot) {
         let place = archive.place(needed);
         replay::make_snapshot(&archive, &log, &stored.snapshot).map_err(|error| error.at(&place))?;
         tracing::warn!(path = %place.display(), "a damaged or missing snapshot was made again");

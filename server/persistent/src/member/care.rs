@@ -103,7 +103,7 @@ impl GroupMember {
                 }
             } else if checks.at.elapsed() >= settings.raft.check_interval {
                 let replica = Arc::clone(&self.replica);
-                let _ = spawn_blocking(move || replica.verify_snapshot()).await;
+                let _ = spawn_blocking(move || replica.verify_files()).await;
                 checks.at = Instant::now();
             }
         }

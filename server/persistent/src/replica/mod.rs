@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use tandem_common::telemetry::metrics::{self, Repair};
 use tandem_database::Database;
 use tandem_database::tables::Tables;
-use tandem_raft::core::store::{Applied, ApplyError, Saving, Snapshots as _, StateMachine, Store as _, StoreError};
+use tandem_raft::core::store::{Applied, ApplyError, Saving, StateMachine, Store as _, StoreError};
 use tandem_raft::format::Format;
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
@@ -142,12 +142,15 @@ impl Replica {
         Ok(())
     }
 
+    /// Whether there is a snapshot after this entry. One of the leader takes the entries before it away.
+    fn is_overtaken(&self, index: Index) -> bool {
+        self.archive.indices().is_ok_and(|all| all.last().is_some_and(|newest| *newest > index))
+    }
+
     /// Notes damage that a replay up to `index` has met.
     fn noting(&self, index: Index, result: Result<(), StoreError>) -> Result<(), StoreError> {
-        // A snapshot of the leader takes the entries before it away.
-        let is_overtaken = || self.archive.indices().is_ok_and(|all| all.last().is_some_and(|newest| *newest > index));
         if let Err(StoreError::Damaged(why)) = &result
-            && !is_overtaken()
+            && !self.is_overtaken(index)
         {
             self.lost_history.lock().get_or_insert_with(|| {
                 error!(why, "persistent data is damaged on disk; without other members, make a backup now");
@@ -177,18 +180,22 @@ impl Replica {
         Ok(View { index: state.applied, naming: state.data.all(), database })
     }
 
-    /// Verifies the newest snapshot, which other members may need, and makes it again if it is damaged. Blocks.
-    pub fn verify_snapshot(&self) {
+    /// Verifies what the next start and other members will need: the newest snapshot, which is made again if it is
+    /// damaged, and the log after it. Blocks.
+    pub fn verify_files(&self) {
         let _archiving = self.archiving.lock();
         let Ok(meta) = self.log.load().map(|stored| stored.snapshot) else { return };
-        let index = meta.last_included_index;
-        let is_replaced = self.archive.latest().is_ok_and(|it| it.is_some_and(|it| it.last_included_index > index));
-        if index == 0 || is_replaced || snapshots::intact(&self.archive, index).is_ok() {
-            return;
-        }
-        match self.noting(index, replay::make_snapshot(&self.archive, &self.log, &meta)) {
-            Ok(()) => metrics::repaired(Repair::Snapshot),
-            Err(error) => warn!(%error, "the newest snapshot is not usable"),
+        let (index, applied) = (meta.last_included_index, self.state.lock().applied);
+        let verified = || {
+            if index > 0 && !self.is_overtaken(index) && snapshots::intact(&self.archive, index).is_err() {
+                replay::make_snapshot(&self.archive, &self.log, &meta)?;
+                metrics::repaired(Repair::Snapshot);
+            }
+            self.log.check_files()?;
+            (index + 1..=applied).try_for_each(|index| self.log.entry(index).map(drop))
+        };
+        if let Err(error) = self.noting(index, verified()) {
+            warn!(%error, "the persistent data on disk cannot be verified");
         }
     }
 
@@ -224,7 +231,7 @@ impl Replica {
                 Ok(digest) => *self.digest.lock() = Some(digest),
                 Err(error) => self.database.iter().for_each(|database| database.suspect(format!("{error:#}"))),
             }
-            self.verify_snapshot();
+            self.verify_files();
         }
     }
 }

@@ -180,6 +180,12 @@ impl Writer {
     }
 }
 
+/// Does work on this many bytes. Other tasks, such as heartbeats, go on meanwhile.
+fn apart_if_large<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
+    const LARGE_BYTES: usize = 256 * 1024;
+    if bytes > LARGE_BYTES { tandem_common::tasks::wait(work) } else { work() }
+}
+
 /// The official message, with a legal status. Official nodes answer 40301 (compat/spec/jraft.md §8).
 fn not_committed(reason: Option<write_attempt::Reason>) -> NamingError {
     let text = match reason {

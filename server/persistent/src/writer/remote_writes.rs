@@ -1,11 +1,12 @@
 //! Writes and reads that other members send to this node as the leader (compat/spec/jraft.md §3, §8, §9).
 
+use prost::Message as _;
 use tandem_naming::datum::keys::Key;
 use tandem_naming::datum::record;
 
 use super::service_lock::Record;
 use super::write_attempt::NotApplied;
-use super::{CHANGED_MEANWHILE, EXPECTED, Writer};
+use super::{CHANGED_MEANWHILE, EXPECTED, Writer, apart_if_large};
 use crate::entries::GROUP;
 use crate::messages::{ReadRequest, Response, WriteRequest};
 use crate::state::command::{Command, read_answer, read_keys};
@@ -28,7 +29,7 @@ impl Writer {
         if !self.is_leader(&self.consensus.status()) {
             return no_leader();
         }
-        let command = match Command::of(&request) {
+        let command = match apart_if_large(request.encoded_len(), || Command::of(&request)) {
             Ok(command) => command,
             // Such an entry would stop official members for good.
             Err(skipped) => return failed(skipped.to_string()),

@@ -10,7 +10,7 @@ use tandem_database::{DatabaseError, Journal};
 use tandem_raft::format::ENTRY_BYTES_MAX;
 
 use super::write_attempt::{NOT_LEADER, NotApplied};
-use super::{Forwarded, REFUSED, RETRY, WRITE_TIMEOUT, Writer};
+use super::{Forwarded, REFUSED, RETRY, WRITE_TIMEOUT, Writer, apart_if_large};
 use crate::entries::{self, SMALL_BYTES_MAX};
 use crate::messages::WriteRequest;
 
@@ -27,7 +27,7 @@ impl Journal for Writer {
                      members (spring.datasource.platform=mysql and db.url.0)",
                 ));
             }
-            let request = entries::transaction(&transaction);
+            let request = apart_if_large(transaction.text_bytes(), || entries::transaction(&transaction));
             let (bytes, bytes_max) = (request.encoded_len(), ENTRY_BYTES_MAX);
             if bytes > bytes_max {
                 let why = format!(

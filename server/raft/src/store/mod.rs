@@ -145,6 +145,16 @@ impl Journal {
         Ok((snapshot.last_included_index > 0).then_some(snapshot.configuration))
     }
 
+    /// Checks that nothing has removed the current file, into which entries could still be written without an error.
+    ///
+    /// # Errors
+    /// If something has.
+    pub fn check_files(&self) -> Result<(), StoreError> {
+        let writer = self.writer.lock();
+        let path = segment::path(&self.folder, writer.number());
+        if path.exists() { Ok(()) } else { Err(damaged("the file is missing").at(&path)) }
+    }
+
     /// An entry.
     ///
     /// # Errors

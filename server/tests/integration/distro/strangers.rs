@@ -66,7 +66,8 @@ const FOR_MEMBERS: [(&str, &str); 14] = [
     ("GET", "/v1/cs/communication/configWatchers"),
     ("GET", "/v1/cs/communication/watcherConfigs"),
 ];
-const FOR_OPERATORS: [(&str, &str); 23] = [
+const FOR_OPERATORS: [(&str, &str); 24] = [
+    ("GET", "/v1/core/ops/backup"),
     ("PUT", "/v1/ns/operator/switches"),
     ("PUT", "/v1/ns/ops/switches"),
     ("POST", "/v1/core/cluster/switch/lookup"),

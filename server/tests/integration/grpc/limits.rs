@@ -38,7 +38,12 @@ async fn strangers_to_the_protocol_are_turned_away() {
         let (_, answer) = client.ask(kind, json).await;
         assert_eq!(answer["success"], false, "{kind}");
     }
-    assert!(client.try_ask("ConfigPublishRequest", json!({"content": "x".repeat(11 << 20)})).await.is_err());
+    let publication = |bytes: usize| json!({"dataId": "large", "group": "G", "content": "x".repeat(bytes)});
+    assert_eq!(client.ask("ConfigPublishRequest", publication(10 << 20)).await.1["success"], true);
+    let refusal = client.ask("ConfigPublishRequest", publication((10 << 20) + 1)).await.1;
+    assert!(refusal["message"].as_str().unwrap().contains("10 MiB"), "{refusal}");
+    let refusal = client.try_ask("ConfigPublishRequest", publication(32 << 20)).await.unwrap_err();
+    assert!(format!("{refusal:?}").contains("10 MiB"), "{refusal:?}");
     assert_eq!(client.ask("HealthCheckRequest", json!({})).await.0, "HealthCheckResponse");
 }
 
