@@ -6,6 +6,7 @@
 mod node;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -115,6 +116,11 @@ fn snapshot(node: &Node) -> Result<()> {
     Ok(())
 }
 
+/// Writes out what earlier steps left in memory, so that the next one does not pay for it.
+fn settle() -> Result<()> {
+    Ok(Command::new("sync").status().map(drop)?)
+}
+
 fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'static str, Cost)>> {
     let folder = tempfile::tempdir()?;
     let homes = |name: &str| -> Vec<PathBuf> { (0..3).map(|at| folder.path().join(format!("{name}{at}"))).collect() };
@@ -127,6 +133,7 @@ fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'stati
     fill(&nodes, size)?;
     // The first snapshots take in what the filling left.
     nodes.iter().try_for_each(snapshot)?;
+    settle()?;
     let rest = || {
         std::thread::sleep(Duration::from_secs(5));
         Ok(())
@@ -141,6 +148,7 @@ fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'stati
     report("during a backup", &latencies);
     costs.push(("backup of a running node", cost));
     drop(nodes);
+    settle()?;
     costs.push((
         "backup of a stopped folder",
         embedded.command("backup", &folder.path().join("stopped"), &homes("old")[0], &[])?,
@@ -148,12 +156,14 @@ fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'stati
     homes("old").iter().try_for_each(std::fs::remove_dir_all)?;
 
     if !mysql.is_empty() {
+        settle()?;
         costs.push(("restore to MySQL", on_mysql.command("restore", &file, &homes("mysql")[0], &["--force"])?));
         let nodes = on_mysql.cluster(&homes("mysql"), 26_300)?;
         compare(&nodes, size, before)?;
         let backup = || on_mysql.command("backup", &folder.path().join("of-mysql"), &homes("mysql")[1], &[]);
         costs.push(("backup from MySQL", under_publishes(&nodes[0], &published, backup)?.0));
     }
+    settle()?;
     costs.push(("restore, embedded", embedded.command("restore", &file, &homes("new")[0], &[])?));
     compare(&embedded.cluster(&homes("new"), 26_500)?, size, before)?;
     println!(

@@ -9,12 +9,14 @@
 //! - [`snapshot`]: snapshots on disk
 //! - [`mod@format`]: the version of everything on disk
 //! - [`fuzz`]: fuzz targets for everything that reads foreign bytes
+//! - [`paced`]: large files that must not hold up the log
 //! - [`private`]: files that only the user of this program may read
 
 pub mod core;
 pub mod driver;
 pub mod format;
 pub mod fuzz;
+pub mod paced;
 pub mod private;
 pub mod snapshot;
 pub mod store;

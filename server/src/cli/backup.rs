@@ -12,6 +12,7 @@ use tandem_common::settings::Settings;
 use tandem_persistent::backup::{self, Source};
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
+use tandem_raft::paced;
 use tokio::runtime::Handle;
 
 use super::download::download;
@@ -50,7 +51,10 @@ impl Backup {
         let beside = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let unfinished = tempfile::Builder::new().prefix(".tandem-").tempfile_in(beside);
         let unfinished = unfinished.with_context(|| format!("cannot write into {}", beside.display()))?;
-        let mut out = BufWriter::with_capacity(BUFFER_BYTES, Progress::new(unfinished.as_file(), "writing", None));
+        let mut out = BufWriter::with_capacity(
+            BUFFER_BYTES,
+            Progress::new(paced::Writer::new(unfinished.as_file()), "writing", None),
+        );
 
         let folder = Folder::of_home(&settings.home);
         let running = match from {

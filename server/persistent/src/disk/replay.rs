@@ -2,7 +2,7 @@
 //! working copy of the database lacks. So snapshots, and working copies that were damaged, are made this way.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, BufReader};
 use std::path::Path;
 
 use tandem_database::tables::Tables;
@@ -10,14 +10,13 @@ use tandem_raft::core::store::StoreError;
 use tandem_raft::format::Format;
 use tandem_raft::snapshot::{Archive, Snapshot};
 use tandem_raft::store::Journal;
-use tandem_raft::{Entry, Index, Payload, SnapshotMeta, private};
+use tandem_raft::{Entry, Index, Payload, SnapshotMeta, paced, private};
 
 use super::snapshots::{self, DATABASE_FILE, failed};
 use crate::state::KeyValues;
 use crate::state::command::{Command, Understood};
 
-/// A copy is synced in pieces of this size. One sync at its end would hold up those of the log for as long as it takes.
-const PIECE_BYTES: u64 = 8 * 1024 * 1024;
+const COPY_BYTES: usize = 256 * 1024;
 
 /// The state after an entry.
 #[derive(Debug, Default)]
@@ -103,9 +102,10 @@ pub(crate) fn make_snapshot(archive: &Archive, log: &Journal, meta: &SnapshotMet
 }
 
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    let (from, mut to) = (File::open(from)?, private::create(to)?);
-    while io::copy(&mut (&from).take(PIECE_BYTES), &mut to)? > 0 {
-        to.sync_data()?;
+    let (from, to) = (File::open(from)?, private::create(to)?);
+    let length = from.metadata()?.len();
+    match io::copy(&mut BufReader::with_capacity(COPY_BYTES, from), &mut paced::Writer::new(&to))? {
+        copied if copied == length => Ok(()),
+        _ => Err(io::Error::other("its source was removed meanwhile")),
     }
-    Ok(())
 }

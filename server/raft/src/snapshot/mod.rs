@@ -24,7 +24,7 @@ use self::meta::FilesMeta;
 use crate::core::store::{Chunk, Incoming, Snapshots, StoreError};
 use crate::core::{Index, SnapshotMeta};
 use crate::format::{self, FORMAT, Format};
-use crate::private;
+use crate::{paced, private};
 
 /// Name of the record of files and checksums, on disk and in requests.
 pub const META_FILE: &str = "__raft_snapshot_meta";
@@ -237,8 +237,7 @@ fn missing(path: &Path) -> StoreError {
 }
 
 fn remove(path: &Path) {
-    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-    if let Err(error) = removed
+    if let Err(error) = paced::remove(path)
         && error.kind() != io::ErrorKind::NotFound
     {
         tracing::warn!(path = %path.display(), %error, "a snapshot no longer needed could not be removed");
