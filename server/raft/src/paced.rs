@@ -44,9 +44,9 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
         return fs::remove_dir(path);
     }
     // A second name may be somebody's copy.
-    if found.is_file() && found.nlink() == 1 && found.len() > STEP_BYTES {
+    if found.is_file() && found.nlink() == 1 && found.len() >= STEP_BYTES {
         let file = File::options().write(true).open(path)?;
-        (1..found.len() / STEP_BYTES)
+        (0..found.len() / STEP_BYTES)
             .rev()
             .try_for_each(|steps| file.set_len(steps * STEP_BYTES).and_then(|()| file.sync_all()))?;
     }

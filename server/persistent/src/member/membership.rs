@@ -154,7 +154,6 @@ impl GroupMember {
     /// Why the group of this node's log cannot have a leader among the listed members, if so.
     pub(super) fn stranded(&self, members: &Members) -> Option<String> {
         let (status, listed) = (self.group.status(), listed(members));
-        // A member that still receives the log knows its leader, and only the voters of long ago.
         let voters = status.leader.is_none().then_some(status.configuration)?;
         let gone: Vec<&str> = voters.voters().filter(|it| !listed.contains(it)).map(PeerId::as_str).collect();
         (!gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter))).then(|| {

@@ -239,7 +239,9 @@ impl GroupMember {
     /// well (compat/spec/membership.md §7.3). A node that was standalone waits for a second voter, so that every write
     /// it acknowledges is on two disks. Returns whether the data is here.
     pub async fn catch_up(self: Arc<Self>, members: Arc<Members>, status: Arc<Status>) -> bool {
-        let (mut said, mut said_stranded, begun) = (false, false, Instant::now());
+        let (mut said, begun) = (false, Instant::now());
+        // A member that starts without a log learns of former voters first, while it receives the log.
+        let mut may_be_stranded = !self.group.status().configuration.peers.is_empty();
         loop {
             match self.group.read().await {
                 Ok(_) if self.is_alone(&members) => {
@@ -259,9 +261,10 @@ impl GroupMember {
                 tracing::error!(why, "this node left the group; persistent data is not served");
                 return false;
             }
-            if let Some(why) = self.stranded(&members).filter(|_| !said_stranded && begun.elapsed() >= CATCH_UP_QUIET) {
+            if let Some(why) = self.stranded(&members).filter(|_| may_be_stranded && begun.elapsed() >= CATCH_UP_QUIET)
+            {
                 tracing::error!("{why}");
-                said_stranded = true;
+                may_be_stranded = false;
             }
             tokio::time::sleep(CATCH_UP).await;
         }

@@ -37,12 +37,14 @@ use self::state::State;
 use super::core::store::{Change, Store, StoreError, Stored};
 use super::core::{Configuration, Entry, Index, Payload, Term};
 use super::format::FORMAT;
-use super::private;
+use super::{paced, private};
 
 /// Size from which on a new file is started.
 const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
 /// Name of the log file of old development versions.
 const FORMER: &str = "log.redb";
+/// Extension of the files that are being removed.
+const OBSOLETE: &str = "obsolete";
 /// Name of the file whose lock keeps other processes away.
 const LOCK: &str = "lock";
 
@@ -196,13 +198,20 @@ impl Journal {
     /// Removes the oldest files, as long as they contain no needed entries. No file in between may be missing.
     fn remove_old(&self, current: u64) {
         let mut held = self.held.lock();
-        let needed = held.state.oldest_segment().unwrap_or(current).min(current);
+        let (needed, before) = (held.state.oldest_segment().unwrap_or(current).min(current), held.files.len());
         while let Some(oldest) = held.files.first_entry().filter(|oldest| *oldest.key() < needed) {
-            if let Err(error) = fs::remove_file(segment::path(&self.folder, *oldest.key())) {
+            let path = segment::path(&self.folder, *oldest.key());
+            if let Err(error) = fs::rename(&path, path.with_extension(OBSOLETE)) {
                 tracing::debug!(%error, number = oldest.key(), "a file of the raft log that is not needed stays");
-                return;
+                break;
             }
             oldest.remove();
+        }
+        if held.files.len() < before {
+            // Writes must not wait for that. What a stop leaves goes with the next ones.
+            let obsolete = fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path());
+            let obsolete: Vec<_> = obsolete.filter(|path| path.extension().is_some_and(|it| it == OBSOLETE)).collect();
+            thread::spawn(move || obsolete.iter().for_each(|path| drop(paced::remove(path))));
         }
     }
 }
