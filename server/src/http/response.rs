@@ -42,7 +42,7 @@ pub struct Response {
 }
 
 /// An answer that comes later. The lock only lets several threads refer to it.
-pub struct Later(Mutex<BoxFuture<'static, Response>>);
+pub struct Later(Box<Mutex<BoxFuture<'static, Response>>>);
 
 impl fmt::Debug for Later {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -70,7 +70,7 @@ impl Response {
 
     /// An answer that comes later.
     pub fn later(answer: impl Future<Output = Response> + Send + 'static) -> Self {
-        Response { status: 200, later: Some(Later(Mutex::new(Box::pin(answer)))), ..Response::default() }
+        Response { status: 200, later: Some(Later(Box::new(Mutex::new(Box::pin(answer))))), ..Response::default() }
     }
 
     /// The real answer, with the headers that were added meanwhile.
