@@ -59,7 +59,7 @@ impl Remains {
             files: BTreeMap::new(),
             lock,
         };
-        let mut end = (0, 0);
+        let mut newest = (0, Vec::new());
         for number in numbers {
             let path = segment::path(folder, number);
             let bytes = fs::read(&path).map_err(unreadable)?;
@@ -67,12 +67,26 @@ impl Remains {
                 remains.take(number, at, body).map_err(|error| error.at(&path))?;
             }
             remains.files.insert(number, File::open(&path).map_err(unreadable)?);
-            end = (number, bytes.len() as u64);
+            newest = (number, bytes);
         }
-        if let Some(reach) = Reach::read(folder).filter(|reach| end <= (reach.segment, reach.end)) {
-            (remains.last, remains.is_end_known) = (reach.last, true);
+        if let Some(reach) = Reach::read(folder) {
+            remains.find_end(reach, newest.0, &newest.1)?;
         }
         Ok(remains)
+    }
+
+    /// The end is known if no frame after the note is damaged. A kill between a write and its note leaves such frames.
+    fn find_end(&mut self, reach: Reach, newest: u64, bytes: &[u8]) -> Result<(), StoreError> {
+        if (newest, bytes.len() as u64) <= (reach.segment, reach.end) {
+            (self.last, self.is_end_known) = (reach.last, true);
+        } else if newest == reach.segment {
+            let end = segment::read_from(newest, bytes, reach.end, |_, _| Ok(()))?;
+            if end == bytes.len() as u64 || segment::is_cut_off(newest, bytes, end) {
+                (self.last, self.is_end_known) = (reach.last, true);
+                segment::read_from(newest, bytes, reach.end, |at, body| self.take(newest, at, body))?;
+            }
+        }
+        Ok(())
     }
 
     fn take(&mut self, segment: u64, at: u64, body: &[u8]) -> Result<(), StoreError> {

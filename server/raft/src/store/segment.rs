@@ -155,9 +155,18 @@ fn frame(number: u64, bytes: &[u8], at: u64) -> Option<(u64, &[u8])> {
 pub(super) fn read(
     number: u64,
     bytes: &[u8],
+    take: impl FnMut(u64, &[u8]) -> Result<(), StoreError>,
+) -> Result<u64, StoreError> {
+    read_from(number, bytes, 0, take)
+}
+
+/// As [`read`], from the frame at this position on.
+pub(super) fn read_from(
+    number: u64,
+    bytes: &[u8],
+    mut at: u64,
     mut take: impl FnMut(u64, &[u8]) -> Result<(), StoreError>,
 ) -> Result<u64, StoreError> {
-    let mut at = 0;
     while let Some((begins, body)) = frame(number, bytes, at) {
         take(begins, body)?;
         at = begins + body.len() as u64;

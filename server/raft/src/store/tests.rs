@@ -279,6 +279,27 @@ fn a_journal_that_lost_its_end_is_no_crash() {
 }
 
 #[test]
+fn the_end_of_a_damaged_journal_is_known_after_a_kill_before_the_note() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Journal::open(folder.path()).unwrap();
+    let append = |index, data| store.write(&[Change::Append(vec![entry(index, 1, data)])]).unwrap();
+    append(1, "first");
+    let note = std::fs::read(reach::path(folder.path())).unwrap();
+    append(2, "second");
+    drop(store);
+    std::fs::write(reach::path(folder.path()), note).unwrap();
+    let path = segment::path(folder.path(), 1);
+    let whole = std::fs::read(&path).unwrap();
+    for (damaged, expected) in [("first", (2, true)), ("second", (1, false))] {
+        let mut bytes = whole.clone();
+        bytes[whole.windows(damaged.len()).position(|it| it == damaged.as_bytes()).unwrap()] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        let remains = remains::Remains::read(folder.path()).unwrap();
+        assert_eq!((remains.last, remains.is_end_known), expected, "{damaged}");
+    }
+}
+
+#[test]
 fn a_journal_of_a_newer_format_is_refused_as_such() {
     let mut newer = State::default().encode();
     // The last byte of the number, after the kind and the length of its record.
