@@ -8,6 +8,8 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use tandem_common::settings::Endpoint;
 
+use crate::http::https::OWN_AGENT;
+
 /// This path answers 200 while the node serves clients.
 const PATH: &str = "/v1/console/health/readiness";
 
@@ -24,8 +26,10 @@ pub fn ask(endpoint: &Endpoint) -> anyhow::Result<()> {
         TcpStream::connect_timeout(&address, TIMEOUT).with_context(|| format!("nothing listens at {address}"))?;
     stream.set_read_timeout(Some(TIMEOUT)).and_then(|()| stream.set_write_timeout(Some(TIMEOUT)))?;
     let path = &endpoint.context_path;
+    // With this agent a port with TLS takes plain text from its own host.
+    let headers = format!("Host: {address}\r\nUser-Agent: {OWN_AGENT}\r\nConnection: close");
     (&stream)
-        .write_all(format!("GET {path}{PATH} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").as_bytes())
+        .write_all(format!("GET {path}{PATH} HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes())
         .with_context(|| format!("{address} does not accept a request"))?;
     let mut line = String::new();
     BufReader::new(&stream).read_line(&mut line).with_context(|| format!("{address} does not answer"))?;

@@ -7,7 +7,9 @@
 //! - [`grpc`]: the protocol of clients from 2.0 on
 //! - [`large_requests`]: which requests wait for each other
 //! - [`console`]: namespaces, and the static files of an official console
-//! - [`cli`]: the command line, and the commands for backups and damaged folders
+//! - [`home`], [`reload`]: data from earlier runs; settings that change while the node runs
+//! - `tls`: what TLS has in common on both ports
+//! - [`cli`]: the command line, and the commands for settings, moves, backups and damaged folders
 //! - [`cli_probe`]: the health check of containers
 //! - `fuzz`: fuzz targets; compiled only for them and for tests
 
@@ -17,6 +19,9 @@ pub mod console;
 #[cfg(any(test, fuzzing))]
 pub mod fuzz;
 pub mod grpc;
+pub mod home;
 pub mod http;
 pub mod large_requests;
 pub mod node;
+pub mod reload;
+mod tls;

@@ -24,11 +24,13 @@ use tandem_common::settings::flags::Flags;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
 use tandem_server::cli::Cli;
-use tandem_server::cli_probe;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
+use tandem_server::http::https::Https;
 use tandem_server::http::server;
 use tandem_server::node::Node;
+use tandem_server::reload::Watch;
+use tandem_server::{cli_probe, home};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -81,15 +83,17 @@ fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::R
 
 fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
     apply_malloc_settings();
-    let settings = Settings::load(flags, environment)?;
+    let watch = Watch::begin(flags, environment)?;
+    let mut settings = watch.sources().settings()?;
     logs::start(&settings.log);
+    home::settle(&mut settings)?;
     logs::notes(&settings.notes);
     if settings.prometheus {
         metrics::start();
     }
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
-    runtime.block_on(run(settings))
+    runtime.block_on(run(settings, watch))
 }
 
 /// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
@@ -121,8 +125,9 @@ fn raise_open_files() {
     }
 }
 
-async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
+async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
     let tls = settings.tls.as_ref().map(Tls::load).transpose()?;
+    let https = settings.https.as_ref().map(Https::load).transpose()?;
     let listener = listen(settings.listen, settings.port, "server.port")?;
     let grpc_port = settings.grpc_port();
     let grpc_listener = grpc_port.map(|port| {
@@ -131,6 +136,7 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     });
     let grpc_listener = grpc_listener.transpose()?;
     let node = Node::new(settings);
+    node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
     let stopping = CancellationToken::new();
     let (stop, signalled) = (stopping.clone(), tokio::spawn(signal).map(drop).shared());
@@ -138,7 +144,12 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     tokio::spawn(either.map(move |_| stop.cancel()));
     // The port is open from the start, because members that start together ask each other before any of them is ready.
     // The status keeps clients out until then.
-    let serving = tokio::spawn(server::serve(listener, Arc::clone(&node), stopping.clone().cancelled_owned()));
+    let serving = tokio::spawn(server::serve_with(
+        listener,
+        https,
+        Arc::clone(&node),
+        Box::pin(stopping.clone().cancelled_owned()),
+    ));
     let serving_grpc = grpc_listener.map(|listener| {
         tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), stopping.clone().cancelled_owned()))
     });
@@ -150,6 +161,8 @@ async fn run(settings: Settings) -> anyhow::Result<ExitCode> {
             address = node.settings.address(),
             grpc_port,
             mode = if node.settings.standalone { "standalone" } else { "cluster" },
+            storage = node.settings.storage.kind(),
+            authentication = node.settings.auth.scope(),
             home = %node.settings.home.display(),
             "serving"
         );

@@ -1,6 +1,7 @@
 //! Connects the parts of a node. Only this module knows all of them.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use tandem_common::limits::Budgets;
 use tandem_common::peers::client::PeerClient;
 use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::Settings;
+use tandem_common::settings::auth::Access;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::metrics;
@@ -52,6 +54,8 @@ const SWITCHES_PERIOD: Duration = Duration::from_secs(1);
 pub struct Node {
     /// Settings of the operator.
     pub settings: Settings,
+    /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
+    logins: [AtomicBool; 2],
     /// Services and instances.
     pub registry: Arc<Registry>,
     /// Passes writes to persistent data to the consensus group.
@@ -123,6 +127,7 @@ impl Node {
             Arc::clone(&switches),
         );
         Arc::new(Node {
+            logins: [settings.auth.is_enabled.into(), settings.auth.is_admin_enabled.into()],
             registry,
             consistency: Arc::new(Consistency::default()),
             switches,
@@ -249,6 +254,27 @@ impl Node {
         self.auth.get().ok_or_else(|| DatabaseError::Failed("the users are not read yet".to_owned()))
     }
 
+    /// Whether all callers must log in.
+    pub fn needs_login(&self) -> bool {
+        self.logins[0].load(Ordering::Relaxed)
+    }
+
+    /// Whether callers must log in at least for the APIs of operators.
+    pub fn needs_operator_login(&self) -> bool {
+        self.logins.iter().any(|is_on| is_on.load(Ordering::Relaxed))
+    }
+
+    /// Applies changed settings of authentication.
+    pub async fn reconfigure(&self, access: &Access) {
+        self.distro.client().set_identities(&access.identities());
+        self.callers.set_identities(access.identities());
+        self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
+        self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
+        if let Some(auth) = self.auth.get() {
+            auth.reconfigure(&access.auth).await;
+        }
+    }
+
     /// A client or member at this address, as it shares in the [`Budgets`].
     pub fn asker(&self, address: IpAddr) -> Asker {
         let is_this_host = address == Ipv4Addr::LOCALHOST || address == Ipv6Addr::LOCALHOST;
@@ -260,6 +286,11 @@ impl Node {
         let has_configs = self.configs.get().is_some() || !self.serves_configs();
         let has_parts = has_configs && self.auth.get().is_some();
         self.status.current().serves_clients() && has_parts && !self.tasks.has_failed() && !self.is_behind()
+    }
+
+    /// Whether its database server does not answer. Clients are still served from memory.
+    pub fn lacks_database(&self) -> bool {
+        self.settings.function_mode.is_none() && self.database.get().is_some_and(|database| database.is_unreachable())
     }
 
     /// Whether this node has stopped applying the changes of persistent data.

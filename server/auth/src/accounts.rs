@@ -62,7 +62,7 @@ type ByName = HashMap<Arc<str>, Arc<Account>>;
 pub struct Accounts {
     database: Arc<Database>,
     /// `None` when every question goes to the database (`nacos.core.auth.caching.enabled=false`).
-    known: Option<RwLock<ByName>>,
+    known: RwLock<Option<ByName>>,
 }
 
 impl Accounts {
@@ -71,11 +71,15 @@ impl Accounts {
     /// # Errors
     /// When the database does not answer.
     pub async fn open(database: Arc<Database>, is_cached: bool) -> Result<Self, DatabaseError> {
-        let known = match is_cached {
-            true => Some(RwLock::new(read(&database, None).await?)),
-            false => None,
-        };
-        Ok(Accounts { database, known })
+        let accounts = Accounts { database, known: RwLock::default() };
+        accounts.set_cached(is_cached).await.map(|()| accounts)
+    }
+
+    /// Begins or ends to keep them in memory.
+    pub(crate) async fn set_cached(&self, is_cached: bool) -> Result<(), DatabaseError> {
+        let known = if is_cached { Some(read(&self.database, None).await?) } else { None };
+        *self.known.write() = known;
+        Ok(())
     }
 
     /// A user, if there is one of this name.
@@ -83,18 +87,21 @@ impl Accounts {
     /// # Errors
     /// When the database is asked and does not answer.
     pub async fn get(&self, name: &str) -> Result<Option<Arc<Account>>, DatabaseError> {
-        match &self.known {
-            Some(known) => Ok(known.read().get(name).cloned()),
-            None => Ok(read(&self.database, Some(name)).await?.remove(name)),
+        if let Some(known) = &*self.known.read() {
+            return Ok(known.get(name).cloned());
         }
+        Ok(read(&self.database, Some(name)).await?.remove(name))
     }
 
     /// Reads them again. Failure leaves the old ones in place.
     pub async fn reload(&self) {
-        let Some(known) = &self.known else { return };
-        match read(&self.database, None).await {
-            Ok(read) => *known.write() = read,
-            Err(error) => warn!(%error, "users and permissions cannot be read: those of the last time count"),
+        if self.known.read().is_none() {
+            return;
+        }
+        match (read(&self.database, None).await, &mut *self.known.write()) {
+            (Ok(read), Some(known)) => *known = read,
+            (Ok(_), None) => {}
+            (Err(error), _) => warn!(%error, "users and permissions cannot be read: those of the last time count"),
         }
     }
 

@@ -16,15 +16,18 @@ pub mod token;
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use accounts::{Account, Accounts};
+use accounts::{ADMIN, Account, Accounts};
 use manage::ManageError;
+use parking_lot::RwLock;
 use passwords::{DEFAULT_HASH, Passwords};
 use resource::Action;
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
 use tandem_common::settings::Settings;
+use tandem_common::settings::auth::AuthSettings;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_database::{Database, DatabaseError, sql};
@@ -122,9 +125,9 @@ pub struct Auth {
     database: Arc<Database>,
     accounts: Arc<Accounts>,
     passwords: Passwords,
-    tokens: Tokens,
-    /// `nacos.core.auth.enabled`.
-    is_enabled: bool,
+    tokens: RwLock<Tokens>,
+    /// Whether any caller must log in.
+    is_enabled: AtomicBool,
     warning: Seldom,
 }
 
@@ -141,17 +144,35 @@ impl Auth {
             database,
             accounts,
             passwords: Passwords::new(settings.limits.password_hashes),
-            tokens: Tokens::new(own.key.clone(), own.valid_seconds),
-            is_enabled: own.is_enabled,
+            tokens: Tokens::new(own.key.clone(), own.valid_seconds).into(),
+            is_enabled: (own.is_enabled || own.is_admin_enabled).into(),
             warning: Seldom::every(WARNING_PERIOD),
         });
         if let Some(password) = own.first_password.clone() {
             tasks.spawn("first password", Arc::clone(&auth).replace_default_password(password));
+        } else if (own.is_enabled || own.is_admin_enabled) && !auth.has_users().await? {
+            warn!(
+                "the database has no user, so nobody can log in: set tandem.auth.password to create the user {DEFAULT_USER}"
+            );
         }
         Ok(auth)
     }
 
-    /// Replaces the default password by the operator's. Retries, because the database may not take writes yet.
+    /// Applies changed settings.
+    pub async fn reconfigure(&self, settings: &AuthSettings) {
+        *self.tokens.write() = Tokens::new(settings.key.clone(), settings.valid_seconds);
+        self.is_enabled.store(settings.is_enabled || settings.is_admin_enabled, Ordering::Relaxed);
+        if let Err(error) = self.accounts.set_cached(settings.is_cached).await {
+            warn!(%error, "users and permissions cannot be read: nacos.core.auth.caching.enabled stays as it was");
+        }
+    }
+
+    /// From Nacos 2.4 on, the official schema brings no user.
+    async fn has_users(&self) -> Result<bool, DatabaseError> {
+        Ok(!self.database.is_shared() || !self.database.query(sql("SELECT 1 FROM users LIMIT 1")).await?.is_empty())
+    }
+
+    /// Replaces the default password by the operator's, or creates the first user with it. Retries, because the database may not take writes yet.
     async fn replace_default_password(self: Arc<Self>, password: String) {
         while let Err(error) = self.try_to_replace(&password).await {
             debug!(%error, "the default password is not replaced yet");
@@ -162,13 +183,24 @@ impl Auth {
     async fn try_to_replace(&self, password: &str) -> Result<(), ManageError> {
         let found = sql("SELECT username FROM users WHERE username = ? AND password = ?");
         let found = found.bind(DEFAULT_USER).bind(DEFAULT_HASH);
-        if self.database.query(found).await?.is_empty() {
+        let has_users = self.has_users().await?;
+        if has_users && self.database.query(found).await?.is_empty() {
             return Ok(());
         }
         let this_host = Asker { address: Ipv4Addr::LOCALHOST.into(), is_member: true };
         let hash = self.passwords.hash(password, this_host).await?;
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
-        self.database.write(vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)]).await?;
+        let statements = match has_users {
+            true => vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)],
+            false => vec![
+                sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)")
+                    .bind(DEFAULT_USER)
+                    .bind(hash),
+                sql("DELETE FROM roles WHERE username = ?").bind(DEFAULT_USER),
+                sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(DEFAULT_USER).bind(ADMIN),
+            ],
+        };
+        self.database.write(statements).await?;
         self.accounts.reload().await;
         Ok(())
     }
@@ -179,7 +211,7 @@ impl Auth {
     /// Any [`Denied`] but those about permissions.
     pub async fn identify(&self, credentials: Credentials<'_>) -> Result<User, Denied> {
         if let Some(token) = credentials.token {
-            let name = self.tokens.user(token, now_ms())?;
+            let name = self.tokens.read().user(token, now_ms())?;
             // A removed user has no permission left, although the token is still valid.
             let account = self.accounts.get(&name).await?.unwrap_or_default();
             return Ok(User { name, token: Some(token.to_owned()), account });
@@ -189,7 +221,10 @@ impl Auth {
         let hash = account.as_ref().map(|account| &*account.password);
         let is_right = self.passwords.is_right(name, hash, password, credentials.asker).await?;
         let account = account.filter(|_| is_right).ok_or(Denied::UnknownUser)?;
-        if self.is_enabled && !credentials.is_operator && (name, password) == (DEFAULT_USER, DEFAULT_USER) {
+        if self.is_enabled.load(Ordering::Relaxed)
+            && !credentials.is_operator
+            && (name, password) == (DEFAULT_USER, DEFAULT_USER)
+        {
             if self.warning.is_due() {
                 warn!(
                     address = %credentials.asker.address,
@@ -204,8 +239,8 @@ impl Auth {
 
     /// A token for a user, and how many seconds a new one is valid. A token is no way to get a later one.
     pub fn token(&self, user: &User) -> (String, i64) {
-        let token = user.token.clone().unwrap_or_else(|| self.tokens.sign(&user.name, now_ms()));
-        (token, self.tokens.valid_seconds)
+        let tokens = self.tokens.read();
+        (user.token.clone().unwrap_or_else(|| tokens.sign(&user.name, now_ms())), tokens.valid_seconds)
     }
 }
 

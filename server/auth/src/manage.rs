@@ -121,8 +121,8 @@ impl Auth {
             return Err(taken());
         }
         let hash = self.passwords.hash(password, asker).await?;
-        let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, ?)");
-        match self.change(insert.bind(name).bind(hash).bind(true)).await {
+        let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)");
+        match self.change(insert.bind(name).bind(hash)).await {
             Err(DatabaseError::Duplicate(_)) => Err(taken()),
             done => Ok(done?),
         }
@@ -133,7 +133,11 @@ impl Auth {
     /// # Errors
     /// An administrator stays.
     pub async fn delete_user(&self, name: &str) -> Result<(), ManageError> {
-        if self.accounts.get(name).await?.is_some_and(|account| account.is_admin) {
+        // The database decides, because MySQL ignores the case of names when it deletes.
+        let admin = sql(
+            "SELECT role FROM roles JOIN users ON users.username = roles.username WHERE users.username = ? AND role = ?",
+        );
+        if !self.database.query(admin.bind(name).bind(ADMIN)).await?.is_empty() {
             return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
         }
         Ok(self.change(sql("DELETE FROM users WHERE username = ?").bind(name)).await?)
@@ -159,7 +163,7 @@ impl Auth {
         if !self.user_exists(user).await? {
             return Err(ManageError::Illegal(format!("user '{user}' not found!")));
         }
-        if role == ADMIN {
+        if role.trim_end().eq_ignore_ascii_case(ADMIN) {
             return Err(ManageError::Illegal(format!("role '{ADMIN}' is not permitted to create!")));
         }
         let insert = sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user);
@@ -244,6 +248,13 @@ impl Auth {
         let select = |what: &str| {
             sql(format!("SELECT {what} FROM {table}{condition}")).bind_all(narrowed.map(|(_, value)| value))
         };
-        Ok(self.database.page(select("count(*) AS total"), select(columns), page, size, read).await?)
+        // The order of the other databases is that of official nodes.
+        let order = match table {
+            _ if !self.database.layout().is_postgres => "",
+            "permissions" => " ORDER BY role, resource, action",
+            "roles" => " ORDER BY username, role",
+            _ => " ORDER BY username",
+        };
+        Ok(self.database.page(select("count(*) AS total"), select(columns).and(order), page, size, read).await?)
     }
 }

@@ -16,7 +16,7 @@ use super::Denied;
 const COST: u32 = 10;
 /// Hash of the password `nacos` in the official schema. Passwords of unknown users are compared with it, so that
 /// response times do not reveal which users exist.
-pub const DEFAULT_HASH: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+pub const DEFAULT_HASH: &str = tandem_database::tables::FIRST_PASSWORD;
 
 /// Hashes and compares passwords, without letting logins take all processors.
 #[derive(Debug)]

@@ -1,5 +1,6 @@
 //! JSON Web Tokens as official nodes issue them: signed with HS256, with a user name and an expiry time
-//! (compat/spec/config-auth-console.md §5.2). Every node with the same key accepts them.
+//! (compat/spec/config-auth-console.md §5.2). Every node with the same key accepts them, and those that later versions
+//! sign with HS384 or HS512.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -62,12 +63,10 @@ impl Tokens {
     fn claims(&self, token: &str) -> Option<Claims> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
-        // Any other algorithm is refused, above all `none`.
         let header: Header = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header).ok()?).ok()?;
-        if header.alg != "HS256" {
+        if !self.key.has_signed(&header.alg, signed, &URL_SAFE_NO_PAD.decode(signature).ok()?) {
             return None;
         }
-        self.mac(signed).verify_slice(&URL_SAFE_NO_PAD.decode(signature).ok()?).ok()?;
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()
     }
 
@@ -96,6 +95,26 @@ mod tests {
         assert_eq!(tokens().sign("nacos", ENDS - 18_000_000), OFFICIAL);
         assert_eq!(tokens().user(OFFICIAL, ENDS), Ok("nacos".to_owned()));
         assert_eq!(tokens().user(OFFICIAL, ENDS + 1), Err(Denied::TokenExpired));
+    }
+
+    #[test]
+    fn tokens_of_later_versions_outlive_a_move() {
+        use hmac::KeyInit as _;
+        let secret = [7; 64];
+        let signed = |alg: &str| {
+            [format!(r#"{{"alg":"{alg}"}}"#), r#"{"sub":"zoe","exp":9}"#.to_owned()]
+                .map(|it| URL_SAFE_NO_PAD.encode(it))
+                .join(".")
+        };
+        let by_384 = Hmac::<sha2::Sha384>::new_from_slice(&secret).unwrap().chain_update(signed("HS384")).finalize();
+        let by_512 = Hmac::<sha2::Sha512>::new_from_slice(&secret).unwrap().chain_update(signed("HS512")).finalize();
+        let tokens = Tokens::new(SigningKey::parse(&URL_SAFE_NO_PAD.encode(secret)).unwrap(), 1);
+        for (alg, signature) in [("HS384", by_384.into_bytes().to_vec()), ("HS512", by_512.into_bytes().to_vec())] {
+            assert_eq!(
+                tokens.user(&format!("{}.{}", signed(alg), URL_SAFE_NO_PAD.encode(signature)), 0),
+                Ok("zoe".to_owned())
+            );
+        }
     }
 
     #[test]

@@ -48,7 +48,7 @@ const PROPERTY: &str = "tandem.peer.trusted";
 pub struct Callers {
     members: Arc<Members>,
     trusted: Trusted,
-    identities: Vec<(String, String)>,
+    identities: RwLock<Vec<(String, String)>>,
     /// Addresses of the host names in the member list.
     resolved: RwLock<HashMap<String, Vec<IpAddr>>>,
     /// The gateway of this host, see [`Self::is_translated`].
@@ -60,17 +60,20 @@ pub struct Callers {
 impl Callers {
     /// Recognises these members.
     pub fn new(members: Arc<Members>, settings: &Settings) -> Self {
-        let (name, value) = PUBLISHED_IDENTITY;
-        let is_secret = |known: &(String, String)| !known.0.eq_ignore_ascii_case(name) || known.1 != value;
         Callers {
             members,
             trusted: settings.members.trusted.clone(),
-            identities: settings.identities().into_iter().filter(is_secret).collect(),
+            identities: secret(settings.identities()).into(),
             resolved: RwLock::default(),
             gateway: RwLock::default(),
             warning: Seldom::every(WARNING_PERIOD),
             questions: Arc::new(Semaphore::new(QUESTIONS_MAX)),
         }
+    }
+
+    /// Replaces the headers by which members are known.
+    pub fn set_identities(&self, identities: Vec<(String, String)>) {
+        *self.identities.write() = secret(identities);
     }
 
     /// Whether an address is a member's, this host's or a trusted one.
@@ -103,7 +106,7 @@ impl Callers {
     pub fn has_identity<'a>(&self, header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
         let is_sent =
             |(name, value): &(String, String)| header(name).is_some_and(|sent| is_equal(sent, value.as_bytes()));
-        self.identities.iter().any(is_sent)
+        self.identities.read().iter().any(is_sent)
     }
 
     /// Logs that a caller was refused and which property would admit it, at most every 30 s.
@@ -162,6 +165,13 @@ impl Callers {
             self.resolve().await;
         }
     }
+}
+
+/// The identities that not everybody knows.
+fn secret(identities: Vec<(String, String)>) -> Vec<(String, String)> {
+    let (name, value) = PUBLISHED_IDENTITY;
+    let is_secret = |known: &(String, String)| !known.0.eq_ignore_ascii_case(name) || known.1 != value;
+    identities.into_iter().filter(is_secret).collect()
 }
 
 /// The address of a host in the member list, unless the host is a name.

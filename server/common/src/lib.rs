@@ -8,6 +8,7 @@
 //! - [`tasks`]: background work
 //! - [`telemetry`]: log and metrics
 //! - [`clock`]: the clock for timestamps
+//! - [`yaml`], [`key_files`]: read YAML; read certificates and keys
 //! - [`java`]: behaviour of Java that is visible on the wire
 //! - `simulation`, [`flaw`]: several nodes in one process, and bugs that tests plant; only with the feature
 //!   `simulation`
@@ -16,6 +17,7 @@ pub mod budget;
 pub mod clock;
 pub mod flaw;
 pub mod java;
+pub mod key_files;
 pub mod limits;
 pub mod listener;
 pub mod peers;
@@ -24,3 +26,4 @@ pub mod settings;
 pub mod simulation;
 pub mod tasks;
 pub mod telemetry;
+pub mod yaml;

@@ -45,8 +45,12 @@ impl Cache {
     #[cfg(test)]
     pub(super) fn with_steering(data_id: &str, content: &str) -> Self {
         let cache = Cache::new(1000);
-        let release =
-            super::releases::Release { md5: "".into(), content: Some(content.to_owned().into()), modified_ms: 0 };
+        let release = super::releases::Release {
+            md5: "".into(),
+            content: Some(content.to_owned().into()),
+            modified_ms: 0,
+            data_key: None,
+        };
         let item = Item { formal: Some(release), ..Item::default() };
         cache.put(&ConfigKey::new(data_id, STEERING_GROUP, ""), item);
         cache
@@ -95,7 +99,12 @@ mod tests {
     use crate::releases::{Release, md5};
 
     pub(crate) fn release(content: &str) -> Release {
-        Release { md5: md5(content.as_bytes()).into(), content: Some(content.to_owned().into()), modified_ms: 0 }
+        Release {
+            md5: md5(content.as_bytes()).into(),
+            content: Some(content.to_owned().into()),
+            modified_ms: 0,
+            data_key: None,
+        }
     }
 
     fn item(formal: &str) -> Item {

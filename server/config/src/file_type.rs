@@ -5,7 +5,7 @@ pub const DEFAULT: &str = "text";
 
 /// The type that is stored for what a client names: the default for anything but an exact name.
 pub fn published(named: Option<&str>) -> &str {
-    const KNOWN: [&str; 7] = ["properties", "xml", "json", "text", "html", "yaml", "unset"];
+    const KNOWN: [&str; 8] = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
     named.filter(|name| KNOWN.contains(name)).unwrap_or(DEFAULT)
 }
 

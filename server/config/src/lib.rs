@@ -213,6 +213,7 @@ impl Configs {
     /// This node changed the database: other members are told, and listeners of this node hear of it before the client
     /// does.
     async fn changed(self: &Arc<Self>, key: &ConfigKey, kind: &Kind, now_ms: i64) {
+        let key = &self.store.normal(key);
         if let Some(notices) = &self.notices {
             notices.tell(key, kind, now_ms);
         }

@@ -32,7 +32,7 @@ pub struct Publication {
 
 impl Publication {
     fn check(&self) -> Result<(), ConfigError> {
-        let Formal { content, app_name, config_tags, desc, usage, effect, schema, .. } = &self.formal;
+        let Formal { content, app_name, config_tags, desc, usage, effect, schema, data_key, .. } = &self.formal;
         validate::tenant(&self.tenant)?;
         validate::names(&self.data_id, &self.group)?;
         validate::content(content)?;
@@ -42,6 +42,7 @@ impl Publication {
         validate::note("use", usage.as_deref(), 32)?;
         validate::note("effect", effect.as_deref(), 32)?;
         validate::note("schema", schema.as_deref(), 32_768)?;
+        validate::data_key(data_key.as_deref())?;
         // The official tables hold no more.
         validate::note("appName", app_name.as_deref(), 128)?;
         validate::note("betaIps", Some(&self.beta_ips), 1024)
@@ -68,7 +69,7 @@ impl Configs {
             return Err(ConfigError::Refused(format!("dataId:{data_id} is aggr")));
         }
         // Blanks around a data id are allowed and mean nothing: members drop them when they tell each other.
-        let key = ConfigKey::new(java::trim(data_id), group, java::trim(tenant));
+        let key = self.store.normal(&ConfigKey::new(java::trim(data_id), group, java::trim(tenant)));
         let kind = match publication.special() {
             None => {
                 match &publication.replaces {
@@ -84,8 +85,7 @@ impl Configs {
                 return Err(ConfigError::Refused("casMd5 works for releases to all clients only".to_owned()));
             }
             Some(special) => {
-                let app_name = formal.app_name.as_deref().unwrap_or_default();
-                self.store.publish_special(&key, &special, &formal.content, app_name, source).await?;
+                self.store.publish_release(&key, &special, formal, source).await?;
                 special.kind()
             }
         };

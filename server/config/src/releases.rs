@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use md5::{Digest as _, Md5};
+pub use tandem_database::statement::md5;
 
 use super::notices::Kind;
 
@@ -34,6 +34,8 @@ pub struct Release {
     pub content: Option<Bytes>,
     /// When it was published, ms since the epoch.
     pub modified_ms: i64,
+    /// `encryptedDataKey`, if a client has encrypted the content.
+    pub data_key: Option<Arc<str>>,
 }
 
 /// All versions of one configuration.
@@ -73,11 +75,6 @@ pub fn version(name: &str, md5: &str) -> String {
     format!("{name}: {md5}")
 }
 
-/// Lower-case MD5 of a text.
-pub fn md5(text: &[u8]) -> String {
-    Md5::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 impl Item {
     /// Whether no version is left.
     pub fn is_empty(&self) -> bool {
@@ -90,6 +87,12 @@ impl Item {
         let beta = self.beta.iter().map(|(release, _)| version(BETA, &release.md5));
         let tags = self.tags.iter().map(|(tag, release)| version(&of_tag(tag), &release.md5));
         formal.chain(beta).chain(tags).collect()
+    }
+
+    /// When its newest version was published.
+    pub(super) fn modified_ms(&self) -> Option<i64> {
+        let beta = self.beta.iter().map(|(release, _)| release);
+        self.formal.iter().chain(beta).chain(self.tags.values()).map(|release| release.modified_ms).max()
     }
 
     /// The version that a reader gets (compat/spec/config-auth-console.md §2.2).

@@ -2,7 +2,7 @@
 //!
 //! With an embedded database every change comes through the consensus log, which names it.
 //!
-//! Nodes that share a MySQL server notify each other of changes. A node may die between its write and its notices.
+//! Nodes that share a database server notify each other of changes. A node may die between its write and its notices.
 //! Official nodes then serve the old content for hours (alibaba/nacos#4906). This node also reads the latest entries of
 //! the history, where every write of a formal version leaves one. Beta and tag releases leave none: a comparison of all
 //! checksums finds them.
@@ -21,6 +21,8 @@ use tracing::debug;
 
 use super::Configs;
 use super::key::ConfigKey;
+use super::releases::Item;
+use super::store::Stamps;
 
 /// Time between two looks at the history.
 const LOOK: Duration = Duration::from_secs(1);
@@ -81,12 +83,24 @@ impl Configs {
     /// # Errors
     /// Those of the database.
     pub async fn compare(&self) -> Result<(), DatabaseError> {
-        let mut stored = self.store.versions().await?;
+        self.read_again(|stamps, item| !stamps.are_those_of(item)).await
+    }
+
+    /// Reads everything again, also contents that were edited by SQL without a new sum or time.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn reload(&self) -> Result<(), DatabaseError> {
+        self.read_again(|_, _| true).await
+    }
+
+    async fn read_again(&self, is_due: fn(&Stamps, &Item) -> bool) -> Result<(), DatabaseError> {
+        let mut stored = self.store.stamps().await?;
         for key in self.cache.keys() {
             stored.entry(key).or_default();
         }
-        let held = |key: &ConfigKey| self.cache.get(key).map(|item| item.versions()).unwrap_or_default();
-        let differing = stored.into_iter().filter(|(key, versions)| held(key) != *versions);
+        let differing =
+            stored.into_iter().filter(|(key, stamps)| is_due(stamps, &self.cache.get(key).unwrap_or_default()));
         let differing: Vec<_> = differing.map(|(key, _)| key).collect();
         for keys in differing.chunks(READ_AT_ONCE) {
             try_join_all(keys.iter().map(|key| self.refresh(key))).await?;
@@ -133,12 +147,20 @@ impl Configs {
         let from = last - OVERLAP;
         seen.retain(|entry| *entry > from);
         let entries = self.store.changed_after(from, ENTRIES_MAX).await?;
-        let mut latest = last;
+        let latest = match entries.last() {
+            Some((entry, _)) => *entry,
+            None => self.store.last_change().await?,
+        };
+        if latest < last {
+            // The database was restored, or is a replica that lagged: it gives the lost numbers again.
+            self.compare().await?;
+            seen.clear();
+        }
         for (entry, key) in entries {
-            if seen.insert(entry) {
+            if !seen.contains(&entry) {
                 self.refresh(&key).await?;
+                seen.insert(entry);
             }
-            latest = latest.max(entry);
         }
         Ok(latest)
     }

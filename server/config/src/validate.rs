@@ -103,6 +103,17 @@ pub fn config_tags(tags: &str) -> Result<(), ConfigError> {
     Ok(())
 }
 
+/// The key of an encrypted content. Some encoders break its Base64 into lines.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn data_key(key: Option<&str>) -> Result<(), ConfigError> {
+    match key.is_some_and(|key| !key.bytes().all(|byte| byte.is_ascii_graphic() || b" \r\n".contains(&byte))) {
+        true => refused("invalid encryptedDataKey : it must be ASCII"),
+        false => note("encryptedDataKey", key, 1024),
+    }
+}
+
 /// A text of which only the length matters, such as the description.
 ///
 /// # Errors

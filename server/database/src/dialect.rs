@@ -1,9 +1,11 @@
-//! `FROM_MILLIS` and `TO_MILLIS` in the words of each kind of database.
+//! A statement in the words of each kind of database, above all `FROM_MILLIS` and `TO_MILLIS`.
 //!
 //! MySQL converts between the epoch and its `datetime` by the time zone of the connection, which is that of official
 //! nodes (compat/spec/config-auth-console.md §4.1). SQLite holds the milliseconds themselves.
 
 use std::borrow::Cow;
+
+use super::statement::{Statement, Value};
 
 const FUNCTIONS: [&str; 2] = ["FROM_MILLIS(", "TO_MILLIS("];
 
@@ -15,6 +17,20 @@ pub(super) fn sqlite(text: &str) -> Cow<'_, str> {
 /// The text for MySQL.
 pub(super) fn mysql(text: &str) -> Cow<'_, str> {
     rewritten(text, [("FROM_UNIXTIME(", " DIV 1000)"), ("CAST(UNIX_TIMESTAMP(", ") * 1000 AS SIGNED)")])
+}
+
+/// The text for PostgreSQL, which takes the values other than `NULL` as numbered parameters. A bound `NULL` would need
+/// the type of its column.
+pub(super) fn postgres(statement: &Statement) -> String {
+    let around = [("to_timestamp(", " / 1000.0)"), ("CAST(EXTRACT(EPOCH FROM ", ") * 1000 AS bigint)")];
+    let text = rewritten(&statement.text, around).replace('`', "\"").replace("INSTR(", "STRPOS(");
+    let (mut parts, mut number) = (text.split('?'), 0);
+    let mut numbered = parts.next().unwrap_or_default().to_owned();
+    for (part, value) in parts.zip(&statement.values) {
+        number += usize::from(*value != Value::Null);
+        numbered += &if *value == Value::Null { format!("NULL{part}") } else { format!("${number}{part}") };
+    }
+    numbered
 }
 
 /// Puts a pair of texts around the argument of each function. Arguments have no parentheses.
@@ -40,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_written_and_read_in_both_dialects() {
+    fn times_are_written_and_read_in_every_dialect() {
         let text = "UPDATE t SET a = FROM_MILLIS(?), b = FROM_MILLIS(?) WHERE TO_MILLIS(a) > ?";
         assert_eq!(sqlite(text), "UPDATE t SET a = (?), b = (?) WHERE (a) > ?");
         assert_eq!(
@@ -49,5 +65,11 @@ mod tests {
              WHERE CAST(UNIX_TIMESTAMP(a) * 1000 AS SIGNED) > ?"
         );
         assert!(matches!(mysql("SELECT 1"), Cow::Borrowed(_)));
+        let statement = crate::sql(text).bind(None::<i64>).bind(1).bind(2);
+        assert_eq!(
+            postgres(&statement),
+            "UPDATE t SET a = to_timestamp(NULL / 1000.0), b = to_timestamp($1 / 1000.0) \
+             WHERE CAST(EXTRACT(EPOCH FROM a) * 1000 AS bigint) > $2"
+        );
     }
 }

@@ -173,7 +173,7 @@ impl Embedded {
     pub(super) async fn query(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
         let file = self.current().await.map_err(|error| DatabaseError::Failed(format!("{error:#}")))?;
         file.check()?;
-        let rows = drivers::sqlite::query(&file.readers, statement).await.inspect_err(|error| file.note(error));
+        let rows = drivers::query(&file.readers, statement).await.inspect_err(|error| file.note(error));
         file.check()?;
         let rows = rows?;
         rows.iter().try_for_each(Row::check_content).inspect_err(|wrong| self.suspect(wrong.to_string()))?;

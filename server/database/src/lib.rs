@@ -1,5 +1,5 @@
 //! The SQL database behind configuration, namespaces, users and permissions: an embedded SQLite that the consensus log
-//! fills, or a MySQL or MariaDB server with the official schema that official nodes may share.
+//! fills, or a MySQL, MariaDB or PostgreSQL server with an official schema, which official nodes may share.
 //!
 //! # How to use it
 //! ```ignore
@@ -14,30 +14,32 @@
 //! ```
 //! A row that exists already is [`DatabaseError::Duplicate`], as long as the table has a unique key.
 //!
-//! The same text must run on both kinds. Besides standard SQL there are two functions for the columns `gmt_create` and
+//! The same text must run on every kind. Besides standard SQL there are two functions for the columns `gmt_create` and
 //! `gmt_modified` of type `datetime`: `FROM_MILLIS(?)` writes and `TO_MILLIS(gmt_modified)` reads milliseconds since
 //! the epoch. MySQL keeps whole seconds.
 //!
-//! A write must not depend on what this node read before: without a MySQL server all nodes execute it in the order of
+//! A write must not depend on what this node read before: without a database server all nodes execute it in the order of
 //! the consensus log ([`Journal`]), so that all have the same. Random values and times are bound, never made by SQL.
 //!
 //! # Layout
 //! - [`statement`]: statements, values and rows
 //! - [`transaction`]: what stands in the log
 //! - [`page`]: lists by pages
-//! - `dialect`: the two functions in the words of each kind
-//! - `drivers`: runs statements through `sqlx`
+//! - [`layout`]: what differs between the schemas of Nacos 1.4 to 3.x
+//! - `dialect`: the text of a statement for each kind
 //! - [`tables`], [`refill`]: read and replace whole tables
 //! - `embedded`: the working copy of the embedded database, with its `seal`
-//! - `sqlite`, `mysql`: opening, and the schema
+//! - `sqlite`, `drivers`: open a SQLite file; run statements on it
+//! - [`servers`]: chooses a database server, and connects to it
 
 mod dialect;
 mod drivers;
 mod embedded;
-mod mysql;
+pub mod layout;
 pub mod page;
 pub mod refill;
 mod seal;
+pub mod servers;
 mod sqlite;
 pub mod statement;
 pub mod tables;
@@ -58,12 +60,14 @@ use tandem_common::tasks::Tasks;
 use tokio::time::timeout;
 
 use self::embedded::Embedded;
+use self::layout::Layout;
+use self::servers::Servers;
 pub use self::sqlite::check_schema;
 pub use self::statement::{Row, Statement, Value, sql};
 use self::tables::Tables;
 use self::transaction::{Changed, Changes, Outcome, Transaction};
 
-/// How long a question or a transaction may take.
+/// How long a query or a transaction of the embedded database may take.
 const TIME_MAX: Duration = Duration::from_secs(10);
 /// Attempts at a transaction that loses against others at the server.
 const ATTEMPTS: u32 = 20;
@@ -98,6 +102,7 @@ pub trait Journal: Send + Sync {
 /// An open database.
 pub struct Database {
     pool: Pool,
+    layout: Layout,
     /// Weak, because the journal's state machine holds this database.
     journal: OnceLock<Weak<dyn Journal>>,
     changes: Changes,
@@ -105,39 +110,47 @@ pub struct Database {
 
 enum Pool {
     Embedded(Embedded),
-    MySql(Arc<mysql::Servers>),
+    Shared(Arc<Servers>),
 }
 
 impl fmt::Debug for Database {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = if self.is_shared() { "mysql" } else { "embedded" };
+        let kind = if self.is_shared() { "shared" } else { "embedded" };
         formatter.debug_struct("Database").field("kind", &kind).finish_non_exhaustive()
     }
 }
 
 impl Database {
-    /// Opens the database that the settings name, and creates the tables that it lacks. An embedded one is empty until
+    /// Opens the database that the settings name, and creates the tables if it is empty. An embedded one is empty until
     /// [`Database::load`].
     ///
     /// # Errors
     /// One sentence, when it cannot be used.
     pub fn open<'a>(settings: &'a Settings, tasks: &'a Tasks) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
         Box::pin(async {
-            let pool = match &settings.storage {
-                StorageSettings::Embedded => Pool::Embedded(Embedded::open(settings.database_folder())?),
-                StorageSettings::MySql(servers) => {
-                    let servers = Arc::new(mysql::Servers::connect(servers).await?);
+            let (pool, layout) = match &settings.storage {
+                StorageSettings::Embedded => {
+                    (Pool::Embedded(Embedded::open(settings.database_folder())?), Layout::EMBEDDED)
+                }
+                storage => {
+                    let (servers, layout) = Servers::connect(storage).await?;
+                    let servers = Arc::new(servers);
                     tasks.keep("choice of the database", Arc::clone(&servers).keep_choosing());
-                    Pool::MySql(servers)
+                    (Pool::Shared(servers), layout.with_compatibility(settings.is_namespace_compatible))
                 }
             };
-            Ok(Arc::new(Database { pool, journal: OnceLock::new(), changes: Changes::default() }))
+            Ok(Arc::new(Database { pool, layout, journal: OnceLock::new(), changes: Changes::default() }))
         })
+    }
+
+    /// The shape of its tables.
+    pub fn layout(&self) -> &Layout {
+        &self.layout
     }
 
     /// Whether it is a server that other nodes use as well.
     pub fn is_shared(&self) -> bool {
-        matches!(self.pool, Pool::MySql(_))
+        matches!(self.pool, Pool::Shared(_))
     }
 
     /// Whether it is an embedded database to which nothing was ever written.
@@ -156,12 +169,12 @@ impl Database {
     /// # Errors
     /// When the database does not answer.
     pub fn query(&self, statement: Statement) -> BoxFuture<'_, Result<Vec<Row>, DatabaseError>> {
-        Box::pin(within(async move {
+        Box::pin(async move {
             match &self.pool {
-                Pool::Embedded(embedded) => embedded.query(&statement).await,
-                Pool::MySql(servers) => Ok(drivers::mysql::query(&servers.current(), &statement).await?),
+                Pool::Embedded(embedded) => within(embedded.query(&statement)).await,
+                Pool::Shared(servers) => servers.current().query(&statement).await,
             }
-        }))
+        })
     }
 
     /// Executes all statements or none. Returns how many rows each one matched.
@@ -190,15 +203,11 @@ impl Database {
         Box::pin(async {
             let servers = match &self.pool {
                 Pool::Embedded(embedded) => return within(embedded.write(statements)).await,
-                Pool::MySql(servers) => servers,
+                Pool::Shared(servers) => servers,
             };
             let mut attempt = 0;
             loop {
-                let done = within(async {
-                    let begun = servers.current().begin().await?;
-                    Ok(drivers::mysql::commit(begun, statements).await?)
-                })
-                .await;
+                let done = servers.current().commit(statements).await;
                 attempt += 1;
                 match done {
                     Err(DatabaseError::Conflict(_)) if attempt < ATTEMPTS => {
@@ -261,7 +270,7 @@ impl Database {
     pub fn view(&self) -> anyhow::Result<Tables> {
         match &self.pool {
             Pool::Embedded(embedded) => embedded.view(),
-            Pool::MySql(servers) => Tables::of_pool(servers),
+            Pool::Shared(servers) => Tables::of_pool(servers.current()),
         }
     }
 
@@ -269,7 +278,7 @@ impl Database {
     pub fn damage(&self) -> Option<String> {
         match &self.pool {
             Pool::Embedded(embedded) => embedded.damage(),
-            Pool::MySql(_) => None,
+            Pool::Shared(_) => None,
         }
     }
 
@@ -283,7 +292,7 @@ impl Database {
     fn embedded(&self) -> anyhow::Result<&Embedded> {
         match &self.pool {
             Pool::Embedded(embedded) => Ok(embedded),
-            Pool::MySql(_) => anyhow::bail!("a MySQL server has no log"),
+            Pool::Shared(_) => anyhow::bail!("a database server has no log"),
         }
     }
 
@@ -296,8 +305,13 @@ impl Database {
     pub fn trouble(&self) -> Option<String> {
         match &self.pool {
             Pool::Embedded(_) => None,
-            Pool::MySql(servers) => servers.trouble(),
+            Pool::Shared(servers) => servers.trouble().map(|trouble| trouble.why),
         }
+    }
+
+    /// Whether it is a server that cannot even be read at the moment.
+    pub fn is_unreachable(&self) -> bool {
+        matches!(&self.pool, Pool::Shared(servers) if servers.trouble().is_some_and(|it| it.is_unreachable))
     }
 }
 

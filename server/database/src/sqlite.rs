@@ -15,7 +15,7 @@ use super::{DatabaseError, drivers};
 
 /// `PRAGMA user_version` counts how many of these a file has had. Only add to the end, together with a new data format,
 /// and keep the statements of older logs valid. Files of format 2 have the tables of the first one, and version 0.
-const MIGRATIONS: [&str; 1] = [include_str!("schema/sqlite.sql")];
+const MIGRATIONS: [&str; 2] = [include_str!("schema/sqlite.sql"), include_str!("schema/sqlite-2.sql")];
 
 /// How to open a file. None is ever synced by SQLite: the log is what is durable.
 pub(super) fn options(path: &Path, journal: SqliteJournalMode) -> SqliteConnectOptions {
@@ -75,7 +75,7 @@ pub(super) async fn apply(connection: &mut SqliteConnection, statements: &[State
     /// `SQLITE_ERROR`, `SQLITE_TOOBIG`, `SQLITE_CONSTRAINT`, `SQLITE_MISMATCH` and `SQLITE_RANGE`. The first depends on
     /// the schema alone, and a node stops before an entry that is newer than its schema.
     const REFUSALS: [u32; 5] = [1, 18, 19, 20, 25];
-    match drivers::sqlite::commit(connection.begin().await?, statements).await {
+    match drivers::commit(connection.begin().await?, statements).await {
         Ok(matched) => Ok(Ok(matched)),
         Err(error) if code(&error).is_some_and(|code| REFUSALS.contains(&code)) => Ok(Err(DatabaseError::from(error))),
         Err(error) => Err(error),

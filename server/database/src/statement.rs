@@ -8,6 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use super::DatabaseError;
 
+/// Maximum size of the texts in the result of one query, bytes.
+const FOUND_BYTES_MAX: usize = 64 << 20;
+/// Longer statements are prepared anew each time: those with long lists differ each time.
+const KEPT_BYTES_MAX: usize = 2 << 10;
+
 /// A value of a column or of a placeholder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
@@ -103,6 +108,10 @@ impl Statement {
         self
     }
 
+    pub(super) fn is_kept(&self) -> bool {
+        self.text.len() <= KEPT_BYTES_MAX
+    }
+
     /// Whether it is one statement that adds, changes or removes rows.
     pub(super) fn changes_rows(&self) -> bool {
         let begins = |word: &&str| self.text.starts_with(*word);
@@ -117,8 +126,27 @@ pub struct Row {
     pub(super) values: Vec<Value>,
 }
 
-/// The sum of a content, as the column `md5` has it.
-pub(super) fn md5(content: &str) -> String {
+/// The rows of one query.
+#[derive(Default)]
+pub(super) struct Found {
+    pub(super) rows: Vec<Row>,
+    bytes: usize,
+}
+
+impl Found {
+    /// Adds a row, unless the rows get too large.
+    pub(super) fn add(&mut self, row: Row) -> Result<(), String> {
+        self.bytes += row.values.iter().map(Value::text_bytes).sum::<usize>();
+        self.rows.push(row);
+        match self.bytes {
+            ..=FOUND_BYTES_MAX => Ok(()),
+            _ => Err(format!("there are more than {} MiB to read; ask for less", FOUND_BYTES_MAX >> 20)),
+        }
+    }
+}
+
+/// The sum of a content, as the column `md5` has it: 32 digits in lower case.
+pub fn md5(content: &[u8]) -> String {
     Md5::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -138,7 +166,7 @@ impl Row {
             if let Some(Value::Text(text)) = self.values.get(at) { Some(&**text) } else { None }
         };
         match (text("content"), text("md5")) {
-            (Some(content), Some(sum)) if md5(content) != sum => {
+            (Some(content), Some(sum)) if md5(content.as_bytes()) != sum => {
                 let name = text("data_id").unwrap_or_default();
                 Err(DatabaseError::Failed(format!("a stored content of {name:?} is damaged: its MD5 is not {sum:?}")))
             }

@@ -1,22 +1,24 @@
 //! Whole tables, on a connection of their own: for snapshots, backups and comparisons. Everything here blocks. With a
-//! MySQL server it must run on a blocking thread of the runtime.
+//! database server it must run on a blocking thread of the runtime.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::executor::block_on;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode};
-use sqlx::{ConnectOptions as _, Connection as _, MySqlConnection, SqliteConnection};
-use tandem_common::settings::storage::MySqlServer;
+use sqlx::{ConnectOptions as _, Connection as _, SqliteConnection};
+use tandem_common::settings::storage::StorageSettings;
 use twox_hash::XxHash3_64;
 
-use super::mysql::Servers;
+use super::servers::connection::{self, Failure};
+use super::servers::{Servers, pool::Pool};
 use super::statement::{Row, Statement, Value, sql};
 use super::transaction::Transaction;
 use super::{DatabaseError, drivers, sqlite};
 
-/// The official tables. An embedded database lacks the last one.
-pub const NAMES: [&str; 12] = [
+/// The official tables. An embedded database lacks the last two.
+pub const NAMES: [&str; 13] = [
     "tenant_info",
     "users",
     "roles",
@@ -29,7 +31,23 @@ pub const NAMES: [&str; 12] = [
     "group_capacity",
     "tenant_capacity",
     "config_info_aggr",
+    "config_info_gray",
 ];
+/// The hash of the password `nacos`, which the official schemas give the first user.
+pub const FIRST_PASSWORD: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+/// How long a server may take for one statement on a whole table.
+const SILENCE_MAX: Duration = Duration::from_secs(600);
+
+/// Finds a row in a table that the schema did not bring.
+pub(crate) fn own_rows(table: &str) -> Statement {
+    let any = sql(format!("SELECT 1 FROM {table}"));
+    let any = match table {
+        "users" => any.and(" WHERE username <> 'nacos' OR password <> ?").bind(FIRST_PASSWORD),
+        "roles" => any.and(" WHERE username <> 'nacos' OR role <> 'ROLE_ADMIN'"),
+        _ => any,
+    };
+    any.and(" LIMIT 1")
+}
 
 /// Fails if the file behind a connection was damaged meanwhile.
 type Check = Box<dyn Fn() -> Result<(), DatabaseError> + Send>;
@@ -42,7 +60,7 @@ pub struct Tables {
 
 enum Connection {
     Sqlite(SqliteConnection),
-    MySql(Box<MySqlConnection>),
+    Server(Box<connection::Connection>),
 }
 
 /// A column of a table.
@@ -52,6 +70,8 @@ pub struct Column {
     pub name: String,
     /// Whether it is a `datetime`, which is read and written as milliseconds since the epoch.
     pub is_time: bool,
+    /// Whether it is a `boolean` of PostgreSQL, which is read and written as a number.
+    pub is_boolean: bool,
 }
 
 impl Tables {
@@ -65,21 +85,25 @@ impl Tables {
         Ok(Tables { connection: Connection::Sqlite(connection), check: None })
     }
 
-    /// The tables in the first of these servers that takes writes, as they are now. Missing ones are created.
+    /// The tables in the first server of the settings that takes writes, as they are now. An empty database gets them.
     ///
     /// # Errors
     /// If none can be used.
-    pub fn of_servers(servers: &[MySqlServer]) -> anyhow::Result<Self> {
-        Tables::of_pool(&block_on(Servers::connect(servers))?)
+    pub fn of_servers(storage: &StorageSettings) -> anyhow::Result<Self> {
+        Tables::of_pool(block_on(Servers::connect(storage))?.0.current())
     }
 
-    pub(super) fn of_pool(servers: &Servers) -> anyhow::Result<Self> {
-        let mut connection = block_on(servers.current().acquire())?.detach();
-        // A value that does not fit is an error, and a slow reader no reason to hang up.
-        let begin = "SET SESSION sql_mode = 'STRICT_ALL_TABLES', net_write_timeout = 600; \
-            SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; START TRANSACTION WITH CONSISTENT SNAPSHOT";
-        block_on(sqlx::raw_sql(begin).execute(&mut connection))?;
-        Ok(Tables { connection: Connection::MySql(Box::new(connection)), check: None })
+    pub(super) fn of_pool(pool: &Pool) -> anyhow::Result<Self> {
+        let mut connection = connection::Connection { silence: SILENCE_MAX, ..block_on(pool.connect())? };
+        // A slow reader is no reason to hang up.
+        block_on(connection.run(match connection.is_postgres() {
+            true => "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM users",
+            false => {
+                "SET SESSION net_write_timeout = 600; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
+                      START TRANSACTION WITH CONSISTENT SNAPSHOT"
+            }
+        }))?;
+        Ok(Tables { connection: Connection::Server(Box::new(connection)), check: None })
     }
 
     pub(super) fn of_working_copy(options: &SqliteConnectOptions, check: Check) -> anyhow::Result<Self> {
@@ -89,9 +113,14 @@ impl Tables {
         Ok(Tables { connection: Connection::Sqlite(connection), check: Some(check) })
     }
 
-    /// Whether they are in a MySQL server.
+    /// Whether they are in a database server.
     pub fn is_shared(&self) -> bool {
-        matches!(self.connection, Connection::MySql(_))
+        matches!(self.connection, Connection::Server(_))
+    }
+
+    /// Whether that server is PostgreSQL.
+    pub fn is_postgres(&self) -> bool {
+        matches!(&self.connection, Connection::Server(connection) if connection.is_postgres())
     }
 
     /// Executes a transaction of the log, with the outcome that it had on every node.
@@ -99,7 +128,7 @@ impl Tables {
     /// # Errors
     /// If the file cannot be written.
     pub fn apply(&mut self, transaction: &Transaction) -> anyhow::Result<()> {
-        let Connection::Sqlite(connection) = &mut self.connection else { bail!("a MySQL server has no log") };
+        let Connection::Sqlite(connection) = &mut self.connection else { bail!("a database server has no log") };
         Ok(block_on(sqlite::apply(connection, &transaction.statements)).map(drop)?)
     }
 
@@ -109,8 +138,12 @@ impl Tables {
         take: &mut dyn FnMut(Row) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         match &mut self.connection {
-            Connection::Sqlite(connection) => drivers::sqlite::each(connection, statement, take)?,
-            Connection::MySql(connection) => drivers::mysql::each(connection, statement, take)?,
+            Connection::Sqlite(connection) => drivers::each(connection, statement, take)?,
+            Connection::Server(connection) => {
+                block_on(
+                    connection.each(statement, |row| take(row).map_err(|why| Failure::Broken(format!("{why:#}")))),
+                )?;
+            }
         }
         Ok(self.check.as_ref().map_or(Ok(()), |check| check())?)
     }
@@ -141,7 +174,11 @@ impl Tables {
     pub fn columns(&mut self, table: &'static str) -> anyhow::Result<Vec<Column>> {
         let text = match self.connection {
             Connection::Sqlite(_) => "SELECT name, type AS kind FROM pragma_table_info(?) ORDER BY cid",
-            Connection::MySql(_) => {
+            _ if self.is_postgres() => {
+                "SELECT column_name::text AS name, udt_name::text AS kind FROM information_schema.columns \
+                 WHERE table_schema = current_schema() AND table_name = ? ORDER BY ordinal_position"
+            }
+            Connection::Server(_) => {
                 "SELECT column_name AS name, data_type AS kind FROM information_schema.columns \
                  WHERE table_schema = DATABASE() AND table_name = ? ORDER BY ordinal_position"
             }
@@ -150,7 +187,9 @@ impl Tables {
         self.each(&sql(text).bind(table), &mut |row| {
             let name = row.text("name")?.to_string();
             ensure!(name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'), "{table} has a column {name:?}");
-            columns.push(Column { name, is_time: matches!(&*row.text("kind")?, "datetime" | "timestamp") });
+            let kind = row.text("kind")?;
+            let is_time = matches!(&*kind, "datetime" | "timestamp" | "timestamptz");
+            columns.push(Column { name, is_time, is_boolean: &*kind == "bool" });
             Ok(())
         })?;
         Ok(columns)
@@ -166,7 +205,7 @@ impl Tables {
         columns: &[Column],
         take: &mut dyn FnMut(Row) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let selected = |Column { name, is_time }: &Column| match is_time {
+        let selected = |Column { name, is_time, .. }: &Column| match is_time {
             true => format!("TO_MILLIS(`{name}`) AS `{name}`"),
             false => format!("`{name}`"),
         };
@@ -203,10 +242,10 @@ impl Tables {
 
     /// Runs statements without values and without rows.
     pub(super) fn run(&mut self, text: &'static str) -> anyhow::Result<()> {
-        Ok(match &mut self.connection {
-            Connection::Sqlite(connection) => block_on(sqlx::raw_sql(text).execute(connection)).map(drop),
-            Connection::MySql(connection) => block_on(sqlx::raw_sql(text).execute(&mut **connection)).map(drop),
-        }?)
+        match &mut self.connection {
+            Connection::Sqlite(connection) => Ok(block_on(sqlx::raw_sql(text).execute(connection)).map(drop)?),
+            Connection::Server(connection) => Ok(block_on(connection.run(text))?),
+        }
     }
 
     /// Closes a file of [`Tables::of_file`]. One that is empty by a quarter or more is made smaller.
@@ -224,7 +263,7 @@ impl Tables {
         }
         match self.connection {
             Connection::Sqlite(connection) => Ok(block_on(connection.close())?),
-            Connection::MySql(connection) => Ok(block_on(connection.close())?),
+            Connection::Server(_) => Ok(()),
         }
     }
 }

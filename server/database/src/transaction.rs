@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
+use super::layout::DATA_KEY;
 use super::{DatabaseError, Statement, Value};
 
 /// Maximum number of subjects that are kept between two calls of [`Changes::next`]. Beyond it, everything counts as
@@ -29,6 +30,11 @@ impl Transaction {
     /// Bytes of the texts that it writes.
     pub fn text_bytes(&self) -> usize {
         self.statements.iter().flat_map(|statement| &statement.values).map(Value::text_bytes).sum()
+    }
+
+    /// Whether it names a column that the embedded database has from format 3 on.
+    pub fn names_data_key(&self) -> bool {
+        self.statements.iter().any(|statement| statement.text.contains(DATA_KEY))
     }
 
     /// Whether all statements only change rows. Statements such as `ATTACH` could write files.

@@ -158,7 +158,7 @@ pub fn batch(entries: &[Entry]) -> WriteRequest {
 /// The request with a transaction of the embedded database.
 pub fn transaction(transaction: &Transaction) -> WriteRequest {
     let mut request = of_tandem(TRANSACTION, serde_json::to_string(transaction).unwrap_or_default());
-    if request.encoded_len() > SMALL_BYTES_MAX {
+    if request.encoded_len() > SMALL_BYTES_MAX || transaction.names_data_key() {
         request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
     }
     request

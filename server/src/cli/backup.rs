@@ -1,13 +1,12 @@
 //! `tandem-server backup`. The file gets its name only after it was read back and found whole.
 
 use std::fs::File;
-use std::io::BufWriter;
-use std::net::SocketAddr;
+use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use http::Uri;
+use http::StatusCode;
 use tandem_common::settings::Settings;
 use tandem_persistent::backup::{self, Source};
 use tandem_persistent::disk::folder::Folder;
@@ -15,13 +14,10 @@ use tandem_persistent::disk::salvage::Salvage;
 use tandem_raft::paced;
 use tokio::runtime::Handle;
 
-use super::download::download;
 use super::progress::{BUFFER_BYTES, Progress, reading};
-use super::{Environment, Place, inspect};
-use crate::cli_probe;
-
-/// The variable with the password of `--user`. Other users of a host can see a command line.
-const PASSWORD: &str = "NACOS_PASSWORD";
+use super::remote::{self, Call, Login, Remote};
+use super::{Environment, Place, inspect, local_url};
+use crate::http::operators::backup::PATH;
 
 #[derive(Debug, Args)]
 pub struct Backup {
@@ -33,6 +29,9 @@ pub struct Backup {
     /// An administrator, where callers must log in; the password is read from NACOS_PASSWORD
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
+    /// PEM file with the issuers to trust at an https URL [default: the public authorities]
+    #[arg(long, value_name = "FILE")]
+    cacert: Option<PathBuf>,
     /// Replace the file if it exists
     #[arg(long)]
     force: bool,
@@ -42,10 +41,11 @@ pub struct Backup {
 
 impl Backup {
     pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<()> {
-        let Backup { file, from, user, force, place } = self;
-        let password = environment.remove(PASSWORD);
-        ensure!(user.is_none() || password.is_some(), "--user needs the password in the variable {PASSWORD}");
-        let (settings, shown) = (place.settings(environment)?, file.display());
+        let Backup { file, from, user, cacert, force, place } = self;
+        let names = ["--user", "NACOS_PASSWORD"];
+        let login = Login { user, password: environment.remove(names[1]), names };
+        let settings = if from.is_some() { place.settings(environment) } else { place.with_storage(environment) }?;
+        let shown = file.display();
         ensure!(!file.is_dir(), "{shown} is a folder: name a file in it");
         ensure!(force || !file.exists(), "{shown} exists: choose another name, or add --force");
         let beside = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -58,18 +58,18 @@ impl Backup {
 
         let folder = Folder::of_home(&settings.home);
         let running = match from {
-            Some(url) => Some(with_context_path(&url, &settings)?),
+            Some(url) => Some(url),
             None if !folder.exists() => bail!(
                 "{} has no data of Tandem: name a node's folder with --home DIR, or a running node with --from URL",
                 settings.home.display()
             ),
-            None => folder.is_in_use().then(|| local(&folder, &settings)),
+            None => folder.is_in_use().then(|| local_url(&settings)),
         };
         match running {
-            Some(base) => {
-                let fetched =
-                    Handle::current().block_on(download(&base, user.as_deref().zip(password.as_deref()), &mut out));
-                fetched.with_context(|| format!("no backup from {base}"))?;
+            Some(url) => {
+                let node = Remote::new(&url, &settings.context_path, login, cacert.as_deref())?;
+                let fetched = Handle::current().block_on(download(&node, &mut out));
+                fetched.with_context(|| format!("no backup from {}", node.base))?;
             }
             None => of_folder(&folder, &settings, beside)?.write(&mut out).context("no backup")?,
         }
@@ -96,16 +96,19 @@ fn of_folder(folder: &Folder, settings: &Settings, scratch: &Path) -> anyhow::Re
     Source::of_folder(&salvage, &settings.storage, scratch)
 }
 
-fn local(folder: &Folder, settings: &Settings) -> String {
-    let address = SocketAddr::new(cli_probe::host(settings.listen), folder.port().unwrap_or(settings.port));
-    format!("http://{address}{}", settings.context_path)
-}
-
-/// A URL without a path gets the context path of the settings.
-fn with_context_path(url: &str, settings: &Settings) -> anyhow::Result<String> {
-    let uri = url.parse::<Uri>().ok().filter(|it| it.scheme_str() == Some("http") && it.query().is_none());
-    let uri =
-        uri.filter(|_| !url.contains('@')).context("--from must be like http://HOST:PORT or http://HOST:PORT/nacos")?;
-    let path = if uri.path() == "/" { &settings.context_path } else { "" };
-    Ok(format!("{}{path}", url.trim_end_matches('/')))
+async fn download(node: &Remote, out: &mut dyn Write) -> anyhow::Result<()> {
+    let answer = node.begin(&Call { path: PATH, ..Call::default() }).await?;
+    match answer.status() {
+        StatusCode::OK => {}
+        StatusCode::FORBIDDEN => return Err(node.forbidden()),
+        StatusCode::NOT_FOUND => bail!(
+            "it is no Tandem node with backups, or has another context path; stop an older one, and back up its folder"
+        ),
+        status => bail!("the node answers {}", remote::shown(status, &remote::whole(answer).await?.1)),
+    }
+    let mut body = answer.into_body();
+    while let Some(piece) = remote::piece(&mut body).await? {
+        out.write_all(&piece)?;
+    }
+    Ok(out.flush()?)
 }

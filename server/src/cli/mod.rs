@@ -1,18 +1,20 @@
-//! The command line of `tandem-server`: flags start a node, commands work on its data (docs/backup.md).
+//! The command line of `tandem-server`: flags start a node, commands work on its settings and data
+//! (docs/move-from-nacos.md, docs/backup.md).
 //!
 //! # Layout
-//! - `backup`, `restore`, `inspect`, `recover`: a command each
-//! - `download`: fetches the backup of a running node
+//! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`: a command each
+//! - `remote`: requests to a running node
 //! - `progress`: tells how far a long read or write is
 
 mod backup;
-mod download;
 mod inspect;
 mod progress;
 mod recover;
+mod remote;
 mod restore;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
@@ -20,6 +22,9 @@ use clap::{Args, Parser, Subcommand};
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
+use tandem_persistent::disk::folder::Folder;
+
+use crate::{cli_probe, home};
 
 // The help text is that of the flags.
 #[allow(missing_docs, reason = "clap would show it")]
@@ -63,14 +68,43 @@ type Environment = BTreeMap<String, String>;
 
 impl Place {
     fn settings(self, environment: Environment) -> anyhow::Result<Settings> {
-        // Neither the address of the node nor its members matter here.
-        let (ip, mode) = (Some("127.0.0.1".to_owned()), Some("standalone".to_owned()));
-        let flags = Flags { home: self.home, define: self.define, ip, mode, ..Flags::default() };
-        let settings = Settings::load(&flags, environment)?;
-        logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
+        let settings = self.load(environment)?;
         logs::notes(&settings.notes);
         Ok(settings)
     }
+
+    /// The settings with the storage that a node in this home uses.
+    fn with_storage(self, environment: Environment) -> anyhow::Result<Settings> {
+        let mut settings = self.load(environment)?;
+        home::settle(&mut settings)?;
+        logs::notes(&settings.notes);
+        Ok(settings)
+    }
+
+    fn load(self, environment: Environment) -> anyhow::Result<Settings> {
+        // Neither the address of the node nor its members matter here. Its mode does, for the storage.
+        let this_host = Some("127.0.0.1".to_owned());
+        let flags = Flags {
+            home: self.home,
+            define: self.define,
+            ip: this_host.clone(),
+            members: this_host,
+            ..Flags::default()
+        };
+        let settings = Settings::load(&flags, environment)?;
+        start_log(&settings);
+        Ok(settings)
+    }
+}
+
+fn start_log(settings: &Settings) {
+    logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
+}
+
+/// The URL of the node that runs in the home of these settings.
+fn local_url(settings: &Settings) -> String {
+    let port = Folder::of_home(&settings.home).port().unwrap_or(settings.port);
+    format!("http://{}{}", SocketAddr::new(cli_probe::host(settings.listen), port), settings.context_path)
 }
 
 impl Command {

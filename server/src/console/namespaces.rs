@@ -54,7 +54,9 @@ fn created(row: &Row) -> Result<Namespace, DatabaseError> {
 /// # Errors
 /// When the database does not answer.
 pub async fn all(database: &Database) -> Result<Vec<Namespace>, DatabaseError> {
-    let counted = database.query(sql("SELECT count(*) AS configs FROM config_info WHERE tenant_id = ''")).await?;
+    let (condition, tenants) = database.layout().configs_in("");
+    let counted = sql(format!("SELECT count(*) AS configs FROM config_info a WHERE {condition}")).bind_all(tenants);
+    let counted = database.query(counted).await?;
     let configs = counted.first().map_or(Ok(0), |row| row.integer("configs"))?;
     let rows = sql("SELECT tenant_id, tenant_name, (SELECT count(*) FROM config_info WHERE config_info.tenant_id = \
          tenant_info.tenant_id) AS configs FROM tenant_info WHERE kp = ? ORDER BY tenant_id");

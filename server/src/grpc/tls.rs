@@ -1,4 +1,4 @@
-//! TLS and plain text on one port. The first byte of a connection tells them apart (compat/spec/grpc.md §1).
+//! TLS and plain text on the port for gRPC (compat/spec/grpc.md §1).
 
 use std::io;
 use std::path::Path;
@@ -7,24 +7,12 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use tandem_common::settings::tls::{PREFIX, TlsSettings};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
-use tokio_rustls::rustls::server::danger::ClientCertVerifier;
-use tokio_rustls::rustls::version::{TLS12, TLS13};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
-use tokio_rustls::server::TlsStream;
-use tokio_util::either::Either;
 
-/// The first byte of a TLS connection: the type of a handshake record.
-const HANDSHAKE: u8 = 0x16;
-/// Encrypted bytes that may wait for a slow client.
-const UNSENT_BYTES_MAX: usize = 16 * 1024;
-
-/// A connection in plain text or with TLS. The state of TLS is boxed, so that plain connections keep no room for it.
-pub(super) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+pub(super) use crate::tls::Stream;
+use crate::tls::{self, Rules};
 
 /// The certificate of the port and its rules for clients.
 #[derive(Debug)]
@@ -39,21 +27,13 @@ impl Tls {
     /// # Errors
     /// One sentence that names the unusable setting.
     pub fn load(settings: &TlsSettings) -> Result<Self> {
-        let is_allowed = |names: &[String], name: &str| names.is_empty() || names.iter().any(|it| it == name);
-        let mut provider = ring::default_provider();
-        provider.cipher_suites.retain(|suite| {
-            is_allowed(&settings.ciphers, &suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_"))
-        });
-        let provider = Arc::new(provider);
-        let versions = [("TLSv1.2", &TLS12), ("TLSv1.3", &TLS13)].into_iter();
-        let versions = versions.filter_map(|(name, version)| is_allowed(&settings.protocols, name).then_some(version));
         let chain = certificates("certChainFile", &settings.chain)?;
         let key = PrivateKeyDer::from_pem_file(&settings.key)
             .with_context(|| unusable("certPrivateKey", &settings.key, "a private key without a password"))?;
-        let mut config = ServerConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(&versions.collect::<Vec<_>>())
-            .with_context(|| format!("{PREFIX}protocols and ciphers must allow TLSv1.2 or TLSv1.3"))?
-            .with_client_cert_verifier(client_verifier(settings.client_issuers.as_deref(), provider)?)
+        let TlsSettings { protocols, ciphers, .. } = settings;
+        let client_issuers = settings.client_issuers.as_deref().map(issuers).transpose()?;
+        let mut config = Rules { prefix: PREFIX, protocols, ciphers, client_issuers, needs_certificate: true }
+            .config()?
             .with_single_cert(chain, key)
             .with_context(|| unusable("certPrivateKey", &settings.key, "the key of the first certificate"))?;
         config.alpn_protocols = vec![b"h2".to_vec()];
@@ -63,28 +43,19 @@ impl Tls {
 
 /// Waits for the first byte of a connection, and completes the handshake if the client begins one.
 pub(super) async fn accept(stream: TcpStream, tls: Option<&Tls>) -> io::Result<Stream> {
-    let mut first = [0];
-    stream.peek(&mut first).await?;
-    match (first == [HANDSHAKE], tls) {
-        (true, Some(tls)) => {
-            let acceptor = TlsAcceptor::from(Arc::clone(&tls.config));
-            let handshake = Box::pin(acceptor.accept_with(stream, |it| it.set_buffer_limit(Some(UNSENT_BYTES_MAX))));
-            Ok(Either::Right(Box::new(handshake.await?)))
-        }
-        (true, None) => Err(io::Error::other("TLS is not enabled")),
-        (false, Some(tls)) if !tls.allows_plain_text => Err(io::Error::other("TLS is required")),
-        (false, _) => Ok(Either::Left(stream)),
+    match tls::accept(stream, tls.map(|tls| &tls.config)).await? {
+        Stream::Left(_) if tls.is_some_and(|tls| !tls.allows_plain_text) => Err(io::Error::other("TLS is required")),
+        stream => Ok(stream),
     }
 }
 
-fn client_verifier(issuers: Option<&Path>, provider: Arc<CryptoProvider>) -> Result<Arc<dyn ClientCertVerifier>> {
+fn issuers(path: &Path) -> Result<RootCertStore> {
     const NAME: &str = "trustCollectionCertFile";
-    let Some(path) = issuers else { return Ok(WebPkiClientVerifier::no_client_auth()) };
     let mut roots = RootCertStore::empty();
     for issuer in certificates(NAME, path)? {
         roots.add(issuer).with_context(|| unusable(NAME, path, "certificates"))?;
     }
-    Ok(WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build()?)
+    Ok(roots)
 }
 
 fn certificates(name: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>> {

@@ -13,17 +13,18 @@ const ALLOW: &str = "GET, HEAD, POST, PUT, DELETE, TRACE, OPTIONS, PATCH";
 /// comes first.
 const MAX_AGE: &str = "18000";
 
-/// Whether the request comes from another origin than this server. The server speaks plain HTTP: a page that a proxy
-/// serves over TLS has another origin.
+/// Whether the request comes from another origin than this server. A page that a proxy serves over TLS has another origin
+/// than a port without.
 pub fn is_cross_origin(request: &Request) -> bool {
-    let origin = request.header("origin");
-    let host = origin.strip_prefix("http://").map(|rest| rest.split('/').next().unwrap_or_default());
-    !origin.is_empty() && host.map(without_port) != Some(without_port(request.header("host")))
+    let (origin, (scheme, port)) =
+        (request.header("origin"), if request.is_https { ("https://", ":443") } else { ("http://", ":80") });
+    let host = origin.strip_prefix(scheme).map(|rest| rest.split('/').next().unwrap_or_default());
+    !origin.is_empty() && host.map(|host| without(port, host)) != Some(without(port, request.header("host")))
 }
 
-/// The host without its port, if the port is the default of plain HTTP.
-fn without_port(host: &str) -> &str {
-    host.strip_suffix(":80").unwrap_or(host)
+/// The host without the default port of its scheme.
+fn without<'a>(port: &str, host: &'a str) -> &'a str {
+    host.strip_suffix(port).unwrap_or(host)
 }
 
 /// The answer to a preflight request, or `None` for other requests. The status is 501 on the naming API and 200

@@ -2,7 +2,7 @@
 //! §5). The check runs after routing, so that no other spelling of a path avoids it.
 //!
 //! Without `nacos.core.auth.enabled` clients need no permission, and operators are recognised by their address
-//! ([`tandem_cluster::callers`]).
+//! ([`tandem_cluster::callers`]). With `nacos.core.auth.admin.enabled` alone, only the API of clients is open.
 
 use tandem_auth::resource::{self, Action};
 use tandem_auth::{Credentials, Denied, User};
@@ -96,7 +96,7 @@ pub(super) fn refusal(status: u16, message: &str, request: &Request) -> Response
 async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), Denied> {
     request.is_member = route.caller != Caller::Client && speaks_as_member(node, request);
     let is_stranger = route.caller == Caller::Operator && !request.is_member;
-    if !node.settings.auth.is_enabled {
+    if !node.needs_operator_login() || !node.needs_login() && is_of_clients(route, &request.params) {
         if is_stranger && !is_administrator(node, request).await {
             node.callers.log_stranger(request.peer.ip(), route.path);
             return Err(Denied::NotAllowed);
@@ -126,6 +126,20 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     }
     request.user = Some(user);
     Ok(())
+}
+
+/// Whether a request belongs to what Nacos 3 calls its open API: what SDKs send.
+fn is_of_clients(route: &Route, params: &Params) -> bool {
+    /// Parameters that select the functions of the console at the path of configurations.
+    const OF_CONSOLE: [&str; 8] = ["show", "search", "beta", "export", "exportV2", "import", "clone", "delType"];
+    match (route.method, route.path) {
+        (_, "/v1/cs/configs") => OF_CONSOLE.iter().all(|name| params.get(name).is_none()),
+        ("POST", "/v1/cs/configs/listener") | ("POST" | "DELETE", "/v1/ns/instance") => true,
+        (_, "/v1/ns/instance/list" | "/v1/ns/instance/beat" | "/v1/ns/service/list" | "/v1/ns/operator/metrics") => {
+            true
+        }
+        (_, path) => matches!(path, "/v1/ns/api/srvIPXT" | "/v1/ns/api/clientBeat" | "/v1/ns/api/allDomNames"),
+    }
 }
 
 impl Request {

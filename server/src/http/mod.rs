@@ -6,6 +6,7 @@
 //! - [`operators`]: endpoints for operators and their tools
 //! - [`server`]: accepts connections and stops gracefully
 //! - [`connection`]: HTTP/1 as Tomcat speaks it
+//! - [`https`]: TLS on this port
 //! - [`pipeline`]: the stages every request passes (compat/spec/naming-api.md §1)
 //! - [`routes`]: every method and path that exists, with its callers; anything else is 501
 //! - [`guard`]: checks callers and their permissions
@@ -30,6 +31,7 @@ pub mod form;
 pub mod forward;
 pub mod guard;
 pub mod headers;
+pub mod https;
 pub mod operators;
 pub mod params;
 pub mod peers;

@@ -247,6 +247,7 @@ fn admit(
         body,
         upload: None,
         peer,
+        is_https: node.settings.https.is_some(),
         is_member: false,
         user: None,
     })
@@ -316,7 +317,8 @@ fn redirect(node: &Node, parts: &Head) -> Response {
     };
     let query = parts.query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
     let mut response = error_page::empty(302);
-    response.headers.push(("location", format!("http://{host}{}/{query}", node.settings.context_path)));
+    let scheme = if node.settings.https.is_some() { "https" } else { "http" };
+    response.headers.push(("location", format!("{scheme}://{host}{}/{query}", node.settings.context_path)));
     response.chunked = true;
     response
 }

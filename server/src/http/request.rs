@@ -34,6 +34,8 @@ pub struct Request {
     pub upload: Option<Upload>,
     /// Address of the client's connection.
     pub peer: SocketAddr,
+    /// Whether the port has TLS.
+    pub is_https: bool,
     /// Whether the caller may speak as a member or an operator. Only set on routes for them.
     pub is_member: bool,
     /// The user who is logged in; only known on guarded routes, and when callers must log in.
@@ -53,6 +55,7 @@ impl Request {
             body: Bytes::new(),
             upload: None,
             peer: SocketAddr::from(([127, 0, 0, 1], node.settings.port)),
+            is_https: false,
             is_member: false,
             user: None,
         }
@@ -186,6 +189,7 @@ mod tests {
                 params: Params::default(),
                 body: Bytes::new(),
                 peer: SocketAddr::new(peer.parse().unwrap(), 1),
+                is_https: false,
                 is_member: false,
                 user: None,
             };

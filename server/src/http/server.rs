@@ -13,6 +13,7 @@ use tandem_common::limits::Limits;
 use tandem_common::listener;
 use tandem_config::validate;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
@@ -20,11 +21,13 @@ use super::connection::body::Transfer;
 use super::connection::head::Head;
 use super::connection::{AnswerForm, Connection, Unread};
 use super::form::ContentType;
+use super::https::{self, Https};
 use super::response::Response;
 use super::routes::{self, Router};
 use super::streams::Upload;
 use super::{error_page, firewall, pipeline};
 use crate::node::Node;
+use crate::tls::{self, Stream};
 
 /// How long open requests may take to finish when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
@@ -33,6 +36,7 @@ const DRAIN_MAX: Duration = Duration::from_secs(10);
 struct Server {
     node: Arc<Node>,
     router: Router,
+    https: Option<Https>,
 }
 
 impl Server {
@@ -50,11 +54,16 @@ pub fn serve(
     node: Arc<Node>,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> BoxFuture<'static, std::io::Result<()>> {
-    serve_until(listener, node, Box::pin(shutdown))
+    match node.settings.https.as_ref().map(Https::load).transpose() {
+        Ok(https) => serve_with(listener, https, node, Box::pin(shutdown)),
+        Err(error) => Box::pin(std::future::ready(Err(io::Error::other(error)))),
+    }
 }
 
-fn serve_until(
+/// As [`serve`], with the certificates of the settings already read.
+pub fn serve_with(
     listener: TcpListener,
+    https: Option<Https>,
     node: Arc<Node>,
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, std::io::Result<()>> {
@@ -62,7 +71,7 @@ fn serve_until(
         let limits = &node.settings.limits;
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = limits.connections.all + 1;
-        let server = Arc::new(Server { router: Router::new(routes::all()), node });
+        let server = Arc::new(Server { router: Router::new(routes::all()), node, https });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("requests still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -79,8 +88,20 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         debug!(%peer, "connection refused: too many connections");
         return;
     };
+    let stream = match &server.https {
+        None => Stream::Left(stream),
+        Some(https) => {
+            let handshake = timeout(limits.pace.grace, tls::accept(stream, Some(&https.0)));
+            // Boxed, so that connections keep no room for it.
+            match Box::pin(stop.run_until_cancelled(handshake)).await {
+                Some(Ok(Ok(stream))) => stream,
+                failed => return debug!(%peer, error = ?failed.map(|it| it.map(Result::err)), "no TLS handshake"),
+            }
+        }
+    };
+    let lacks_tls = server.https.is_some() && matches!(stream, Stream::Left(_));
     let mut connection = Connection::new(stream, limits, stop);
-    match serve_requests(&mut connection, &server, asker, peer).await {
+    match serve_requests(&mut connection, &server, asker, peer, lacks_tls).await {
         Ok(()) => connection.close().await,
         Err(error) => debug!(%peer, %error, "connection ended"),
     }
@@ -88,10 +109,11 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
 
 /// Answers one request after the other. A request is also served if its client has hung up.
 async fn serve_requests(
-    connection: &mut Connection<'_, TcpStream>,
+    connection: &mut Connection<'_, Stream>,
     server: &Server,
     asker: Asker,
     peer: SocketAddr,
+    lacks_tls: bool,
 ) -> io::Result<()> {
     let (node, limits) = (&server.node, server.limits());
     loop {
@@ -102,6 +124,10 @@ async fn serve_requests(
             Err(refusal) => return connection.refuse(refusal).await,
         };
         let mut form = AnswerForm::by(&head);
+        if lacks_tls && !https::is_of_member(node, &server.router, &head, peer.ip()) {
+            form.keep_alive = false;
+            return connection.answer(&https::required(), form).await.map(drop);
+        }
         let mut is_publication = false;
         let body = if transfer.left() == Some(0) && !head.expects_continue() {
             Ok(memory.hold(Bytes::new()))
@@ -169,7 +195,7 @@ fn is_large_import(head: &Head, transfer: &Transfer, limits: &Limits) -> bool {
 
 /// Answers such a request, as the last one of its connection: its body may stay unread.
 async fn import(
-    connection: &mut Connection<'_, TcpStream>,
+    connection: &mut Connection<'_, Stream>,
     server: &Server,
     head: Head,
     transfer: Transfer,

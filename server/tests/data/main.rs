@@ -1,4 +1,5 @@
-//! Persistent data outlives upgrades, bad disks and lost machines. The nodes are processes, as operators run them.
+//! Persistent data outlives upgrades, bad disks and lost machines, and moves in from Nacos. The nodes are processes,
+//! as operators run them.
 //!
 //! A program of its own, because these tests keep all processors busy, and others wait for timers.
 
@@ -6,12 +7,15 @@
 
 mod backup;
 mod damage;
+mod https;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../integration/mariadb.rs"]
 mod mariadb;
 mod mending;
 mod moving;
 mod node;
+#[path = "../integration/postgres.rs"]
+mod postgres;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../integration/process.rs"]
 mod process;

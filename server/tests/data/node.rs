@@ -84,8 +84,15 @@ pub(super) fn cluster() -> [Node; 3] {
     nodes
 }
 
+/// A signing key for tokens.
+pub(super) const KEY: &str = "c29tZS1sb25nLWtleS1vZi10aGlydHktdHdvLWJ5dGVzLW9yLW1vcmU=";
+
 pub(super) fn standalone() -> Node {
-    let mut node = Node::new();
+    standalone_with(Vec::new())
+}
+
+pub(super) fn standalone_with(flags: Vec<String>) -> Node {
+    let mut node = Node { flags, ..Node::new() };
     node.start().until_ready();
     node
 }
@@ -150,6 +157,13 @@ impl Node {
         let (code, said) = self.tool(words);
         assert_eq!(code, 0, "{words:?}: {said}");
         said
+    }
+
+    /// Writes a file below its home.
+    pub(super) fn save(&self, name: &str, content: impl AsRef<[u8]>) {
+        let path = self.home.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
     }
 
     pub(super) fn log(&self) -> String {

@@ -12,6 +12,7 @@ use tandem_auth::resource::{Action, PASSWORD};
 use tandem_auth::token::Tokens;
 use tandem_common::clock::now_ms;
 use tandem_common::settings::auth::SigningKey;
+use tandem_common::settings::storage::StorageSettings;
 use tandem_server::http::guard::{Guard, Resource};
 use tandem_server::http::routes;
 use url::form_urlencoded;
@@ -127,11 +128,16 @@ fn is_compared(case: &Value) -> bool {
 
 #[tokio::test]
 async fn answers_are_those_of_a_real_node() {
+    replay(StorageSettings::Embedded).await;
+}
+
+pub(crate) async fn replay(storage: StorageSettings) {
     let text = include_str!("../../../compat/recordings/1.4.1/config-api-observed.jsonl");
     let cases: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let mut compared = 0;
     for suite in ["auth-off", "auth-on", "auth-uawhite", "auth-noidentity"] {
         let server = Server::with(|settings| {
+            settings.storage = storage.clone();
             settings.auth.is_enabled = suite != "auth-off";
             settings.auth.key = SigningKey::parse(KEY).unwrap();
             settings.identity = (suite == "auth-on").then(|| ("h6key".to_owned(), "h6value".to_owned()));
@@ -162,6 +168,7 @@ async fn answers_are_those_of_a_real_node() {
             assert_eq!((u64::from(answer.status()), normal(&answer.body)), recorded, "{id}");
             assert_eq!(answer.header("Content-Type"), case["content_type"].as_str(), "{id}");
         }
+        crate::storages::empty(server.node.database().unwrap()).await;
     }
     assert!(compared >= 100, "{compared}");
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::{Client, Method, Response};
 use serde_json::Value;
+use tandem_common::settings::storage::StorageSettings;
 use tandem_database::sql;
 use tandem_server::node::Node;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -42,6 +43,17 @@ const LEFT_OUT: &[(&str, &str)] = &[
 const DIFFERENT: &[(&str, u16, &str)] = &[
     // Here the content is served as soon as its publication is acknowledged.
     ("get-min", 200, "hello"),
+    // Here the entry at fault is named.
+    (
+        "import-bad-path",
+        200,
+        r#"{"code":100003,"message":"未读取到合法数据","data":{"succCount":0,"unrecognizedCount":1,"unrecognizedData":[{"itemName":"x.txt","reason":"it is not named GROUP/DATA_ID"}]}}"#,
+    ),
+    (
+        "import-bad-meta",
+        200,
+        r#"{"code":100002,"message":"导入的元数据非法","data":{"succCount":0,"unrecognizedCount":1,"unrecognizedData":[{"itemName":".meta.yml","reason":"line 1: it is no GROUP.DATA~ID.app=NAME"}]}}"#,
+    ),
 ];
 
 /// What later calls need of earlier answers: the call, the name, the place in the answer.
@@ -149,8 +161,9 @@ fn comparable(body: &str) -> String {
     })
 }
 
-/// What differs between an answer and the recorded one.
-async fn differences(case: &Value, answer: Response) -> (Vec<String>, String) {
+/// What differs between an answer and the recorded one. With a database server, official nodes send contents without
+/// chunks, and do not pad the operations in the history.
+async fn differences(case: &Value, answer: Response, is_shared: bool) -> (Vec<String>, String) {
     let id = case["id"].as_str().unwrap();
     let (status, headers) = (answer.status().as_u16(), answer.headers().clone());
     let body = answer.bytes().await.unwrap();
@@ -171,12 +184,17 @@ async fn differences(case: &Value, answer: Response) -> (Vec<String>, String) {
     check("type", case["content_type"].as_str().unwrap(), header("content-type"));
     for (name, value) in case["resp_headers"].as_object().into_iter().flatten() {
         // Times, and the size and name of archives.
-        if !matches!(name.as_str(), "Last-Modified" | "Vary" | "Allow") && case["body_encoding"].is_null() {
+        let is_framing = is_shared && name == "Transfer-Encoding";
+        if !is_framing
+            && !matches!(name.as_str(), "Last-Modified" | "Vary" | "Allow")
+            && case["body_encoding"].is_null()
+        {
             check(name, value.as_str().unwrap(), header(name));
         }
     }
     if case["body_encoding"].is_null() {
         let (expected, text) = (comparable(case["body"].as_str().unwrap_or_default()), comparable(&text));
+        let expected = if is_shared { expected.replace("         \"", "\"") } else { expected };
         // The recording has only the beginning of a long answer.
         match expected.split_once("…<truncated") {
             Some((beginning, _)) => check("beginning", beginning, text.get(..beginning.len()).unwrap_or_default()),
@@ -190,7 +208,11 @@ async fn differences(case: &Value, answer: Response) -> (Vec<String>, String) {
 
 #[tokio::test]
 async fn answers_are_those_of_the_recording() {
-    let server = Server::start(true).await;
+    replay(StorageSettings::Embedded).await;
+}
+
+pub(crate) async fn replay(storage: StorageSettings) {
+    let server = Server::with(|settings| settings.storage = storage).await;
     let client = Client::new();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/recordings/1.4.1/config-api-observed.jsonl");
     let recording = std::fs::read_to_string(path).unwrap();
@@ -206,7 +228,7 @@ async fn answers_are_those_of_the_recording() {
             continue;
         }
         let answer = call(&client, server.port, &case, &kept).await;
-        let (differing, text) = differences(&case, answer).await;
+        let (differing, text) = differences(&case, answer, server.node.database().unwrap().is_shared()).await;
         wrong.extend(differing);
         for (_, name, place) in KEPT.iter().filter(|(of, ..)| *of == id) {
             let answer: Value = serde_json::from_str(&text).unwrap_or_default();
@@ -216,6 +238,7 @@ async fn answers_are_those_of_the_recording() {
     }
     assert!(wrong.is_empty(), "{} of {calls} calls:\n{}", wrong.len(), wrong.join("\n"));
     assert!(calls > 150, "{calls} calls");
+    crate::storages::empty(server.node.database().unwrap()).await;
 }
 
 async fn namespace(node: &Node, id: &str) {
@@ -226,7 +249,7 @@ async fn namespace(node: &Node, id: &str) {
 
 /// A client of one node.
 #[derive(Clone)]
-struct Configs {
+pub(crate) struct Configs {
     client: Client,
     url: String,
 }
@@ -434,13 +457,13 @@ impl Cluster {
         }
     }
 
-    fn configs(&self) -> [Configs; 3] {
+    pub(crate) fn configs(&self) -> [Configs; 3] {
         self.ports.map(Configs::of)
     }
 }
 
 /// A change at any node reaches the listeners of every other; writes from all nodes at once leave the same on all.
-async fn changes_reach_every_node(configs: &[Configs; 3]) {
+pub(crate) async fn changes_reach_every_node(configs: &[Configs; 3]) {
     for (at, publisher) in configs.iter().enumerate() {
         let name = format!("at{at}");
         publisher.publish(&name, "1").await;

@@ -14,11 +14,14 @@ mod grpc;
 mod health_check;
 mod http;
 mod limits;
+#[allow(dead_code, reason = "the other test program uses the rest")]
 mod mariadb;
 mod membership;
 mod naming_differences;
 mod peer_stream;
+mod postgres;
 mod process;
 mod released;
 mod simulation;
+mod storages;
 mod wire;

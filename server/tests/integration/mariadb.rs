@@ -1,9 +1,11 @@
 //! A real MariaDB for tests that need one; they are skipped where it is not installed, or fail with
-//! `TANDEM_REQUIRE_DATABASE=1`.
+//! `TANDEM_REQUIRE_DATABASE=1`. If `TANDEM_MYSQLD` names the program of MySQL 8, that takes its place.
 
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use mysql_async::prelude::Queryable as _;
 use tokio::time::{Instant, sleep};
 
 use crate::process::ports;
@@ -12,8 +14,9 @@ use crate::process::ports;
 /// database `nacos`, which is empty.
 pub(crate) struct MariaDb {
     process: Child,
+    command: Command,
     pub(crate) port: u16,
-    _dir: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 impl Drop for MariaDb {
@@ -26,16 +29,29 @@ impl Drop for MariaDb {
 impl MariaDb {
     /// Why there is none, if so.
     pub(crate) fn start() -> Result<Self, String> {
-        let is_required = std::env::var_os("TANDEM_REQUIRE_DATABASE").is_some_and(|it| it == "1");
+        Self::start_with(&[])
+    }
+
+    /// One that takes the user `probe` only with TLS, under a self-signed certificate for `localhost`.
+    pub(crate) fn start_with_tls() -> Result<Self, String> {
+        let files = [("cert", "certificate.pem"), ("key", "key.pem")]
+            .map(|(what, name)| format!("--ssl-{what}={}", key_file(name)));
+        Self::start_with(&[&files[0], &files[1], "--require-secure-transport=ON"])
+    }
+
+    fn start_with(flags: &[&str]) -> Result<Self, String> {
         let found = |name: &str| {
-            ["/usr/sbin", "/usr/bin", "/usr/local/bin"]
-                .iter()
-                .map(|dir| std::path::Path::new(dir).join(name))
-                .find(|path| path.exists())
-                .ok_or_else(|| format!("no {name} on this machine (Debian: mariadb-server)"))
-                .inspect_err(|why| assert!(!is_required, "TANDEM_REQUIRE_DATABASE=1, but there is {why}"))
+            let mut places = ["/usr/sbin", "/usr/bin", "/usr/local/bin"].iter().map(|dir| Path::new(dir).join(name));
+            places.find(|path| path.exists()).ok_or_else(|| missing(&format!("{name} (Debian: mariadb-server)")))
         };
-        let (install, daemon) = (found("mariadb-install-db")?, found("mariadbd")?);
+        let (install, daemon, empty): (_, _, &[&str]) = match std::env::var_os("TANDEM_MYSQLD").map(PathBuf::from) {
+            Some(mysqld) => (mysqld.clone(), mysqld, &["--initialize-insecure"]),
+            None => (
+                found("mariadb-install-db")?,
+                found("mariadbd")?,
+                &["--auth-root-authentication-method=normal", "--skip-test-db"],
+            ),
+        };
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data");
         let user = String::from_utf8(Command::new("id").arg("-un").output().unwrap().stdout).unwrap();
@@ -44,7 +60,8 @@ impl MariaDb {
         std::fs::create_dir(&temporary).unwrap();
         let installed = Command::new(install)
             .env("TMPDIR", &temporary)
-            .args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"])
+            .arg("--no-defaults")
+            .args(empty)
             .arg(format!("--datadir={}", data.display()))
             .arg(format!("--user={}", user.trim()))
             .output()
@@ -54,19 +71,32 @@ impl MariaDb {
         let made = "CREATE USER 'probe'@'%' IDENTIFIED BY 'secret';\nCREATE DATABASE nacos;\nGRANT ALL ON nacos.* TO 'probe'@'%';\n";
         std::fs::write(&init, made).unwrap();
         let [port] = ports();
-        let process = Command::new(daemon)
+        let mut command = Command::new(daemon);
+        command
             .env("TMPDIR", &temporary)
             .args(["--no-defaults", "--bind-address=127.0.0.1", "--skip-name-resolve", "--innodb-buffer-pool-size=16M"])
+            .arg("--loose-mysqlx=OFF")
+            .args(flags)
             .arg(format!("--datadir={}", data.display()))
             .arg(format!("--user={}", user.trim()))
             .arg(format!("--port={port}"))
             .arg(format!("--socket={}", dir.path().join("s").display()))
             .arg(format!("--init-file={}", init.display()))
             .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        Ok(MariaDb { process, port, _dir: dir })
+            .stderr(Stdio::null());
+        Ok(MariaDb { process: command.spawn().unwrap(), command, port, dir })
+    }
+
+    /// Kills the server and starts it again.
+    pub(crate) fn restart(&mut self) {
+        self.process.kill().unwrap();
+        self.process.wait().unwrap();
+        self.process = self.command.spawn().unwrap();
+    }
+
+    /// As [`MariaDb::command`], outside a runtime. Returns the rows of the first statement, one line each.
+    pub(crate) fn sql(&self, sql: &str) -> String {
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(self.rows(sql))
     }
 
     /// Stops the server in the middle of its work, or has it go on.
@@ -77,11 +107,12 @@ impl MariaDb {
 
     /// Runs a statement as root, once the server is up.
     pub(crate) async fn command(&self, sql: &str) {
-        let options = mysql_async::OptsBuilder::default()
-            .ip_or_hostname("127.0.0.1")
-            .tcp_port(self.port)
-            .user(Some("root"))
-            .prefer_socket(false);
+        self.rows(sql).await;
+    }
+
+    pub(crate) async fn rows(&self, sql: &str) -> String {
+        let socket = self.dir.path().join("s").display().to_string();
+        let options = mysql_async::OptsBuilder::default().socket(Some(socket)).user(Some("root"));
         let started = Instant::now();
         let mut connection = loop {
             match mysql_async::Conn::new(options.clone()).await {
@@ -90,7 +121,26 @@ impl MariaDb {
             }
             sleep(Duration::from_millis(200)).await;
         };
-        mysql_async::prelude::Queryable::query_drop(&mut connection, sql).await.unwrap();
+        let mut result = connection.query_iter(sql).await.unwrap();
+        let rows: Vec<mysql_async::Row> = result.collect().await.unwrap();
+        result.drop_result().await.unwrap();
         connection.disconnect().await.unwrap();
+        let line = |row: mysql_async::Row| {
+            row.unwrap().iter().map(|it| it.as_sql(true).replace('\'', "")).collect::<Vec<_>>().join("|")
+        };
+        rows.into_iter().map(line).collect::<Vec<_>>().join("\n")
     }
+}
+
+/// The reason for a skip, unless a database is required.
+pub(crate) fn missing(what: &str) -> String {
+    let is_required = std::env::var_os("TANDEM_REQUIRE_DATABASE").is_some_and(|it| it == "1");
+    assert!(!is_required, "TANDEM_REQUIRE_DATABASE=1, but there is no {what}");
+    format!("no {what} on this machine")
+}
+
+/// A certificate or key for tests.
+pub(crate) fn key_file(name: &str) -> String {
+    let folder = if name.ends_with(".p12") { "server/tests/data/keys" } else { "compat/cases/grpc/tls" };
+    format!("{}/../{folder}/{name}", env!("CARGO_MANIFEST_DIR"))
 }

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
+use tandem_common::settings::text;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
@@ -169,7 +170,7 @@ impl FileLookup {
 
     async fn text(&self) -> Text {
         match tokio::fs::read(&self.target.path).await {
-            Ok(bytes) => Text::Is(String::from_utf8_lossy(&bytes).into_owned()),
+            Ok(bytes) => text::decode(&bytes).map_or_else(|error| Text::Unreadable(error.to_string()), Text::Is),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Text::Missing,
             Err(error) => Text::Unreadable(error.to_string()),
         }

@@ -1,11 +1,13 @@
 //! Calls of a node to its peers, with the headers that official nodes expect (compat/spec/distro.md §6).
 
 use std::io::Read as _;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Response};
+use parking_lot::RwLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
@@ -79,13 +81,21 @@ pub struct PeerClient {
     self_address: String,
     is_member: IsMember,
     context_path: String,
-    headers: PeerHeaders,
+    headers: RwLock<Arc<PeerHeaders>>,
 }
 
 impl std::fmt::Debug for PeerClient {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("PeerClient").field("self_address", &self.self_address).finish_non_exhaustive()
     }
+}
+
+fn headers<'a>(self_address: &str, identities: impl IntoIterator<Item = &'a (String, String)>) -> Arc<PeerHeaders> {
+    let header = |(name, value): &(String, String)| {
+        Some((HeaderName::try_from(name.as_str()).ok()?, HeaderValue::try_from(value.as_str()).ok()?))
+    };
+    let identities: Vec<_> = identities.into_iter().filter_map(header).collect();
+    Arc::new(PeerHeaders::new(self_address, &identities))
 }
 
 impl PeerClient {
@@ -96,17 +106,22 @@ impl PeerClient {
         context_path: &str,
         identities: impl IntoIterator<Item = &'a (String, String)>,
     ) -> Self {
-        let header = |(name, value): &(String, String)| {
-            Some((HeaderName::try_from(name.as_str()).ok()?, HeaderValue::try_from(value.as_str()).ok()?))
-        };
-        let identities: Vec<_> = identities.into_iter().filter_map(header).collect();
         PeerClient {
             http: PeerHttp::new(CONNECT_TIMEOUT),
-            headers: PeerHeaders::new(self_address, &identities),
+            headers: headers(self_address, identities).into(),
             self_address: self_address.to_owned(),
             is_member,
             context_path: context_path.to_owned(),
         }
+    }
+
+    /// Replaces the headers by which members know this node.
+    pub fn set_identities(&self, identities: &[(String, String)]) {
+        *self.headers.write() = headers(&self.self_address, identities);
+    }
+
+    fn headers(&self) -> Arc<PeerHeaders> {
+        Arc::clone(&self.headers.read())
     }
 
     /// Pushes changed lists, `PUT /distro/datum` (§6.1). Only Tandem nodes get `ring`.
@@ -114,7 +129,7 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not accept them.
     pub async fn push(&self, peer: &str, body: Vec<u8>, ring: Option<&str>) -> Result<(), PeerError> {
-        let headers = self.as_tandem(&self.headers.push, ring);
+        let headers = self.as_tandem(&self.headers().push, ring);
         let call = self.call(Method::PUT, peer, "/v1/ns/distro/datum", headers, body.into())?;
         self.finish(call, PUSH_TIMEOUT).await.map(drop)
     }
@@ -125,7 +140,7 @@ impl PeerClient {
     /// If the peer did not accept them.
     pub async fn verify(&self, peer: &str, body: Bytes, ring: Option<&str>) -> Result<(), PeerError> {
         let path = format!("/v1/ns/distro/checksum?source={}", &*self.self_address);
-        let call = self.call(Method::PUT, peer, &path, self.as_tandem(&self.headers.verify, ring), body)?;
+        let call = self.call(Method::PUT, peer, &path, self.as_tandem(&self.headers().verify, ring), body)?;
         self.finish(call, VERIFY_TIMEOUT).await.map(drop)
     }
 
@@ -135,7 +150,7 @@ impl PeerClient {
     /// If the peer did not answer.
     pub async fn datum(&self, peer: &str, keys: &[String]) -> Result<Bytes, PeerError> {
         let body = serde_json::json!({ "keys": keys.join(",") }).to_string();
-        let call = self.call(Method::GET, peer, "/v1/ns/distro/datum", self.headers.pull.clone(), body.into())?;
+        let call = self.call(Method::GET, peer, "/v1/ns/distro/datum", self.headers().pull.clone(), body.into())?;
         self.finish(call, PULL_TIMEOUT).await
     }
 
@@ -146,7 +161,7 @@ impl PeerClient {
     /// If the peer did not answer.
     pub async fn datums(&self, peer: &str, head_max: Duration, ring: Option<&str>) -> Result<Bytes, PeerError> {
         let path = "/v1/ns/distro/datums?encoding=UTF-8&nofix=1";
-        let call = self.call(Method::GET, peer, path, self.as_tandem(&self.headers.get, ring), Bytes::new())?;
+        let call = self.call(Method::GET, peer, path, self.as_tandem(&self.headers().get, ring), Bytes::new())?;
         let whole = async {
             let answer = timeout(head_max, self.http.begin(call)).await.map_err(|_| PeerError::Timeout)?;
             body_of(answer?).await
@@ -168,7 +183,7 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not accept them.
     pub async fn status(&self, peer: &str, body: String) -> Result<(), PeerError> {
-        let headers = self.headers.status.clone();
+        let headers = self.headers().status.clone();
         let call = self.call(Method::POST, peer, "/v1/ns/service/status", headers, body.into())?;
         self.finish(call, PULL_TIMEOUT).await.map(drop)
     }
@@ -180,7 +195,7 @@ impl PeerClient {
     pub async fn statuses(&self, peer: &str, namespace: &str, name: &str) -> Result<Bytes, PeerError> {
         let key = encode(&format!("{namespace}##{name}"));
         let path = format!("/v1/ns/instance/statuses?key={key}&encoding=UTF-8&nofix=1");
-        let call = self.call(Method::GET, peer, &path, self.headers.statuses.clone(), Bytes::new())?;
+        let call = self.call(Method::GET, peer, &path, self.headers().statuses.clone(), Bytes::new())?;
         self.finish(call, PULL_TIMEOUT).await
     }
 
@@ -230,7 +245,7 @@ impl PeerClient {
         ring: &str,
         limit: Duration,
     ) -> Result<T, PeerError> {
-        let headers = self.as_tandem(&self.headers.tandem, Some(ring));
+        let headers = self.as_tandem(&self.headers().tandem, Some(ring));
         let answer = self.http.ask_tandem(self.call(Method::POST, peer, path, headers, body)?);
         let (status, body) = timeout(limit, answer).await.map_err(|_| PeerError::Timeout)??;
         read_json(&successful(status, body)?)
@@ -263,7 +278,7 @@ impl PeerClient {
         for (name, value) in [("tenant", tenant), ("tag", tag)].into_iter().filter(|(_, value)| !value.is_empty()) {
             path += &format!("&{name}={}", encode(value));
         }
-        let mut headers = self.headers.config.clone();
+        let mut headers = self.headers().config.clone();
         headers.insert("lastmodified", modified_ms.into());
         let host = self.self_address.rsplit_once(':').map_or(&*self.self_address, |(host, _)| host);
         if let Ok(host) = HeaderValue::try_from(host) {
@@ -281,7 +296,7 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not answer with success.
     pub async fn get(&self, peer: &str, path_and_query: &str, limit: Duration) -> Result<Bytes, PeerError> {
-        let call = self.call(Method::GET, peer, path_and_query, self.headers.get.clone(), Bytes::new())?;
+        let call = self.call(Method::GET, peer, path_and_query, self.headers().get.clone(), Bytes::new())?;
         self.finish(call, limit).await
     }
 
@@ -300,7 +315,7 @@ impl PeerClient {
     ) -> Result<(u16, Bytes), PeerError> {
         self.check(peer)?;
         let url = format!("http://{peer}{path_and_query}");
-        forward_request::send(&self.http, method, url, headers, &self.headers.forward, body).await
+        forward_request::send(&self.http, method, url, headers, &self.headers().forward, body).await
     }
 
     fn call(&self, method: Method, peer: &str, path: &str, headers: HeaderMap, body: Bytes) -> Result<Call, PeerError> {

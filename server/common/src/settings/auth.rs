@@ -1,31 +1,59 @@
 //! `nacos.core.auth.*`: whether callers log in, and the key that their tokens are signed with.
 
 use std::fmt;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::alphabet;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use hmac::{Hmac, KeyInit as _, Mac as _};
-use sha2::Sha256;
+use hmac::{Hmac, KeyInit, Mac as _};
+use sha2::{Sha256, Sha384, Sha512};
 
+use super::Note;
 use super::layers::{Layers, SettingsError};
 
-const ENABLED: &str = "nacos.core.auth.enabled";
+/// The beginning of all keys.
+pub(super) const PREFIX: &str = "nacos.core.auth.";
+pub(super) const ENABLED: &str = "nacos.core.auth.enabled";
+/// The switches of 3.x for the APIs of operators. This node has one set of such APIs, which either switch closes.
+pub(super) const ADMIN_ENABLED: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
 const KEY: &str = "nacos.core.auth.default.token.secret.key";
+const NEW_KEY: &str = "make a key with `openssl rand -base64 32` and set the same one at all members";
+/// The key in the examples of 2.x and 3.x.
+const EXAMPLE_KEY: &str = "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=";
 /// The key of the official package. Everybody can sign tokens with it.
 const PUBLISHED_KEY: &str = "SecretKey012345678901234567890123456789012345678901234567890123456789";
 /// Header that proves the knowledge of the key to other members.
 const MEMBER: &str = "tandem-member";
+
+/// The settings that official nodes reload while they run, and this node too.
+#[derive(Clone)]
+pub struct Access {
+    /// Authentication of clients.
+    pub auth: AuthSettings,
+    /// `nacos.core.auth.server.identity.*`: the header by which members know each other.
+    pub identity: Option<(String, String)>,
+}
+
+impl Access {
+    /// The headers that mark a request as that of a member.
+    pub fn identities(&self) -> Vec<(String, String)> {
+        let own = (self.auth.is_enabled || self.auth.is_admin_enabled).then(|| self.auth.member_header());
+        self.identity.clone().into_iter().chain(own).collect()
+    }
+}
 
 /// Logins of clients.
 #[derive(Clone)]
 pub struct AuthSettings {
     /// `nacos.core.auth.enabled`: callers must log in.
     pub is_enabled: bool,
+    /// `nacos.core.auth.admin.enabled` or `console.enabled`: callers must log in for everything but the API of clients.
+    pub is_admin_enabled: bool,
     /// `nacos.core.auth.caching.enabled`: users and permissions are kept in memory.
     pub is_cached: bool,
-    /// `nacos.core.auth.default.token.secret.key`; random when it is not set and callers need not log in.
+    /// `nacos.core.auth.default.token.secret.key`; random when it is unusable and clients need not log in.
     pub key: SigningKey,
     /// `nacos.core.auth.default.token.expire.seconds`.
     pub valid_seconds: i64,
@@ -43,6 +71,7 @@ impl Default for AuthSettings {
     fn default() -> Self {
         AuthSettings {
             is_enabled: false,
+            is_admin_enabled: false,
             is_cached: true,
             key: SigningKey::random(),
             valid_seconds: 18_000,
@@ -52,6 +81,15 @@ impl Default for AuthSettings {
 }
 
 impl AuthSettings {
+    /// Who must log in, in words.
+    pub fn scope(&self) -> &'static str {
+        match (self.is_enabled, self.is_admin_enabled) {
+            (true, _) => "on",
+            (false, true) => "on for operators, off for the API of clients",
+            (false, false) => "off",
+        }
+    }
+
     /// Header and value that prove to other members that this node has the same key.
     pub fn member_header(&self) -> (String, String) {
         let proof = self.key.mac().chain_update(MEMBER).finalize().into_bytes();
@@ -61,7 +99,10 @@ impl AuthSettings {
 
 /// A secret that texts are signed with.
 #[derive(Clone)]
-pub struct SigningKey(Hmac<Sha256>);
+pub struct SigningKey {
+    secret: Arc<[u8]>,
+    mac: Hmac<Sha256>,
+}
 
 impl fmt::Debug for SigningKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -72,7 +113,11 @@ impl fmt::Debug for SigningKey {
 impl SigningKey {
     /// A random key.
     pub fn random() -> Self {
-        SigningKey(keyed(&rand::random::<[u8; 32]>()))
+        SigningKey::of(&rand::random::<[u8; 32]>())
+    }
+
+    fn of(secret: &[u8]) -> Self {
+        SigningKey { secret: secret.into(), mac: keyed(secret) }
     }
 
     /// A key in Base64. As in official nodes, a last digit that makes no byte is dropped, and less than 32 bytes are no
@@ -80,22 +125,33 @@ impl SigningKey {
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.trim().trim_end_matches('=');
         let whole = if digits.len() % 4 == 1 { digits.get(..digits.len() - 1)? } else { digits };
-        LENIENT.decode(whole).ok().filter(|secret| secret.len() >= 32).map(|secret| SigningKey(keyed(&secret)))
+        LENIENT.decode(whole).ok().filter(|secret| secret.len() >= 32).map(|secret| SigningKey::of(&secret))
     }
 
-    fn is_published(&self) -> bool {
-        Self::parse(PUBLISHED_KEY).is_some_and(|published| published.mac().finalize() == self.mac().finalize())
+    fn is(&self, text: &str) -> bool {
+        Self::parse(text).is_some_and(|other| other.secret == self.secret)
     }
 
     /// A new computation with this key.
     pub fn mac(&self) -> Hmac<Sha256> {
-        self.0.clone()
+        self.mac.clone()
+    }
+
+    /// Whether this key made a signature with an algorithm of JSON Web Tokens. From 2.x on, official nodes choose the
+    /// algorithm by the length of the key.
+    pub fn has_signed(&self, algorithm: &str, signed: &str, signature: &[u8]) -> bool {
+        match (algorithm, self.secret.len()) {
+            ("HS256", _) => self.mac().chain_update(signed).verify_slice(signature).is_ok(),
+            ("HS384", 48..) => keyed::<Hmac<Sha384>>(&self.secret).chain_update(signed).verify_slice(signature).is_ok(),
+            ("HS512", 64..) => keyed::<Hmac<Sha512>>(&self.secret).chain_update(signed).verify_slice(signature).is_ok(),
+            _ => false,
+        }
     }
 }
 
 #[allow(clippy::expect_used, reason = "HMAC takes keys of every length")]
-fn keyed(secret: &[u8]) -> Hmac<Sha256> {
-    Hmac::new_from_slice(secret).expect("a key of any length")
+fn keyed<M: KeyInit>(secret: &[u8]) -> M {
+    M::new_from_slice(secret).expect("a key of any length")
 }
 
 /// Without padding, and whatever the bits say that make no byte.
@@ -109,35 +165,67 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 /// Reads all of it. No message repeats the key.
 pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
     let is_enabled = layers.switch(ENABLED, false)?;
-    layers.parsed("nacos.core.auth.system.type", (), "nacos, the only kind that official nodes have", |text| {
+    layers.parsed("nacos.core.auth.system.type", (), "nacos: this node has no LDAP and no plugins", |text| {
         text.eq_ignore_ascii_case("nacos").then_some(())
     })?;
-    let text = layers.text(KEY)?;
-    let key = text.as_deref().and_then(SigningKey::parse);
-    let what_is_wrong = match (&text, &key) {
-        (None, _) => Some("is not set"),
-        (Some(_), None) => Some("is no Base64 of at least 32 bytes"),
-        (Some(_), Some(key)) if key.is_published() => Some("is that of the official package, which everybody knows"),
-        (Some(_), Some(_)) => None,
-    };
-    if let Some((wrong, found)) = what_is_wrong.zip(layers.get(ENABLED)?.filter(|_| is_enabled)) {
-        return Err(SettingsError(format!(
-            "{ENABLED} is \"{}\" (from {}), but {KEY} {wrong}: make a key with `openssl rand -base64 32` and set the \
-             same one at all members",
-            found.value, found.origin
-        )));
+    let key = key(layers)?;
+    if let (Err(wrong), Some(found)) = (&key, layers.get(ENABLED)?.filter(|_| is_enabled)) {
+        let said = format!("{ENABLED} is \"{}\" (from {})", found.value, found.origin);
+        return Err(SettingsError(format!("{said}, but {KEY} {wrong}: {NEW_KEY}")));
     }
     let right = "a whole number of seconds from 1 to 3155760000";
     Ok(AuthSettings {
         is_enabled,
+        is_admin_enabled: is_admin_enabled(layers)?,
         is_cached: layers.switch("nacos.core.auth.caching.enabled", true)?,
-        // Without logins nothing depends on the key.
-        key: key.unwrap_or_else(SigningKey::random),
+        key: key.unwrap_or_else(|_| SigningKey::random()),
         valid_seconds: layers.parsed("nacos.core.auth.default.token.expire.seconds", 18_000, right, |text| {
             text.parse().ok().filter(|seconds| (1..=3_155_760_000).contains(seconds))
         })?,
         first_password: layers.text("tandem.auth.password")?,
     })
+}
+
+/// The key for tokens, or what is wrong with it.
+fn key(layers: &Layers) -> Result<Result<SigningKey, &'static str>, SettingsError> {
+    Ok(match layers.text(KEY)?.map(|text| SigningKey::parse(&text)) {
+        None => Err("is not set"),
+        Some(None) => Err("is no Base64 of at least 32 bytes"),
+        Some(Some(key)) if key.is(PUBLISHED_KEY) => Err("is that of the official package, which everybody knows"),
+        Some(Some(key)) => Ok(key),
+    })
+}
+
+fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
+    // Both switches are on by default in 3.x, and only its files have this key.
+    let default = layers.has("nacos.server.main.port");
+    Ok(layers.switch(ADMIN_ENABLED[0], default)? | layers.switch(ADMIN_ENABLED[1], default)?)
+}
+
+/// A remark on a key that is in use, and is no secret.
+pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
+    if !layers.switch(ENABLED, false)? && !is_admin_enabled(layers)? {
+        return Ok(None);
+    }
+    let what = match key(layers)? {
+        Err(wrong) => format!("{wrong}, so tokens are valid only at this node and until it restarts"),
+        Ok(key) if key.is(EXAMPLE_KEY) => "is that of the official examples, so everybody can make tokens".to_owned(),
+        Ok(_) => return Ok(None),
+    };
+    Ok(Some(Note::Warning(format!("{KEY} {what}: {NEW_KEY}"))))
+}
+
+pub(super) fn identity(layers: &Layers) -> Result<Option<(String, String)>, SettingsError> {
+    let key = "nacos.core.auth.server.identity.key";
+    let header = |text: &str| http::HeaderName::try_from(text).ok().map(|_| Some(text.to_owned()));
+    let name = layers.parsed(key, None, "the name of an HTTP header", header)?;
+    let key = "nacos.core.auth.server.identity.value";
+    let value = layers.text(key)?;
+    if value.as_ref().is_some_and(|text| http::HeaderValue::try_from(text).is_err()) {
+        // Without the value, which is a secret.
+        return Err(SettingsError(format!("{key} must be the value of an HTTP header")));
+    }
+    Ok(name.zip(value))
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! The environment variables of the official image (compat/spec/reference-targets.md §8), converted to properties.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use super::layers::{Layers, Origin, SettingsError, environment_names};
-use super::{flags, keys};
+use super::{files, flags, keys};
 
 /// Property name for the value of `NACOS_SERVERS`, which is only a variable in official nodes.
 pub const SERVERS: &str = "NACOS_SERVERS";
@@ -22,10 +22,17 @@ enum Effect {
 use Effect::{Ignored, Key, Own, Words};
 
 /// Its variables have no keys of their own: the official image puts them into one URL.
-const MYSQL_HOST: &str = "MYSQL_SERVICE_HOST";
+pub(super) const MYSQL_HOST: &str = "MYSQL_SERVICE_HOST";
+const JSON: &str = "SPRING_APPLICATION_JSON";
+const OPTIONS: &str = "only --key=value and -Dkey=value options are honoured";
 const JVM: &str = "applies only to the Java runtime";
 
 const VARIABLES: &[(&str, Effect, &str)] = &[
+    ("JAVA_TOOL_OPTIONS", Own, OPTIONS),
+    ("JDK_JAVA_OPTIONS", Own, OPTIONS),
+    ("JAVA_OPT", Own, OPTIONS),
+    ("_JAVA_OPTIONS", Own, OPTIONS),
+    (JSON, Own, "properties as a JSON object"),
     ("MODE", Words("nacos.standalone", &[("standalone", "true"), ("cluster", "false")]), "standalone or cluster"),
     (SERVERS, Own, "members, space-separated: written to conf/cluster.conf in cluster mode"),
     ("MEMBER_LIST", Key("nacos.member.list"), "members, comma-separated"),
@@ -42,6 +49,8 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("PREFERRED_NETWORKS", Key("nacos.inetutils.preferred-networks"), "addresses to choose from"),
     ("IGNORED_INTERFACES", Key("nacos.inetutils.ignored-interfaces"), "network interfaces to ignore"),
     ("NACOS_AUTH_ENABLE", Key("nacos.core.auth.enabled"), "enable authentication"),
+    ("NACOS_AUTH_ADMIN_ENABLE", Key("nacos.core.auth.admin.enabled"), "enable authentication for operators"),
+    ("NACOS_AUTH_CONSOLE_ENABLE", Key("nacos.core.auth.console.enabled"), "the same"),
     ("NACOS_AUTH_SYSTEM_TYPE", Key("nacos.core.auth.system.type"), "only nacos is supported"),
     ("NACOS_AUTH_TOKEN_EXPIRE_SECONDS", Key("nacos.core.auth.default.token.expire.seconds"), "token lifetime, s"),
     ("NACOS_AUTH_TOKEN", Key("nacos.core.auth.default.token.secret.key"), "token signing key"),
@@ -53,8 +62,8 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("address_server_port", Key("address.server.port"), "port of the address server"),
     ("address_server_url", Key("address.server.url"), "path on the address server"),
     ("BASE_DIR", Key("nacos.home"), "directory with conf/ and data/"),
-    ("JAVA_OPT_EXT", Own, "only --key=value and -Dkey=value options are honoured"),
-    ("SPRING_DATASOURCE_PLATFORM", Key("spring.datasource.platform"), "mysql stores configurations in MySQL"),
+    ("JAVA_OPT_EXT", Own, OPTIONS),
+    ("SPRING_DATASOURCE_PLATFORM", Key("spring.datasource.platform"), "mysql or postgresql"),
     (MYSQL_HOST, Own, "MySQL host; the JDBC URL is built from this and the next three variables"),
     ("MYSQL_SERVICE_PORT", Own, "MySQL port, 3306 by default"),
     ("MYSQL_SERVICE_DB_NAME", Own, "database name"),
@@ -62,7 +71,13 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("MYSQL_SERVICE_USER", Key("db.user"), "database user"),
     ("MYSQL_SERVICE_PASSWORD", Key("db.password"), "database password"),
     ("MYSQL_DATABASE_NUM", Key("db.num"), "number of servers"),
-    ("EMBEDDED_STORAGE", Ignored("the embedded database is used unless MySQL is configured"), ""),
+    ("DB_POOL_CONNECTION_TIMEOUT", Key("db.pool.config.connectionTimeout"), "longest wait for a connection, ms"),
+    ("EMBEDDED_STORAGE", Own, "embedded sets embeddedStorage=true"),
+    ("NACOS_SECURITY_IGNORE_URLS", Key("nacos.security.ignore.urls"), ""),
+    ("NACOS_CONSOLE_PORT", Key("nacos.console.port"), ""),
+    ("NACOS_CONSOLE_CONTEXTPATH", Key("nacos.console.contextPath"), ""),
+    ("NACOS_DEPLOYMENT_TYPE", Key("nacos.deployment.type"), ""),
+    ("JAVA_OPTS", Ignored("official nodes do not read it either; they read JAVA_OPT"), ""),
     ("JVM_XMS", Ignored(JVM), ""),
     ("JVM_XMX", Ignored(JVM), ""),
     ("JVM_XMN", Ignored(JVM), ""),
@@ -94,9 +109,15 @@ pub fn apply(layers: &mut Layers) -> Result<(), SettingsError> {
                 }
             },
             Own if *name == SERVERS => layers.set(SERVERS, value, origin),
-            Own if *name == MYSQL_HOST => {
-                let url = mysql_url(layers, &value);
-                layers.set("db.url.0", url, origin);
+            Own if *name == MYSQL_HOST => set_mysql_url(layers, &value, &origin),
+            Own if *name == "EMBEDDED_STORAGE" => {
+                layers.set("embeddedStorage", value.eq_ignore_ascii_case("embedded").to_string(), origin);
+            }
+            Own if *name == JSON => {
+                let unreadable = |error| SettingsError(format!("{origin} cannot be read: {error}"));
+                for property in files::of_yaml(&value).map_err(unreadable)?.concat() {
+                    layers.set(&property.key, property.value, origin.clone());
+                }
             }
             Own if name.starts_with("MYSQL_") => {}
             Own => {
@@ -107,31 +128,65 @@ pub fn apply(layers: &mut Layers) -> Result<(), SettingsError> {
             Ignored(_) => {}
         }
     }
-    for (key, usage) in keys::KEYS {
-        if !matches!(usage, keys::Use::Honoured(_)) || key.ends_with(['.', '[']) {
-            continue;
-        }
-        // The dotted spelling is only used in placeholders. As variables, only the spellings of the shell exist.
-        for name in environment_names(key).into_iter().filter(|name| name.contains('_') && !name.contains('.')) {
-            if let Some(value) = layers.environment(&name).map(str::to_owned) {
-                layers.set(key, value, Origin::Environment(name));
-            }
+    let known: HashMap<_, _> = keys::names().map(|key| (letters_and_digits(key), key)).collect();
+    let named: Vec<_> =
+        layers.environment_set().filter_map(|name| Some((key_of(name, &known)?, name.to_owned()))).collect();
+    for (key, name) in named {
+        if let Some(value) = layers.environment(&name).map(str::to_owned) {
+            layers.set(&key, value, Origin::Environment(name));
         }
     }
     Ok(())
 }
 
-/// The URL that the official image makes of its variables.
-fn mysql_url(layers: &Layers, host: &str) -> String {
-    let [port, database, parameters] = ["PORT", "DB_NAME", "DB_PARAM"]
-        .map(|name| layers.environment(&format!("MYSQL_SERVICE_{name}")).unwrap_or_default().trim());
-    let port = if port.is_empty() { "3306" } else { port };
-    format!("jdbc:mysql://{host}:{port}/{database}?{parameters}")
+fn letters_and_digits(name: &str) -> String {
+    name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
-/// A word of `JAVA_OPT_EXT`. The official image appends them behind its jar, where Spring reads those with two dashes.
+/// The key that a variable stands for in Spring's relaxed binding. `known` has the keys by their letters and digits.
+fn key_of(name: &str, known: &HashMap<String, &str>) -> Option<String> {
+    /// Unknown variables with these beginnings are keys all the same, and are reported as such.
+    const OWN: [&str; 6] = ["nacos.", "tandem.", "db.", "NACOS_CORE_", "NACOS_REMOTE_", "SERVER_SSL_"];
+    let of_list = || {
+        let (list, index) = name.trim_end_matches(['_', ']']).rsplit_once(['_', '.', '['])?;
+        let key = format!("{}.{}", known.get(&letters_and_digits(list))?, index.parse::<u16>().ok()?);
+        keys::usage(&key).map(|_| key)
+    };
+    let of_own = || OWN.iter().any(|it| name.starts_with(it)).then(|| name.to_ascii_lowercase().replace('_', "."));
+    let is_of_image = VARIABLES.iter().any(|(variable, ..)| *variable == name);
+    let single = known.get(&letters_and_digits(name)).map(|key| (*key).to_owned());
+    single.or_else(of_list).or_else(of_own).filter(|_| !is_of_image)
+}
+
+/// Sets the URL that the official image makes of its variables, unless a file does that by placeholders.
+fn set_mysql_url(layers: &mut Layers, host: &str, origin: &Origin) {
+    let [port, database, parameters] = ["PORT", "DB_NAME", "DB_PARAM"]
+        .map(|name| layers.environment(&format!("MYSQL_SERVICE_{name}")).unwrap_or_default().trim());
+    // Kubernetes sets host and port in every pod beside a service with the name `mysql`.
+    if database.is_empty() || layers.is_placeholder(MYSQL_HOST) {
+        return;
+    }
+    let port = if port.is_empty() { "3306" } else { port };
+    let url = format!("jdbc:mysql://{host}:{port}/{database}?{parameters}");
+    if !layers.has("db.url.1") {
+        layers.set("db.url.1", &url, origin.clone());
+    }
+    layers.set("db.url.0", url, origin.clone());
+}
+
+/// Whether a known variable is about storage, authentication or TLS.
+pub(super) fn is_critical(name: &str) -> bool {
+    ["NACOS_AUTH_", "MYSQL_", "EMBEDDED_"].iter().any(|it| name.starts_with(it))
+        || keys::is_critical(&name.replace('_', "."))
+}
+
+/// A word of the options for Java. The official image puts `JAVA_OPT_EXT` behind its jar, where Spring reads those with
+/// two dashes.
 fn extra_option(word: &str) -> Option<(&str, &str)> {
-    flags::definition(word.strip_prefix("-D").or_else(|| word.strip_prefix("--"))?)
+    // Compose passes the quotes of `- JAVA_OPT="…"` on.
+    let word = word.strip_prefix(['"', '\'']).unwrap_or(word);
+    let (key, value) = flags::definition(word.strip_prefix("-D").or_else(|| word.strip_prefix("--"))?)?;
+    Some((key, value.trim_matches(['"', '\''])))
 }
 
 /// Variables that are set without effect, with the reason.
@@ -150,12 +205,9 @@ pub fn misspelt(layers: &Layers) -> Vec<(String, String)> {
     const LENGTH_FOR_SLIPS: usize = 8;
     const SLIPS_MAX: usize = 2;
     const OWN_PREFIX: &str = "TANDEM_";
-    let of_keys = keys::KEYS
-        .iter()
-        .filter(|(key, usage)| {
-            matches!(usage, keys::Use::Honoured(_)) && !key.ends_with(['.', '[']) && key.contains('.')
-        })
-        .flat_map(|(key, _)| environment_names(key))
+    let of_keys = keys::names()
+        .filter(|key| matches!(keys::usage(key), Some(keys::Use::Honoured(_))) && key.contains('.'))
+        .flat_map(environment_names)
         .filter(|name| !name.contains('.'));
     let known: BTreeSet<String> = VARIABLES.iter().map(|(name, ..)| (*name).to_owned()).chain(of_keys).collect();
     let letters = |name: &str| {
@@ -179,7 +231,8 @@ pub fn misspelt(layers: &Layers) -> Vec<(String, String)> {
         };
         is_near.then(|| right.clone())
     };
-    let unknown = layers.environment_set().filter(|name| !known.contains(*name));
+    let of_keys: HashMap<_, _> = keys::names().map(|key| (letters_and_digits(key), key)).collect();
+    let unknown = layers.environment_set().filter(|name| !known.contains(*name) && key_of(name, &of_keys).is_none());
     unknown.filter_map(|name| Some((name.to_owned(), meant(name)?))).collect()
 }
 

@@ -7,8 +7,8 @@ use super::{environment, keys};
 
 /// A Nacos node for HTTP and gRPC clients: standalone, in a cluster of its own, or as a member of a Nacos 1.4 cluster.
 ///
-/// Takes the official node's own configuration. Later sources win: built-in defaults, HOME/conf/application.properties
-/// and custom.properties, environment variables, flags.
+/// Takes the official node's own configuration. Later sources win: built-in defaults, HOME/conf/application.yml,
+/// application.properties and custom.properties, environment variables, flags.
 #[derive(Debug, Clone, Default, Parser)]
 #[command(name = "tandem-server", version, disable_help_subcommand = true, after_long_help = after_help())]
 pub struct Flags {
@@ -104,7 +104,7 @@ fn after_help() -> String {
     format!(
         "Environment variables (those of the official image):\n{}\n\
          Properties (in application.properties, as -D, or as a variable such as SERVER_PORT):\n{honoured}\n\
-         Other keys of official nodes are accepted without effect; unknown nacos.* keys are named in the log.",
+         The log names every other key. An unknown one about storage, authentication or TLS prevents the start.",
         environment::help()
     )
 }

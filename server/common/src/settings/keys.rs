@@ -11,7 +11,7 @@ pub enum Use {
 
 use Use::{Honoured, Ignored};
 
-use super::layers::is_same_key;
+use super::layers::{canonical, is_same_key, letters};
 
 const CONFIG: &str = "not needed by Tandem's configuration service";
 const CONSENSUS: &str = "not needed by Tandem's Raft implementation";
@@ -20,6 +20,8 @@ const ISTIO: &str = "there is no Istio module; Istio dropped its protocol in 202
 const SPRING: &str = "official nodes read it only without nacos.core.auth.system.type";
 const AT_ONCE: &str = "changes are replicated without delay";
 const JVM: &str = "applies only to the Java runtime";
+const FIXED: &str = "this node has a fixed value or needs none";
+const TOMCAT: &str = "applies only to Tomcat and Spring";
 const MODULE: &str = "belongs to a module this node does not have";
 
 /// The keys in the order of `--help`. A name that ends with `.` or `[` stands for all keys with this beginning.
@@ -28,6 +30,28 @@ pub const KEYS: &[(&str, Use)] = &[
     ("server.address", Honoured("address to listen on [all]")),
     ("server.max-http-header-size", Honoured("maximum size of request line and headers, in bytes, KB or MB [512KB]")),
     ("server.servlet.context-path", Honoured("context path, also written contextPath [/nacos]")),
+    ("server.ssl.enabled", Honoured("serve the HTTP port with TLS [true if a certificate is named]")),
+    ("server.ssl.key-store", Honoured("PKCS#12 file with the certificate and the key of this node")),
+    ("server.ssl.key-store-password", Honoured("password of that file")),
+    ("server.ssl.key-alias", Honoured("entry of that file [the first key]")),
+    ("server.ssl.certificate", Honoured("PEM file with the certificate chain, instead of a key store")),
+    ("server.ssl.certificate-private-key", Honoured("PEM file with the unencrypted key of that certificate")),
+    ("server.ssl.client-auth", Honoured("whether clients must show a certificate: none, want or need [none]")),
+    ("server.ssl.trust-store", Honoured("PKCS#12 or PEM file with the issuers of client certificates")),
+    ("server.ssl.trust-store-password", Honoured("password of that file")),
+    ("server.ssl.enabled-protocols", Honoured("allowed TLS versions [TLSv1.2,TLSv1.3]")),
+    ("server.ssl.enabled-protocols[", Honoured("the same, as an indexed list")),
+    ("server.ssl.protocol", Honoured("TLS, or the newest allowed version [TLS]")),
+    ("server.ssl.ciphers", Honoured("allowed cipher suites by Java name [all]")),
+    ("server.ssl.ciphers[", Honoured("the same, as an indexed list")),
+    ("spring.profiles.active", Honoured("profiles whose files and YAML documents count")),
+    ("spring.profiles.active[", Honoured("the same, as an indexed list")),
+    ("spring.profiles.include", Honoured("further profiles")),
+    ("spring.profiles", Honoured("profiles for which a YAML document counts")),
+    ("spring.config.additional-location", Honoured("further files and folders with settings")),
+    ("spring.config.location", Honoured("the same")),
+    ("spring.config.import", Honoured("the same")),
+    ("spring.config.name", Honoured("further names of the files in those folders")),
     ("nacos.home", Honoured("directory with conf/ and data/ [~/nacos]")),
     ("nacos.standalone", Honoured("run as a single node without members [false]")),
     ("nacos.functionMode", Honoured("all or naming [all]")),
@@ -60,17 +84,35 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.core.protocol.distro.data.verify_interval_ms", Honoured("interval of Distro checksums, ms [5000]")),
     (
         "spring.datasource.platform",
-        Honoured("mysql stores configurations in MySQL or MariaDB; empty: in the embedded database"),
+        Honoured("mysql (also for MariaDB), postgresql, or derby for the embedded database"),
     ),
-    ("db.num", Honoured("number of MySQL servers; the first writable one is used [1]")),
-    ("db.url.0", Honoured("JDBC URL of the first server, jdbc:mysql://HOST:PORT/DATABASE")),
+    (
+        "embeddedStorage",
+        Honoured("without a platform, a cluster uses the embedded database in spite of db.url [false]"),
+    ),
+    ("db.num", Honoured("number of database servers; the first writable one is used [1]")),
+    ("db.url.0", Honoured("JDBC URL of the first server, jdbc:mysql://HOST:PORT/DATABASE or jdbc:postgresql://…")),
+    ("db.url", Honoured("the same, for all servers")),
     ("db.url.", Honoured("JDBC URLs of further servers")),
     ("db.user", Honoured("database user")),
     ("db.user.", Honoured("database user for one server")),
     ("db.password", Honoured("database password")),
     ("db.password.", Honoured("database password for one server")),
+    ("db.pool.config.maximumPoolSize", Honoured("connections to a database server [20]")),
+    ("db.pool.config.connectionTimeout", Honoured("longest wait for a connection, also at start-up, ms [10000]")),
+    ("javax.net.ssl.trustStore", Honoured("issuers of the database's certificate, if its URL names none")),
+    ("javax.net.ssl.trustStorePassword", Honoured("password of that file")),
+    (
+        "nacos.config.namespace.compatible.mode",
+        Honoured("false: in the tables of 3.x, only rows with the tenant public are the default namespace [true]"),
+    ),
     ("nacos.config.retention.days", Honoured("retention of the configuration history, days [30]")),
     ("nacos.core.auth.enabled", Honoured("enable authentication; needs a token key [false]")),
+    (
+        "nacos.core.auth.admin.enabled",
+        Honoured("require authentication for everything but the API of clients [true in files of 3.x]"),
+    ),
+    ("nacos.core.auth.console.enabled", Honoured("the same")),
     ("nacos.core.auth.system.type", Honoured("only nacos is supported [nacos]")),
     (
         "nacos.core.auth.default.token.secret.key",
@@ -87,7 +129,9 @@ pub const KEYS: &[(&str, Use)] = &[
         "management.endpoints.web.exposure.include",
         Honoured("* or prometheus exposes /actuator/prometheus [health,info]"),
     ),
+    ("management.endpoints.web.exposure.include[", Honoured("the same, as an indexed list")),
     ("management.endpoints.web.exposure.exclude", Honoured("actuator endpoints to hide")),
+    ("management.endpoints.web.exposure.exclude[", Honoured("the same, as an indexed list")),
     (
         "nacos.core.protocol.raft.data.snapshot_interval_secs",
         Honoured("interval of Raft snapshots, s; 0: no periodic ones [1800]"),
@@ -151,12 +195,49 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.core.member.meta.", Ignored("official nodes drop them, too")),
     ("nacos.core.snowflake.worker-id", Ignored("the database generates the row ids")),
     ("nacos.config.", Ignored(CONFIG)),
-    ("db.pool.config.", Ignored("the connection pool is not configurable")),
-    ("embeddedStorage", Ignored("the embedded database is used unless MySQL is configured")),
+    ("db.pool.config.minimumIdle", Ignored(FIXED)),
+    ("db.pool.config.validationTimeout", Ignored(FIXED)),
+    ("db.pool.config.idleTimeout", Ignored(FIXED)),
+    ("db.pool.config.maxLifetime", Ignored(FIXED)),
+    ("db.pool.config.keepaliveTime", Ignored(FIXED)),
+    ("db.pool.config.leakDetectionThreshold", Ignored(FIXED)),
+    ("db.pool.config.initializationFailTimeout", Ignored(FIXED)),
+    ("db.pool.config.connectionTestQuery", Ignored(FIXED)),
+    ("db.pool.config.autoCommit", Ignored(FIXED)),
+    ("db.pool.config.poolName", Ignored(JVM)),
+    ("db.pool.config.registerMbeans", Ignored(JVM)),
+    ("db.pool.config.driverClassName", Ignored(JVM)),
+    ("nacos.plugin.datasource.log.enabled", Ignored(MODULE)),
+    ("nacos.core.auth.ldap.", Ignored("applies only to nacos.core.auth.system.type=ldap, which is rejected")),
+    ("nacos.core.auth.plugin.nacos.token.cache.enable", Ignored(FIXED)),
+    ("spring.security.enabled", Ignored(SPRING)),
+    ("server.ssl.key-store-type", Ignored("the content of the file tells its format")),
+    ("server.ssl.trust-store-type", Ignored("the content of the file tells its format")),
+    ("javax.net.ssl.trustStoreType", Ignored("the content of the file tells its format")),
+    ("server.ssl.key-password", Ignored("the key in a PKCS#12 file has the password of the file")),
+    ("nacos.remote.peer.rpc.tls.", Ignored("TLS between members is off")),
+    ("tls.enable", Ignored("TLS between members is off")),
     ("nacos.remote.server.rpc.tls.sslProvider", Ignored(JVM)),
     ("nacos.remote.server.rpc.tls.sslContextRefresher", Ignored("certificates are read at start-up")),
     ("nacos.remote.server.rpc.tls.certPrivateKeyPassword", Ignored("only unencrypted keys are supported")),
     ("nacos.cmdb.", Ignored(MODULE)),
+    ("nacos.ai.", Ignored(MODULE)),
+    ("nacos.extension.", Ignored(MODULE)),
+    ("nacos.k8s.", Ignored(MODULE)),
+    ("nacos.deployment.type", Ignored(MODULE)),
+    ("nacos.core.param.check.enabled", Ignored(FIXED)),
+    ("nacos.core.api.compatibility.", Ignored("the API of 1.x is always served")),
+    ("nacos.naming.distro.taskDispatchThreadCount", Ignored(AT_ONCE)),
+    ("nacos.naming.distro.initDataRatio", Ignored("has no effect in official nodes either")),
+    ("server.contextPath", Ignored("has no effect in official nodes either")),
+    ("server.tomcat.", Ignored(TOMCAT)),
+    ("server.error.", Ignored(TOMCAT)),
+    ("spring.application.name", Ignored(TOMCAT)),
+    ("management.metrics.", Ignored("metrics are only offered to Prometheus")),
+    ("logging.", Ignored("tandem.log.level sets the log level")),
+    ("java.", Ignored(JVM)),
+    ("file.encoding", Ignored(JVM)),
+    ("loader.path", Ignored(JVM)),
     ("nacos.istio.", Ignored(ISTIO)),
     ("nacos.console.", Ignored(MODULE)),
     ("nacos.core.notify.", Ignored(JVM)),
@@ -170,11 +251,83 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.version", Ignored("official nodes set it themselves")),
 ];
 
+/// The names that later versions have for a key of [`KEYS`].
+pub const NEWER_NAMES: &[(&str, &str)] = &[
+    ("server.port", "nacos.server.main.port"),
+    ("server.servlet.context-path", "nacos.server.contextPath"),
+    ("server.max-http-header-size", "server.max-http-request-header-size"),
+    ("server.ssl.trust-store", "server.ssl.trust-certificate"),
+    ("spring.profiles", "spring.config.activate.on-profile"),
+    ("spring.datasource.platform", "spring.sql.init.platform"),
+    ("nacos.core.auth.default.token.secret.key", "nacos.core.auth.plugin.nacos.token.secret.key"),
+    ("nacos.core.auth.default.token.expire.seconds", "nacos.core.auth.plugin.nacos.token.expire.seconds"),
+    ("nacos.naming.empty-service.clean.period-time-ms", "nacos.naming.clean.empty-service.interval"),
+    ("nacos.naming.distro.syncRetryDelay", "nacos.core.protocol.distro.data.sync.retryDelayMs"),
+    ("nacos.naming.distro.loadDataRetryDelayMillis", "nacos.core.protocol.distro.data.load.retryDelayMs"),
+    ("nacos.core.protocol.distro.data.verify_interval_ms", "nacos.core.protocol.distro.data.verify.intervalMs"),
+];
+
+const PEER_TLS: &str = "members talk to each other without TLS: protect their network, and remove the key";
+
+/// Switches that prevent the start when they are on, with the reason.
+pub const NOT_OFFERED: &[(&str, &str)] = &[("nacos.remote.peer.rpc.tls.enableTls", PEER_TLS), ("tls.enable", PEER_TLS)];
+
+/// The beginnings of the keys about storage, authentication and TLS.
+const CRITICAL: [&str; 13] = [
+    "db.",
+    "embeddedStorage",
+    "spring.datasource",
+    "spring.sql",
+    "nacos.plugin.datasource",
+    "nacos.core.auth",
+    "nacos.auth",
+    "tandem.auth",
+    "spring.security",
+    "server.ssl",
+    "nacos.remote.server.rpc.tls",
+    "javax.net.ssl",
+    "tls.",
+];
+
 /// The effect of a key. `None` for an unknown key.
 pub fn usage(key: &str) -> Option<Use> {
+    let key = main_name(key);
     let exact = KEYS.iter().find(|(name, _)| is_same_key(name, key));
-    let family = || KEYS.iter().filter(|(name, _)| name.ends_with(['.', '['])).find(|(name, _)| key.starts_with(name));
+    let is_in = |name: &str, usage: &Use| match (rest(key, name), usage) {
+        // The honoured families are lists.
+        (Some(index), Honoured(_)) => index.parse::<u16>().is_ok(),
+        (rest, _) => rest.is_some(),
+    };
+    let family = || KEYS.iter().find(|(name, usage)| name.ends_with(['.', '[']) && is_in(name, usage));
     exact.or_else(family).map(|(_, usage)| *usage)
+}
+
+/// The canonical rest of a key that has this beginning.
+fn rest(key: &str, beginning: &str) -> Option<String> {
+    let mut key = letters(key);
+    letters(beginning).all(|letter| key.next() == Some(letter)).then(|| key.collect())
+}
+
+/// Whether a key is about storage, authentication or TLS.
+pub fn is_critical(key: &str) -> bool {
+    CRITICAL.iter().any(|beginning| rest(key, beginning).is_some())
+}
+
+/// The name that [`KEYS`] has for a key.
+pub fn main_name(key: &str) -> &str {
+    let names = NEWER_NAMES.iter().copied().chain(KEYS.iter().map(|(name, _)| (*name, *name)));
+    names.into_iter().find(|(_, name)| is_same_key(name, key)).map_or(key, |(main, _)| main)
+}
+
+/// The newer names of a key of [`KEYS`].
+pub(super) fn other_names(key: &str) -> impl Iterator<Item = &str> {
+    NEWER_NAMES.iter().filter(move |(main, _)| *main == key).map(|(_, newer)| *newer)
+}
+
+/// All names of single keys.
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    let main = KEYS.iter().map(|(name, _)| *name).filter(|name| !name.ends_with(['.', '[']));
+    main.chain(NEWER_NAMES.iter().map(|(_, newer)| *newer))
 }
 
 /// The known key that is most similar to an unknown one, if it is similar enough.
@@ -191,10 +344,9 @@ pub fn nearest_honoured(wrong: &str) -> Option<&'static str> {
 }
 
 fn within(wrong: &str, slips_max: usize) -> Option<&'static str> {
-    let lower = wrong.to_lowercase();
-    let exact_names = KEYS.iter().map(|(name, _)| *name).filter(|name| !name.ends_with(['.', '[']));
-    exact_names
-        .filter_map(|name| Some((slips(&lower, &name.to_lowercase(), slips_max)?, name)))
+    let wrong = canonical(wrong);
+    names()
+        .filter_map(|name| Some((slips(&wrong, &canonical(name), slips_max)?, name)))
         .min_by_key(|(slips, _)| *slips)
         .map(|(_, name)| name)
 }
@@ -212,7 +364,7 @@ mod tests {
 
     #[test]
     fn a_slip_leads_to_the_right_key() {
-        assert_eq!(nearest("nacos.naming.expireinstance"), Some("nacos.naming.expireInstance"));
+        assert_eq!(nearest("nacos.naming.expireInstances"), Some("nacos.naming.expireInstance"));
         assert_eq!(nearest("nacos.memebr.list"), Some("nacos.member.list"));
         assert_eq!(nearest("tandem.log.levle"), Some("tandem.log.level"));
         assert_eq!(nearest("nacos.something.else.entirely"), None);
@@ -226,6 +378,6 @@ mod tests {
         assert_eq!(usage("nacos.istio.mcp.server.enabled"), Some(Ignored(ISTIO)));
         assert!(matches!(usage("nacos.inetutils.preferred-networks[3]"), Some(Honoured(_))));
         assert_eq!(usage("nacos.core.auth"), None);
-        assert_eq!(usage("nacos.naming.expireinstance"), None);
+        assert_eq!((usage("db.url.x"), usage("db.url[1]").is_some()), (None, true));
     }
 }

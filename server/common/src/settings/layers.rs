@@ -3,9 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use indexmap::IndexMap;
+use regex::Regex;
+
+use super::keys;
 
 /// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +21,18 @@ pub enum Origin {
     Environment(String),
     /// A flag.
     Flag(String),
+}
+
+impl Origin {
+    /// Sources of a higher rank win.
+    fn rank(&self) -> u8 {
+        match self {
+            Origin::Default => 0,
+            Origin::File(..) => 1,
+            Origin::Environment(_) => 2,
+            Origin::Flag(_) => 3,
+        }
+    }
 }
 
 impl fmt::Display for Origin {
@@ -39,7 +54,21 @@ pub struct SettingsError(pub String);
 impl SettingsError {
     /// The error for an invalid value: key, value, origin, and what would be valid.
     pub fn wrong(key: &str, found: &Found, right: &str) -> Self {
-        SettingsError(format!("{key} is \"{}\" (from {}), but it must be {right}", found.value, found.origin))
+        let value = masked(key, &found.value);
+        SettingsError(format!("{key} is \"{value}\" (from {}), but it must be {right}", found.origin))
+    }
+}
+
+/// A value as messages show it: without secrets and control characters.
+pub fn masked(key: &str, value: &str) -> String {
+    const MASK: &str = "***";
+    static IN_URL: LazyLock<Option<Regex>> =
+        LazyLock::new(|| Regex::new(r"(?i)((?:password|pwd)[a-z0-9]*=)[^&]*|(//[^/:@]*:)[^?]*(@)").ok());
+    let name = canonical(key);
+    let is_secret = ["password", "secret", "identity.value"].iter().any(|word| name.contains(word));
+    match IN_URL.as_ref().filter(|_| !is_secret) {
+        Some(in_url) => in_url.replace_all(value, format!("$1$2{MASK}$3")).replace(char::is_control, "\u{fffd}"),
+        None => MASK.to_owned(),
     }
 }
 
@@ -78,6 +107,17 @@ impl Layers {
         self.values.values().map(|(key, found)| (key.as_str(), &found.origin))
     }
 
+    /// Whether a source has this key, under this name and not another one.
+    pub fn has(&self, key: &str) -> bool {
+        self.values.contains_key(&canonical(key))
+    }
+
+    /// Whether a value has a placeholder with this name.
+    pub fn is_placeholder(&self, name: &str) -> bool {
+        let placeholders = [format!("${{{name}}}"), format!("${{{name}:")];
+        self.values.values().any(|(_, found)| placeholders.iter().any(|it| found.value.contains(it)))
+    }
+
     /// An environment variable, unless blank.
     pub fn environment(&self, name: &str) -> Option<&str> {
         self.environment.get(name).map(String::as_str).filter(|value| !value.trim().is_empty())
@@ -88,17 +128,26 @@ impl Layers {
         self.environment.keys().map(String::as_str)
     }
 
-    /// The value of a key, trimmed and with placeholders resolved. `None` if it is missing or blank.
+    /// The value of a key, trimmed and with placeholders resolved. `None` if it is missing or blank. If the key has
+    /// several names, the later kind of source wins, and then the newer name.
     ///
     /// # Errors
     /// A placeholder without a value and without a default.
     pub fn get(&self, key: &str) -> Result<Option<Found>, SettingsError> {
+        let found = std::iter::once(key).chain(keys::other_names(key)).map(|name| self.named(name));
+        let found = found.collect::<Result<Vec<_>, _>>()?;
+        Ok(found.into_iter().flatten().max_by_key(|found| found.origin.rank()))
+    }
+
+    /// As [`Layers::get`], for one name of a key.
+    pub(super) fn named(&self, key: &str) -> Result<Option<Found>, SettingsError> {
         let Some((_, raw)) = self.values.get(&canonical(key)) else { return Ok(None) };
         let value = self.resolve(&raw.value, 0).map_err(|name| {
             SettingsError::wrong(key, raw, &format!("text whose placeholder ${{{name}}} has a value"))
         })?;
         let value = value.trim();
-        if value.is_empty() {
+        // The default of a placeholder in the official image of 1.4 is a pair of quotes.
+        if value.is_empty() || value == "\"\"" {
             return Ok(None);
         }
         Ok(Some(Found { value: value.to_owned(), origin: raw.origin.clone() }))
@@ -178,7 +227,10 @@ impl Layers {
     }
 
     fn lookup(&self, name: &str) -> Option<String> {
-        let known = self.values.get(&canonical(name)).map(|(_, found)| found.value.clone());
+        // `password=${PASSWORD}` names a variable, and not itself.
+        let is_variable = !name.contains(|c: char| c.is_ascii_lowercase());
+        let known = self.values.get(&canonical(name)).filter(|(key, _)| !is_variable || key == name);
+        let known = known.map(|(_, found)| found.value.clone());
         known.or_else(|| environment_names(name).into_iter().find_map(|name| self.environment.get(&name).cloned()))
     }
 }
@@ -192,14 +244,14 @@ fn switch(text: &str) -> Option<bool> {
     }
 }
 
-/// The canonical spelling of a key. Spring ignores case, dashes and underscores in the keys that it binds to a class, so
-/// `contextPath` is `context-path`. Other keys are exact.
-fn canonical(key: &str) -> String {
-    if ["server.", "management.", super::tls::PREFIX].iter().any(|prefix| key.starts_with(prefix)) {
-        key.replace(['-', '_'], "").to_ascii_lowercase()
-    } else {
-        key.to_owned()
-    }
+/// The canonical spelling of a key. Spring ignores case, dashes and underscores, so `contextPath` is `context-path`, and
+/// `db.url[0]` is `db.url.0`.
+pub(super) fn canonical(key: &str) -> String {
+    letters(key).collect()
+}
+
+pub(super) fn letters(key: &str) -> impl Iterator<Item = char> {
+    key.chars().filter(|c| !matches!(c, '-' | '_' | ']')).map(|c| if c == '[' { '.' } else { c.to_ascii_lowercase() })
 }
 
 /// The environment variables that Spring checks for a property, in its order.
@@ -213,7 +265,7 @@ pub fn environment_names(key: &str) -> Vec<String> {
 
 /// Whether two spellings mean the same key, for example `contextPath` and `context-path`.
 pub fn is_same_key(one: &str, other: &str) -> bool {
-    canonical(one) == canonical(other)
+    letters(one).eq(letters(other))
 }
 
 /// Index of the `}` that ends the placeholder whose content starts here.
@@ -283,11 +335,24 @@ mod tests {
     }
 
     #[test]
-    fn server_keys_bind_loosely_and_nacos_keys_exactly() {
-        let layers = layers(&[("server.servlet.contextPath", "/a"), ("nacos.x-y", "1"), ("SERVER.port", "no")], &[]);
-        assert_eq!(layers.text("server.servlet.context-path").unwrap().as_deref(), Some("/a"));
-        assert_eq!(layers.text("nacos.xy").unwrap(), None);
-        assert_eq!(layers.text("server.port").unwrap(), None);
+    fn keys_bind_loosely() {
+        let values = [("server.servlet.contextPath", "/a"), ("nacos.x-y", "1"), ("DB.url[0]", "u"), ("pw", "${PW}")];
+        let layers = layers(&values, &[("PW", "p")]);
+        let found = ["server.servlet.context-path", "nacos.xY", "db.url.0", "pw"].map(|key| layers.text(key).unwrap());
+        assert_eq!(found, ["/a", "1", "u", "p"].map(|text| Some(text.to_owned())));
+        assert_eq!(layers.text("nacos.x.y").unwrap(), None);
+    }
+
+    #[test]
+    fn secrets_are_masked() {
+        for (key, value, shown) in [
+            ("db.password.0", "x", "***"),
+            ("nacos.core.auth.server.identity.value", "x", "***"),
+            ("db.url.0", "jdbc:mysql://h:1/d?keyStorePassword=x&a=1", "jdbc:mysql://h:1/d?keyStorePassword=***&a=1"),
+            ("db.url.0", "jdbc:mysql://u:p@ss@h/d\x1b", "jdbc:mysql://u:***@h/d\u{fffd}"),
+        ] {
+            assert_eq!(masked(key, value), shown);
+        }
     }
 
     #[test]

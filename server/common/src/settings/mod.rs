@@ -2,31 +2,39 @@
 //!
 //! The same key may come from several sources. The last of them wins:
 //! 1. built-in defaults
-//! 2. `conf/application.properties`, `conf/custom.properties` and `init.d/custom.properties` below the home directory
+//! 2. `application` and `custom` files in `conf/` and `init.d/` below the home directory, as YAML or properties
 //! 3. environment variables of the official image
 //! 4. flags
 //!
 //! # Layout
-//! - [`properties`]: the file syntax
-//! - [`layers`]: values from several sources, placeholders, origins
+//! - `files`, [`text`], [`properties`]: which files count, their encodings and their syntax
+//! - [`sources`], [`layers`]: values from several sources, placeholders, origins
 //! - [`keys`], [`environment`], [`flags`]: the tables of what is honoured and what is accepted without effect
 //! - `read`: values become [`Settings`], or a sentence that says what is wrong
-//! - [`auth`]: logins; [`storage`]: where configurations are kept; [`tls`]: certificates
+//! - `notes`: names what has no effect
+//! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
 //!
-//! [`Settings`] are read once, at the start. The parts of the node get the settings that they need.
+//! [`Settings`] are read at the start, and the parts of the node get those that they need. Only [`auth::Access`] changes
+//! while a node runs.
 
 pub mod auth;
 pub mod environment;
+mod files;
 pub mod flags;
+pub mod https;
+pub mod jdbc;
 pub mod keys;
 pub mod layers;
+mod notes;
 pub mod properties;
 mod read;
 mod self_ip;
+pub mod sources;
 pub mod storage;
+pub mod text;
 pub mod tls;
 pub mod trusted;
 
@@ -35,10 +43,12 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use auth::AuthSettings;
+use auth::{Access, AuthSettings};
 use flags::Flags;
-use layers::{Layers, Origin, SettingsError};
-use storage::StorageSettings;
+use https::HttpsSettings;
+use layers::{Origin, SettingsError};
+use sources::Sources;
+use storage::{Choice, StorageSettings};
 use tls::TlsSettings;
 use trusted::Trusted;
 
@@ -65,6 +75,8 @@ pub struct Settings {
     pub grpc: bool,
     /// TLS for those clients. `None` if it is off.
     pub tls: Option<TlsSettings>,
+    /// `server.ssl.*`: TLS on the HTTP port. `None` if it is off.
+    pub https: Option<HttpsSettings>,
     /// `server.servlet.contextPath`, normally `/nacos`. Empty for the root. It never ends with `/`.
     pub context_path: String,
     /// `nacos.standalone`.
@@ -79,6 +91,10 @@ pub struct Settings {
     pub distro: DistroSettings,
     /// Where configurations, users and namespaces are kept.
     pub storage: StorageSettings,
+    /// How firmly the settings choose that storage.
+    pub storage_choice: Choice,
+    /// `nacos.config.namespace.compatible.mode`: whether the default namespace may have an empty name in the tables.
+    pub is_namespace_compatible: bool,
     /// `nacos.config.retention.days`: how long former versions of configurations are kept.
     pub history_retention: Duration,
     /// Consensus on persistent data.
@@ -246,12 +262,14 @@ pub struct LogSettings {
 /// A remark on the settings for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Note {
-    /// An unknown `nacos.*` or `tandem.*` key, or a misspelt known key.
+    /// An unknown key.
     Unknown(String, Origin),
     /// An unknown environment variable, and the known one that is most similar.
     Misspelt(String, String),
     /// A key or variable without effect, and the reason.
     Ignored(String, &'static str),
+    /// A sentence about a setting that may not do what the operator expects.
+    Warning(String),
 }
 
 impl Settings {
@@ -260,8 +278,7 @@ impl Settings {
     /// # Errors
     /// One sentence with the key, its value, its source and what would be valid.
     pub fn load(flags: &Flags, environment: BTreeMap<String, String>) -> Result<Self, SettingsError> {
-        let (home, layers) = sources(flags, environment)?;
-        read::settings(home, &layers)
+        Sources::read(flags, environment)?.settings()
     }
 
     /// A standalone node on loopback with default settings, for tests and tools.
@@ -273,6 +290,7 @@ impl Settings {
             listen: Some(IpAddr::from([127, 0, 0, 1])),
             grpc: true,
             tls: None,
+            https: None,
             context_path: "/nacos".to_owned(),
             standalone: true,
             function_mode: None,
@@ -280,6 +298,8 @@ impl Settings {
             naming: NamingSettings::default(),
             distro: DistroSettings::default(),
             storage: StorageSettings::Embedded,
+            storage_choice: Choice::Stated,
+            is_namespace_compatible: true,
             history_retention: HISTORY_RETENTION,
             raft: RaftSettings::default(),
             identity: None,
@@ -303,8 +323,12 @@ impl Settings {
     /// Headers that mark a call as that of a member: the configured one, and a proof that this node has the key for
     /// tokens.
     pub fn identities(&self) -> Vec<(String, String)> {
-        let own = self.auth.is_enabled.then(|| self.auth.member_header());
-        self.identity.clone().into_iter().chain(own).collect()
+        self.access().identities()
+    }
+
+    /// The settings that can change while the node runs, as they were at the start.
+    pub fn access(&self) -> Access {
+        Access { auth: self.auth.clone(), identity: self.identity.clone() }
     }
 
     /// `ip:port`, compared by peers as a string.
@@ -345,22 +369,12 @@ impl Endpoint {
     /// # Errors
     /// As [`Settings::load`].
     pub fn load(flags: &Flags, environment: BTreeMap<String, String>) -> Result<Self, SettingsError> {
-        read::endpoint(&sources(flags, environment)?.1)
+        read::endpoint(&Sources::read(flags, environment)?.layers)
     }
 }
 
-/// The home directory, and the values of files, environment and flags.
-fn sources(flags: &Flags, environment: BTreeMap<String, String>) -> Result<(PathBuf, Layers), SettingsError> {
-    let home = read::home(flags, &environment)?;
-    let mut layers = Layers::new(environment);
-    for file in ["conf/application.properties", "conf/custom.properties", "init.d/custom.properties"] {
-        read::file(&mut layers, &home.join(file))?;
-    }
-    environment::apply(&mut layers)?;
-    flags.apply(&mut layers)?;
-    Ok((home, layers))
-}
-
+#[cfg(test)]
+mod official_tests;
 #[cfg(test)]
 mod reference;
 #[cfg(test)]

@@ -1,23 +1,23 @@
 //! Turns values into [`Settings`], or into one sentence about an invalid value.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
-use super::flags::Flags;
-use super::layers::{Found, Layers, Origin, SettingsError};
+use super::layers::{Found, Layers, SettingsError};
 use super::trusted::Trusted;
 use super::{
     AddressServer, DistroSettings, Endpoint, HISTORY_RETENTION, LogSettings, LookupKind, MemberSettings,
-    NamingSettings, Note, RaftSettings, Settings, auth, environment, keys, properties, self_ip, storage, tls,
+    NamingSettings, RaftSettings, Settings, auth, environment, https, notes, self_ip, storage, tls,
 };
 use crate::limits::Limits;
 
 /// Reads all settings from the values of all sources.
 pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, SettingsError> {
     refuse_what_is_not_offered(layers)?;
+    let mut notes = notes::of(layers)?;
     let standalone = layers.switch("nacos.standalone", false)?;
+    let (storage, storage_choice) = storage::read(layers, standalone, &mut notes)?;
+    notes.extend(auth::warning(layers)?);
     let Endpoint { listen, port, context_path } = endpoint(layers)?;
     let ip = self_ip::choose(layers)?;
     let members = members(layers, &home, standalone, &context_path)?;
@@ -27,21 +27,24 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         listen,
         grpc: layers.switch("tandem.grpc", true)?,
         tls: tls::read(layers)?,
+        https: https::read(layers)?,
         context_path,
         standalone,
         function_mode: function_mode(layers)?,
         members,
         naming: naming(layers)?,
         distro: distro(layers)?,
-        storage: storage::read(layers)?,
+        storage,
+        storage_choice,
+        is_namespace_compatible: layers.switch("nacos.config.namespace.compatible.mode", true)?,
         history_retention: history_retention(layers)?,
         raft: raft(layers)?,
-        identity: identity(layers)?,
+        identity: auth::identity(layers)?,
         auth: auth::read(layers)?,
         console: layers.text("tandem.console")?.map(PathBuf::from),
         prometheus: exposed(layers, "prometheus")?,
         log: log(layers)?,
-        notes: notes(layers),
+        notes,
         limits: Limits { head_bytes: head_bytes(layers)?, ..Limits::default() },
         home,
     })
@@ -69,10 +72,7 @@ fn data_size(text: &str) -> Option<usize> {
 }
 
 /// Finds the home directory. It is needed first, because it contains the other files.
-pub(super) fn home(flags: &Flags, environment: &BTreeMap<String, String>) -> Result<PathBuf, SettingsError> {
-    let mut layers = Layers::new(environment.clone());
-    environment::apply(&mut layers)?;
-    flags.apply(&mut layers)?;
+pub(super) fn home(layers: &Layers) -> Result<PathBuf, SettingsError> {
     if let Some(home) = layers.text("nacos.home")? {
         return Ok(PathBuf::from(home));
     }
@@ -82,21 +82,6 @@ pub(super) fn home(flags: &Flags, environment: &BTreeMap<String, String>) -> Res
             Err(SettingsError("nacos.home is not set and there is no HOME to put it in; use --home DIR".to_owned()))
         }
     }
-}
-
-pub(super) fn file(layers: &mut Layers, path: &Path) -> Result<(), SettingsError> {
-    let name: Arc<str> = path.display().to_string().into();
-    let bytes = match std::fs::read(path) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(SettingsError(format!("{name} cannot be read: {error}"))),
-    };
-    let text = String::from_utf8_lossy(&bytes);
-    let read = properties::parse(&text).map_err(|error| SettingsError(format!("{name} cannot be read: {error}")))?;
-    for property in read {
-        layers.set(&property.key, property.value, Origin::File(name.clone(), property.line));
-    }
-    Ok(())
 }
 
 fn refuse_what_is_not_offered(layers: &Layers) -> Result<(), SettingsError> {
@@ -240,22 +225,9 @@ fn history_retention(layers: &Layers) -> Result<Duration, SettingsError> {
     Ok(Duration::from_secs(days * 86_400))
 }
 
-fn identity(layers: &Layers) -> Result<Option<(String, String)>, SettingsError> {
-    let key = "nacos.core.auth.server.identity.key";
-    let header = |text: &str| http::HeaderName::try_from(text).ok().map(|_| Some(text.to_owned()));
-    let name = layers.parsed(key, None, "the name of an HTTP header", header)?;
-    let key = "nacos.core.auth.server.identity.value";
-    let value = layers.text(key)?;
-    if value.as_ref().is_some_and(|text| http::HeaderValue::try_from(text).is_err()) {
-        // Without the value, which is a secret.
-        return Err(SettingsError(format!("{key} must be the value of an HTTP header")));
-    }
-    Ok(name.zip(value))
-}
-
 /// Spring Boot exposes `health` and `info` unless told otherwise.
 fn exposed(layers: &Layers, endpoint: &str) -> Result<bool, SettingsError> {
-    let named = |list: Vec<String>| list.iter().any(|item| item == "*" || item == endpoint);
+    let named = |list: Vec<String>| list.iter().any(|item| item == "*" || item.eq_ignore_ascii_case(endpoint));
     Ok(named(layers.list("management.endpoints.web.exposure.include")?)
         && !named(layers.list("management.endpoints.web.exposure.exclude")?))
 }
@@ -273,27 +245,11 @@ fn log(layers: &Layers) -> Result<LogSettings, SettingsError> {
     Ok(LogSettings { json, level })
 }
 
-fn notes(layers: &Layers) -> Vec<Note> {
-    let of_keys = layers.keys().filter_map(|(key, origin)| match keys::usage(key) {
-        Some(keys::Use::Honoured(_)) => None,
-        // The official file sets many of these keys, so only changed values are reported.
-        Some(keys::Use::Ignored(why)) => Some(Note::Ignored(key.to_owned(), why)),
-        None if key.starts_with("nacos.") || key.starts_with("tandem.") => {
-            Some(Note::Unknown(key.to_owned(), origin.clone()))
-        }
-        // Keys of Spring and of other programs are ignored, unless they resemble an honoured one.
-        None => keys::nearest_honoured(key).map(|_| Note::Unknown(key.to_owned(), origin.clone())),
-    });
-    let ignored = environment::ignored(layers).into_iter().map(|(name, why)| Note::Ignored(name.to_owned(), why));
-    let misspelt = environment::misspelt(layers).into_iter().map(|(name, right)| Note::Misspelt(name, right));
-    of_keys.chain(ignored).chain(misspelt).collect()
-}
-
 fn port(text: &str) -> Option<u16> {
     text.parse().ok().filter(|port| *port != 0)
 }
 
-fn number(layers: &Layers, key: &str, default: u64, min: u64, max: u64) -> Result<u64, SettingsError> {
+pub(super) fn number(layers: &Layers, key: &str, default: u64, min: u64, max: u64) -> Result<u64, SettingsError> {
     let right = format!("a whole number from {min} to {max}");
     layers.parsed(key, default, &right, |text| text.parse().ok().filter(|n| (min..=max).contains(n)))
 }

@@ -7,7 +7,7 @@ use clap::CommandFactory as _;
 
 use super::environment::{self, Variable};
 use super::flags::Flags;
-use super::keys::{KEYS, Use};
+use super::keys::{KEYS, NEWER_NAMES, NOT_OFFERED, Use};
 use super::tests::Home;
 
 /// If it is 1, the test writes the file instead of comparing it.
@@ -19,11 +19,23 @@ const START: &str = "\
 Generated from the tables in `server/common/src/settings`. Do not edit: change the tables, then run
 `TANDEM_ACCEPT_CONFIGURATION=1 cargo test -p tandem-common settings::reference`.
 
-Later sources win: built-in defaults; `conf/application.properties`, `conf/custom.properties` and
-`init.d/custom.properties` below the home directory; environment variables; flags. Keys are those of the official node,
-in every spelling that Spring accepts (`server.servlet.contextPath`, `server.servlet.context-path`). An invalid value
-prevents the start, with an error that names the key, its value and its source. An unknown `nacos.*` or `tandem.*`
-key is reported in the log, with the most similar known one.
+Later sources win:
+
+1. Built-in defaults.
+2. The files `application` and `custom` in `conf/` and `init.d/` below the home directory, each as `.yaml`, `.yml` and
+   `.properties`. Then those of `spring.config.*`, and those of profiles such as `application-standalone.properties`.
+3. Environment variables.
+4. Flags.
+
+`tandem-server check` prints the result, with the source of each value.
+
+Keys are those of Nacos 1.4 to 3.x, in every spelling that Spring accepts: case, `-` and `_` do not matter, and `db.url[0]` is
+`db.url.0`. Files may be UTF-8, UTF-16 or Latin-1, with any line ends, and have at most 4 MiB.
+
+- An invalid value prevents the start, with an error that names the key and its source.
+- So does an unknown key about storage, authentication or TLS. The log names every other key that has no effect.
+- A running node applies changes of `nacos.core.auth.*` in its files within 3 s, and logs the other changed keys. Only an explicit
+  `false` switches authentication off.
 ";
 
 #[test]
@@ -43,6 +55,8 @@ fn reference() -> String {
     flags(&mut out);
     honoured(&mut out, "Official keys that are honoured", |key| !is_own(key));
     honoured(&mut out, "Tandem's own keys", is_own);
+    let newer = NEWER_NAMES.iter().map(|(main, newer)| vec![format!("`{newer}`"), format!("`{main}`")]);
+    table(&mut out, "Names of later versions", &["name", "same as"], newer.collect());
     refused(&mut out);
     variables(&mut out);
     ignored(&mut out);
@@ -86,7 +100,12 @@ fn honoured(out: &mut String, title: &str, wanted: fn(&str) -> bool) {
 
 /// Settings that official nodes accept but this node refuses, with the real messages.
 fn refused(out: &mut String) {
-    let attempts = [("nacos.core.auth.enabled", "true"), ("nacos.functionMode", "config")];
+    let attempts = [
+        ("nacos.core.auth.enabled", "true"),
+        ("nacos.functionMode", "config"),
+        ("nacos.core.auth.system.type", "ldap"),
+    ];
+    let attempts: Vec<_> = attempts.into_iter().chain(NOT_OFFERED.iter().map(|(key, _)| (*key, "true"))).collect();
     let home = Home::with(&[]);
     let rows = attempts.iter().map(|(key, value)| {
         let define = format!("-D{key}={value}");
@@ -106,7 +125,8 @@ fn variables(out: &mut String) {
     table(out, "Environment variables of the official image", &["variable", "key", "meaning"], {
         honoured.iter().map(row).collect()
     });
-    let spelling = "Every honoured key is also a variable in Spring's spelling: `server.port` is `SERVER_PORT`.";
+    let spelling =
+        "Every honoured key is also a variable in Spring's spelling: `server.port` is `SERVER_PORT` or `server.port`.";
     let _ = write!(out, "\n{spelling}\n");
     let by_reason = grouped(ignored.iter().filter_map(|it| Some((format!("`{}`", it.name), it.ignored?))));
     table(out, "Variables that are accepted without effect", &["variables", "why"], by_reason);

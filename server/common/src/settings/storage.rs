@@ -1,8 +1,21 @@
-//! Where configurations, users and namespaces are kept: `spring.datasource.platform` and `db.*`.
+//! Where configurations, users and namespaces are kept: `spring.sql.init.platform` and `db.*`.
+//!
+//! | settings | storage |
+//! |---|---|
+//! | the platform `mysql` or `postgresql` | that of `db.url` |
+//! | the platform `derby`, `embeddedStorage=true`, or no `db.url` | embedded |
+//! | a `db.url` in cluster mode | that of `db.url`, as at official nodes |
+//! | a `db.url` in standalone mode | [`Choice::Unclear`] |
 
-use std::fmt;
+use std::time::Duration;
 
-use super::layers::{Found, Layers, SettingsError};
+use super::environment::MYSQL_HOST;
+use super::jdbc::{self, PoolSettings, SqlServer, TlsMode};
+use super::layers::{Found, Layers, SettingsError, masked};
+use super::{Note, read};
+use crate::key_files::KeyFile;
+
+const PLATFORM: &str = "spring.datasource.platform";
 
 /// Where configurations, users and namespaces are kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,193 +24,159 @@ pub enum StorageSettings {
     Embedded,
     /// In the first of these servers that takes writes.
     MySql(Vec<MySqlServer>),
+    /// The same, with PostgreSQL.
+    PostgreSql(Vec<SqlServer>),
 }
 
 /// One MySQL or MariaDB server with the database on it.
-#[derive(Clone, PartialEq, Eq)]
-pub struct MySqlServer {
-    /// Its host.
-    pub host: String,
-    /// Its port.
-    pub port: u16,
-    /// The database.
-    pub database: String,
-    /// The user there.
-    pub user: String,
-    /// The user's password.
-    pub password: String,
-    /// The time zone in which official nodes write times (`serverTimezone`), as MySQL names it; the server's own when
-    /// `None`.
-    pub time_zone: Option<String>,
-}
+pub type MySqlServer = SqlServer;
 
-impl fmt::Debug for MySqlServer {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}@{}:{}/{}", self.user, self.host, self.port, self.database)
+impl StorageSettings {
+    /// The name of the kind of database.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            StorageSettings::Embedded => "embedded",
+            StorageSettings::MySql(_) => "MySQL",
+            StorageSettings::PostgreSql(_) => "PostgreSQL",
+        }
+    }
+
+    /// The database servers; none for the embedded database.
+    pub fn servers(&self) -> &[SqlServer] {
+        match self {
+            StorageSettings::Embedded => &[],
+            StorageSettings::MySql(servers) | StorageSettings::PostgreSql(servers) => servers,
+        }
     }
 }
 
-const PLATFORM: &str = "spring.datasource.platform";
-const URL_FORM: &str = "a URL such as jdbc:mysql://127.0.0.1:3306/nacos?serverTimezone=UTC, without useSSL=true: this node \
-                        speaks to databases unencrypted";
+/// How firmly the settings choose their storage. Released versions of this node used a `db.url` only together with
+/// `spring.datasource.platform`, so a home may have embedded data beside any other `db.url`. Such data stays in use.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Choice {
+    /// The storage is used whatever the home holds.
+    Stated,
+    /// The database servers are used unless the home has embedded data.
+    Implied,
+    /// There is a `db.url` that cannot be used. This error prevents the start unless the home has embedded data.
+    Unclear(SettingsError),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Platform {
+    Embedded,
+    MySql,
+    PostgreSql,
+}
 
 /// Reads all of it.
-pub(super) fn read(layers: &Layers) -> Result<StorageSettings, SettingsError> {
-    let is_mysql = layers.parsed(PLATFORM, false, "mysql, or nothing for the embedded database", |text| {
-        text.eq_ignore_ascii_case("mysql").then_some(true)
+pub(super) fn read(
+    layers: &Layers,
+    is_standalone: bool,
+    notes: &mut Vec<Note>,
+) -> Result<(StorageSettings, Choice), SettingsError> {
+    let platform = layers.parsed(PLATFORM, None, "mysql, postgresql, or derby for the embedded database", |text| {
+        Some(Some(match text.to_ascii_lowercase().as_str() {
+            "mysql" | "mariadb" => Platform::MySql,
+            "postgresql" | "postgres" => Platform::PostgreSql,
+            "derby" => Platform::Embedded,
+            _ => return None,
+        }))
     })?;
-    if !is_mysql {
-        return Ok(StorageSettings::Embedded);
+    if platform.is_some_and(|it| it != Platform::Embedded) && layers.named(PLATFORM)?.is_some() {
+        return Ok((servers(layers, platform, notes)?, Choice::Stated));
     }
-    let count = layers.parsed("db.num", 1, "a whole number from 1 to 100", |text| {
-        text.parse().ok().filter(|count| (1..=100).contains(count))
-    })?;
+    // The files of the official images always have a URL, whose placeholders may have no values.
+    let is_of_image = layers.is_placeholder(MYSQL_HOST) || layers.environment(MYSQL_HOST).is_some();
+    let url = indexed(layers, "db.url", 0).or_else(|error| if is_of_image { Ok(None) } else { Err(error) });
+    let is_embedded = layers.switch("embeddedStorage", false)? || is_standalone && is_of_image;
+    let implied = match (platform, url) {
+        (Some(Platform::MySql | Platform::PostgreSql), _) => servers(layers, platform, notes),
+        (_, Ok(None)) => {
+            let unused =
+                ["db.user", "db.password"].into_iter().find(|it| matches!(indexed(layers, it, 0), Ok(Some(_))));
+            let unused = layers.environment(MYSQL_HOST).map(|_| MYSQL_HOST).or(unused);
+            let said = |name| format!("{name} has no effect without a whole db.url: the embedded database is used");
+            notes.extend(unused.map(said).map(Note::Warning));
+            return Ok((StorageSettings::Embedded, Choice::Stated));
+        }
+        _ if platform.is_some() || is_embedded => {
+            let said = format!("db.url has no effect without {PLATFORM}=mysql: the embedded database is used");
+            notes.push(Note::Warning(said));
+            return Ok((StorageSettings::Embedded, Choice::Stated));
+        }
+        (_, Ok(Some(url))) if is_standalone => Err(SettingsError(format!(
+            "db.url is set (from {}), but a standalone node needs a platform for it: set spring.sql.init.platform to \
+             mysql or postgresql, or to derby for the embedded database",
+            url.origin
+        ))),
+        _ => servers(layers, None, notes),
+    };
+    Ok(match implied {
+        Ok(storage) => (storage, Choice::Implied),
+        Err(error) => (StorageSettings::Embedded, Choice::Unclear(error)),
+    })
+}
+
+fn servers(
+    layers: &Layers,
+    mut platform: Option<Platform>,
+    notes: &mut Vec<Note>,
+) -> Result<StorageSettings, SettingsError> {
+    let (count, pool) = (read::number(layers, "db.num", 1, 1, 100)?, pool(layers)?);
     let mut servers = Vec::new();
     for index in 0..count {
-        let Some(url) = indexed(layers, "db.url", index)? else {
-            return Err(SettingsError(format!("{PLATFORM} is mysql, but db.url.{index} is not set")));
+        let Some(Found { value, origin }) = indexed(layers, "db.url", index)? else {
+            return Err(SettingsError(format!("{PLATFORM} names a database server, but db.url.{index} is not set")));
         };
-        let text = |key| Ok(indexed(layers, key, index)?.map(|found| found.value).unwrap_or_default());
-        let (user, password) = (text("db.user")?, text("db.password")?);
-        match parse(&url.value, &user, &password) {
-            Some(named) => servers.extend(named),
-            // Other parameters of the URL may hold a password.
-            None => {
-                let shown = url.value.split('?').next().unwrap_or_default().to_owned();
-                return Err(SettingsError::wrong(
-                    &format!("db.url.{index}"),
-                    &Found { value: shown, origin: url.origin },
-                    URL_FORM,
-                ));
-            }
+        let said = format!("db.url.{index} is \"{}\" (from {origin})", masked("db.url", &value));
+        let url = jdbc::parse(&value, pool).map_err(|why| SettingsError(format!("{said}, but {why}")))?;
+        let of_url = if url.is_postgres { Platform::PostgreSql } else { Platform::MySql };
+        if *platform.get_or_insert(of_url) != of_url {
+            return Err(SettingsError(format!("{said}, but {PLATFORM} or db.url.0 names another kind of database")));
+        }
+        let unknown = url.unknown.iter().map(|name| format!("the parameter {name:?} of db.url.{index} has no effect"));
+        notes.extend(unknown.map(Note::Warning));
+        for server in url.servers {
+            servers.push(completed(layers, index, server)?);
         }
     }
-    Ok(StorageSettings::MySql(servers))
+    let text = |index| indexed(layers, "db.url", index).ok().flatten().map(|found| found.value);
+    if text(count).is_some_and(|further| Some(further) != text(0)) {
+        notes.push(Note::Warning(format!("db.url.{count} has no effect: db.num is {count}")));
+    }
+    Ok(match platform {
+        Some(Platform::PostgreSql) => StorageSettings::PostgreSql(servers),
+        _ => StorageSettings::MySql(servers),
+    })
 }
 
-/// `key.0`, `key[0]`, or `key` for all.
-fn indexed(layers: &Layers, key: &str, index: usize) -> Result<Option<Found>, SettingsError> {
-    for key in [format!("{key}.{index}"), format!("{key}[{index}]"), key.to_owned()] {
-        if let Some(found) = layers.get(&key)? {
-            return Ok(Some(found));
+/// Adds the settings beside the URL. As at official nodes, the first user is also that of further servers.
+fn completed(layers: &Layers, index: u64, mut server: SqlServer) -> Result<SqlServer, SettingsError> {
+    for (key, place) in [("db.user", &mut server.user), ("db.password", &mut server.password)] {
+        let first = || if place.is_empty() { indexed(layers, key, 0) } else { Ok(None) };
+        if let Some(found) = indexed(layers, key, index)?.map_or_else(first, |own| Ok(Some(own)))? {
+            *place = found.value;
         }
     }
-    Ok(None)
+    const STORE: &str = "javax.net.ssl.trustStore";
+    if let Some(path) = layers.text(STORE)?.filter(|_| server.tls.mode >= TlsMode::VerifyIssuer) {
+        let password = layers.text("javax.net.ssl.trustStorePassword")?.unwrap_or_default();
+        server.tls.issuers.get_or_insert(KeyFile::at(STORE, &path, password)?);
+    }
+    Ok(server)
 }
 
-/// The servers that a JDBC URL names. It may name several hosts.
-fn parse(url: &str, user: &str, password: &str) -> Option<Vec<MySqlServer>> {
-    let rest = url.strip_prefix("jdbc:mysql://").or_else(|| url.strip_prefix("jdbc:mariadb://"))?;
-    let (address, parameters) = rest.split_once('?').unwrap_or((rest, ""));
-    let (hosts, database) = address.split_once('/')?;
-    let mut server = MySqlServer {
-        host: String::new(),
-        port: 3306,
-        database: Some(database).filter(|name| !name.is_empty())?.to_owned(),
-        user: user.to_owned(),
-        password: password.to_owned(),
-        time_zone: None,
-    };
-    for (name, value) in url::form_urlencoded::parse(parameters.as_bytes()) {
-        match &*name {
-            "serverTimezone" | "connectionTimeZone" => server.time_zone = time_zone(&value),
-            "user" if user.is_empty() => server.user = value.into_owned(),
-            "password" if password.is_empty() => server.password = value.into_owned(),
-            "useSSL" | "requireSSL" | "verifyServerCertificate" if value.eq_ignore_ascii_case("true") => return None,
-            "sslMode" if !matches!(value.to_ascii_uppercase().as_str(), "DISABLED" | "PREFERRED") => return None,
-            _ => {}
-        }
-    }
-    let of_host = |host: &str| {
-        let (host, port) = match host.rsplit_once(':') {
-            Some((name, port)) if !port.ends_with(']') => (name, port.parse().ok().filter(|port| *port != 0)?),
-            _ => (host, 3306),
-        };
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        (!host.is_empty()).then(|| MySqlServer { host: host.to_owned(), port, ..server.clone() })
-    };
-    hosts.split(',').map(of_host).collect()
+fn pool(layers: &Layers) -> Result<PoolSettings, SettingsError> {
+    let default = PoolSettings::default();
+    let size = read::number(layers, "db.pool.config.maximumPoolSize", default.size as u64, 1, 10_000)?;
+    // Zero means no limit to official nodes.
+    let wait = read::number(layers, "db.pool.config.connectionTimeout", 0, 0, u32::MAX.into())?;
+    let wait = if wait == 0 { default.wait } else { Duration::from_millis(wait) };
+    Ok(PoolSettings { size: size as usize, wait, ..default })
 }
 
-/// A time zone as MySQL takes it. Servers know names only after their tables were loaded, but always know offsets, so
-/// the two zones without summer time that official guides use become offsets.
-fn time_zone(java: &str) -> Option<String> {
-    let offset = match java {
-        "UTC" | "GMT" | "Z" | "Etc/UTC" => "+00:00".to_owned(),
-        "Asia/Shanghai" | "Asia/Chongqing" | "PRC" | "CTT" => "+08:00".to_owned(),
-        "" | "SERVER" | "LOCAL" => return None,
-        _ => match java.strip_prefix("GMT").or_else(|| java.strip_prefix("UTC")) {
-            Some(offset) => {
-                let sign = offset.chars().next().filter(|sign| matches!(sign, '+' | '-'))?;
-                let (hours, minutes) = offset.get(1..)?.split_once(':').unwrap_or((offset.get(1..)?, "0"));
-                format!("{sign}{:02}:{:02}", hours.parse::<u8>().ok()?, minutes.parse::<u8>().ok()?)
-            }
-            None => java.to_owned(),
-        },
-    };
-    Some(offset)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::settings::tests::Home;
-
-    const ALONE: &[&str] = &["--mode", "standalone", "--ip", "127.0.0.1"];
-
-    fn server(host: &str, port: u16, time_zone: Option<&str>) -> MySqlServer {
-        let [database, user, password] = ["nacos", "u", "p"].map(str::to_owned);
-        MySqlServer { host: host.to_owned(), port, database, user, password, time_zone: time_zone.map(str::to_owned) }
-    }
-
-    #[test]
-    fn official_settings_lead_to_servers() {
-        let official = "spring.datasource.platform=mysql\ndb.num=2\n\
-            db.url.0=jdbc:mysql://10.0.0.1:3307/nacos?characterEncoding=utf8&useSSL=false&serverTimezone=UTC\n\
-            db.url.1=jdbc:mysql://db/nacos\ndb.user.0=u\ndb.password.0=p\ndb.user=u\ndb.password=p\n";
-        let home = Home::with(&[("conf/application.properties", official)]);
-        let storage = home.load(&[], ALONE).unwrap().storage;
-        assert_eq!(
-            storage,
-            StorageSettings::MySql(vec![server("10.0.0.1", 3307, Some("+00:00")), server("db", 3306, None)])
-        );
-        assert!(!format!("{storage:?}").contains("\"p\""));
-        assert_eq!(Home::with(&[]).load(&[], ALONE).unwrap().storage, StorageSettings::Embedded);
-    }
-
-    #[test]
-    fn the_variables_of_the_official_image_lead_to_a_server() {
-        let image = [
-            ("SPRING_DATASOURCE_PLATFORM", "mysql"),
-            ("MYSQL_SERVICE_HOST", "mysql"),
-            ("MYSQL_SERVICE_DB_NAME", "nacos"),
-            ("MYSQL_SERVICE_USER", "u"),
-            ("MYSQL_SERVICE_PASSWORD", "p"),
-            ("MYSQL_SERVICE_DB_PARAM", "useSSL=false&serverTimezone=GMT%2B8"),
-        ];
-        let storage = Home::with(&[]).load(&image, ALONE).unwrap().storage;
-        assert_eq!(storage, StorageSettings::MySql(vec![server("mysql", 3306, Some("+08:00"))]));
-    }
-
-    #[test]
-    fn urls_that_cannot_be_used_are_refused_in_words() {
-        for (url, good) in [
-            ("jdbc:mysql://a:1,[::1]:2/nacos", true),
-            ("jdbc:mysql://a/nacos?useSSL=true&password=secret", false),
-            ("jdbc:mysql://a/nacos?sslMode=REQUIRED", false),
-            ("jdbc:mysql://a:x/nacos", false),
-            ("jdbc:postgresql://a/nacos", false),
-            ("jdbc:mysql://a/", false),
-        ] {
-            assert_eq!(parse(url, "u", "p").is_some(), good, "{url}");
-            let define = format!("-Ddb.url.0={url}");
-            let flags = [ALONE, &["-Dspring.datasource.platform=mysql", &define]].concat();
-            let loaded = Home::with(&[]).load(&[], &flags);
-            assert!(good || !loaded.unwrap_err().to_string().contains("secret"));
-        }
-        let two = parse("jdbc:mysql://a:1,[::1]:2/nacos", "u", "p").unwrap();
-        assert_eq!(two, [server("a", 1, None), server("::1", 2, None)]);
-        let missing = Home::with(&[]).load(&[], &[ALONE, &["-Dspring.datasource.platform=mysql"]].concat());
-        assert!(missing.unwrap_err().to_string().contains("db.url.0 is not set"));
-    }
+/// `key.0` or `key[0]`, or `key` for all.
+fn indexed(layers: &Layers, key: &str, index: u64) -> Result<Option<Found>, SettingsError> {
+    layers.get(&format!("{key}.{index}"))?.map_or_else(|| layers.get(key), |own| Ok(Some(own)))
 }

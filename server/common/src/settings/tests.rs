@@ -8,6 +8,10 @@ pub(super) struct Home(tempfile::TempDir);
 
 impl Home {
     pub(super) fn with(files: &[(&str, &str)]) -> Self {
+        Home::with_bytes(files)
+    }
+
+    pub(super) fn with_bytes(files: &[(&str, impl AsRef<[u8]>)]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let path = dir.path().join(name);
@@ -25,7 +29,7 @@ impl Home {
     }
 }
 
-const ALONE: &[&str] = &["--mode", "standalone", "--ip", "127.0.0.1"];
+pub(super) const ALONE: &[&str] = &["--mode", "standalone", "--ip", "127.0.0.1"];
 
 #[test]
 fn later_sources_win() {
@@ -105,9 +109,9 @@ fn the_table_of_the_official_image() {
     assert!(!settings.naming.expire_instance);
     let ignored = settings.notes.iter().filter_map(|note| match note {
         Note::Ignored(name, _) => Some(name.as_str()),
-        Note::Unknown(..) | Note::Misspelt(..) => None,
+        _ => None,
     });
-    assert_eq!(ignored.collect::<Vec<_>>(), ["EMBEDDED_STORAGE", "JVM_XMS"]);
+    assert_eq!(ignored.collect::<Vec<_>>(), ["JVM_XMS"]);
     let alone = home.load(&[("MODE", "standalone"), ("NACOS_SERVER_IP", "127.0.0.1")], &[]).unwrap();
     assert_eq!(alone.members.lookup, LookupKind::Standalone);
     let list = home.load(&[("MEMBER_LIST", "127.0.0.1:1")], &["--ip", "127.0.0.1"]).unwrap();
@@ -173,12 +177,13 @@ fn the_length_of_heads_is_a_size_as_spring_reads_it() {
 fn unknown_keys_are_named() {
     let home = Home::with(&[(
         "conf/application.properties",
-        "nacos.naming.expireinstance=true\nother.key=1\nnacos.istio.mcp.server.enabled=false",
+        "nacos.naming.expireInstanse=true\nother.key=1\nnacos.istio.mcp.server.enabled=false",
     )]);
     let notes = home.load(&[], ALONE).unwrap().notes;
     assert!(
-        matches!(&notes[..], [Note::Unknown(key, Origin::File(_, 1)), Note::Ignored(..)] if key == "nacos.naming.expireinstance")
+        matches!(&notes[..], [Note::Unknown(..), Note::Unknown(key, Origin::File(_, 2)), Note::Ignored(..)] if key == "other.key")
     );
+    assert!(notes[0].to_string().ends_with("did you mean nacos.naming.expireInstance?"));
 }
 
 #[test]
@@ -205,10 +210,13 @@ fn misspelt_variables_are_reported_and_foreign_ones_are_not() {
             Note::Unknown(key, _) => key.clone(),
             Note::Misspelt(name, right) => format!("{name} for {right}"),
             Note::Ignored(name, _) => format!("{name} ignored"),
+            Note::Warning(text) => text.clone(),
         })
         .collect();
     let expected = [
         "server.prot",
+        "server.tomcat.threads.max ignored",
+        "spring.application.name ignored",
         "MDOE for MODE",
         "NACOS_SERVRS for NACOS_SERVERS",
         "SERVER_PROT for SERVER_PORT",
@@ -223,7 +231,7 @@ fn prometheus_is_shut_unless_exposed() {
         ("", "", false),
         ("health", "", false),
         ("*", "", true),
-        ("health,prometheus", "", true),
+        ("health,PROMETHEUS", "", true),
         ("*", "prometheus", false),
     ] {
         let include = format!("-Dmanagement.endpoints.web.exposure.include={include}");

@@ -10,7 +10,6 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt};
 
 use super::log_targets::with_current_names;
-use crate::settings::keys;
 use crate::settings::{LogSettings, Note};
 
 /// Limits how often a message is logged that any caller can cause, so that requests cannot fill the disk.
@@ -56,16 +55,8 @@ pub fn start(settings: &LogSettings) {
 pub fn notes(notes: &[Note]) {
     for note in notes {
         match note {
-            Note::Unknown(key, origin) => match keys::nearest(key) {
-                Some(right) => {
-                    tracing::warn!("{key} (from {origin}) is no key this node knows; did you mean {right}?");
-                }
-                None => tracing::warn!("{key} (from {origin}) is no key this node knows"),
-            },
-            Note::Misspelt(name, right) => {
-                tracing::warn!("the environment variable {name} is unknown; did you mean {right}?");
-            }
-            Note::Ignored(name, why) => tracing::info!("{name} has no effect here: {why}"),
+            Note::Ignored(..) => tracing::info!("{note}"),
+            _ => tracing::warn!("{note}"),
         }
     }
 }

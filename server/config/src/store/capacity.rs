@@ -2,6 +2,7 @@
 //! official nodes the limits are shown and not enforced.
 
 use serde::Serialize;
+use tandem_database::layout::Layout;
 use tandem_database::{DatabaseError, Statement, Value, sql};
 
 use super::{Store, number};
@@ -61,13 +62,13 @@ impl Owner {
     }
 
     /// Counts the configurations.
-    fn usage(&self) -> Statement {
+    fn usage(&self, layout: &Layout) -> Statement {
+        let counted = |condition: &str| sql(format!("SELECT count(*) AS total FROM config_info a WHERE {condition}"));
+        let (condition, tenants) = layout.configs_in(if let Owner::Tenant(name) = self { name } else { "" });
         match self {
-            Owner::Group(name) if name.is_empty() => sql("SELECT count(*) AS total FROM config_info"),
-            Owner::Group(name) => {
-                sql("SELECT count(*) AS total FROM config_info WHERE group_id = ? AND tenant_id = ''").bind(name)
-            }
-            Owner::Tenant(name) => sql("SELECT count(*) AS total FROM config_info WHERE tenant_id = ?").bind(name),
+            Owner::Group(name) if name.is_empty() => counted("1 = 1"),
+            Owner::Group(name) => counted(condition).and(" AND group_id = ?").bind_all(tenants).bind(name),
+            Owner::Tenant(_) => counted(condition).bind_all(tenants),
         }
     }
 }
@@ -89,7 +90,7 @@ impl Store {
             rows = self.database.query(statement()).await?;
         }
         let Some(row) = rows.first() else { return Ok(None) };
-        let usage = number(&self.database.query(owner.usage()).await?, "total")?;
+        let usage = number(&self.database.query(owner.usage(self.layout())).await?, "total")?;
         // Zero stands for the default.
         let limit =
             |column: &str, default: i64| row.integer(column).map(|limit| if limit == 0 { default } else { limit });

@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 use tandem_database::page::Page;
-use tandem_database::{DatabaseError, Row, Statement, sql};
+use tandem_database::{DatabaseError, Row, sql};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::{KEY, Store, number, of_key};
+use super::{Store, number};
 use crate::key::ConfigKey;
 
 /// Maximum number of rows that one transaction removes, as at official nodes.
@@ -32,6 +32,8 @@ pub struct Change {
     op_type: String,
     created_time: String,
     last_modified_time: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    encrypted_data_key: String,
 }
 
 impl Change {
@@ -47,8 +49,12 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn changes(&self, key: &ConfigKey, page: i32, size: i32) -> Result<Page<Change>, DatabaseError> {
-        let count = of_key(sql(format!("SELECT count(*) AS total FROM his_config_info WHERE {KEY}")), key);
-        let rows = of_key(sql(format!("SELECT {COLUMNS} FROM his_config_info WHERE {KEY} ORDER BY nid DESC")), key);
+        let (condition, values) = self.any_spelling(key);
+        // The API of 1.x would roll a gray content back to all clients.
+        let formal = if self.layout().has_gray_history { " AND COALESCE(publish_type, '') <> 'gray'" } else { "" };
+        let select =
+            |what: &str| sql(format!("SELECT {what} FROM his_config_info WHERE {condition}{formal}")).bind_all(&values);
+        let (count, rows) = (select("count(*) AS total"), select(COLUMNS).and(" ORDER BY nid DESC"));
         self.database.page(count, rows, page, size, |row| self.change(row, None)).await
     }
 
@@ -57,7 +63,7 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn change_with_content(&self, nid: i64) -> Result<Option<Change>, DatabaseError> {
-        self.one(sql(format!("SELECT {COLUMNS}, content, md5 FROM his_config_info WHERE nid = ?")).bind(nid)).await
+        self.one("nid = ?", nid).await
     }
 
     /// The latest change of the configuration with this id.
@@ -65,16 +71,18 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn latest_change(&self, id: i64) -> Result<Option<Change>, DatabaseError> {
-        let text =
-            format!("SELECT {COLUMNS}, content, md5 FROM his_config_info WHERE id = ? ORDER BY nid DESC LIMIT 1");
-        self.one(sql(text).bind(id)).await
+        self.one("id = ? ORDER BY nid DESC LIMIT 1", id).await
     }
 
-    async fn one(&self, statement: Statement) -> Result<Option<Change>, DatabaseError> {
-        let rows = self.database.query(statement).await?;
+    async fn one(&self, condition: &str, id: i64) -> Result<Option<Change>, DatabaseError> {
+        let data_key = self.layout().key_of("his_config_info");
+        let text =
+            format!("SELECT {COLUMNS}, content, md5, {data_key} AS data_key FROM his_config_info WHERE {condition}");
+        let rows = self.database.query(sql(text).bind(id)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let text = |column| row.optional(column).map(|text| text.map(|text| text.to_string()));
-        self.change(row, Some((text("content")?, text("md5")?))).map(Some)
+        let change = self.change(row, Some((text("content")?, text("md5")?)))?;
+        Ok(Some(Change { encrypted_data_key: text("data_key")?.unwrap_or_default(), ..change }))
     }
 
     fn change(&self, row: &Row, content: Option<(Option<String>, Option<String>)>) -> Result<Change, DatabaseError> {
@@ -87,7 +95,7 @@ impl Store {
             last_id: -1,
             data_id: text("data_id")?,
             group: text("group_id")?,
-            tenant: text("tenant_id")?,
+            tenant: self.layout().namespace(&text("tenant_id")?).to_owned(),
             app_name: text("app_name")?,
             md5,
             content,
@@ -97,6 +105,7 @@ impl Store {
             op_type: if self.database.is_shared() { operation } else { format!("{operation:<10}") },
             created_time: iso(row.integer("created")?),
             last_modified_time: iso(row.integer("modified")?),
+            encrypted_data_key: String::new(),
         })
     }
 
@@ -107,7 +116,7 @@ impl Store {
     pub async fn changed_after(&self, after: i64, max: i64) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
         let text = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info WHERE nid > ? ORDER BY nid LIMIT ?";
         let rows = self.database.query(sql(text).bind(after).bind(max)).await?;
-        rows.iter().map(|row| Ok((row.integer("nid")?, super::key(row)?))).collect()
+        rows.iter().map(|row| Ok((row.integer("nid")?, self.key(row)?))).collect()
     }
 
     /// Id of the latest history entry; 0 without any.

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
+use tandem_database::layout::Layout;
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
@@ -32,6 +33,8 @@ pub struct Listed {
     /// Only of beta releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     beta_ips: Option<String>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    encrypted_data_key: String,
 }
 
 impl Listed {
@@ -99,6 +102,8 @@ pub struct Detail {
     effect: Option<String>,
     schema: Option<String>,
     config_tags: Option<String>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    encrypted_data_key: String,
 }
 
 /// A configuration to take elsewhere.
@@ -114,6 +119,10 @@ pub struct Exported {
     pub app_name: String,
     /// The type of its content.
     pub file_type: Option<String>,
+    /// Its description.
+    pub desc: Option<String>,
+    /// The key of an encrypted content.
+    pub data_key: Option<String>,
 }
 
 fn text(row: &Row, column: &str) -> Result<String, DatabaseError> {
@@ -130,7 +139,8 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn search(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>, DatabaseError> {
-        let (condition, bind) = search.condition();
+        let layout = self.layout();
+        let (condition, bind) = search.condition(layout);
         let count = format!("SELECT count(*) AS total FROM config_info a {condition}");
         // As there, patterns are looked up in the index of names.
         let order = if search.is_blur { "a.data_id, a.group_id, a.tenant_id" } else { "a.id" };
@@ -146,10 +156,11 @@ impl Store {
                 group: text(row, "group_id")?,
                 content: text(row, "content")?,
                 md5: None,
-                tenant: text(row, "tenant_id")?,
+                tenant: layout.namespace(&row.text("tenant_id")?).to_owned(),
                 app_name: optional(row, "app_name")?,
                 file_type: if has_type { optional(row, "type")? } else { None },
                 beta_ips: None,
+                encrypted_data_key: String::new(),
             })
         };
         self.database.page(bind(sql(count)), bind(sql(rows)), page, size, listed).await
@@ -162,8 +173,11 @@ impl Store {
     pub async fn detail(&self, key: &ConfigKey) -> Result<Option<Detail>, DatabaseError> {
         let text_of_tags = "SELECT tag_name FROM config_tags_relation WHERE data_id = ? AND group_id = ? AND tenant_id = ? ORDER BY nid";
         let columns = "id, data_id, group_id, tenant_id, app_name, content, md5, type, c_desc, c_use, effect, c_schema, src_user, src_ip";
-        let statement =
-            sql(format!("SELECT {columns}, TO_MILLIS(gmt_modified) AS modified FROM config_info WHERE {KEY}"));
+        let (layout, key) = (self.layout(), &self.stored(key).await?);
+        let data_key = layout.key_of("config_info");
+        let statement = sql(format!(
+            "SELECT {columns}, {data_key} AS data_key, TO_MILLIS(gmt_modified) AS modified FROM config_info WHERE {KEY}"
+        ));
         let rows = self.database.query(of_key(statement, key)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let tags = self.database.query(of_key(sql(text_of_tags), key)).await?;
@@ -176,7 +190,7 @@ impl Store {
             group: text(row, "group_id")?,
             content: text(row, "content")?,
             md5: optional(row, "md5")?,
-            tenant: text(row, "tenant_id")?,
+            tenant: layout.namespace(&row.text("tenant_id")?).to_owned(),
             app_name: optional(row, "app_name")?,
             file_type: optional(row, "type")?,
             create_time: modified,
@@ -188,6 +202,7 @@ impl Store {
             effect: optional(row, "effect")?,
             schema: optional(row, "c_schema")?,
             config_tags: Some(tags.join(",")).filter(|tags| !tags.is_empty()),
+            encrypted_data_key: text(row, "data_key")?,
         }))
     }
 
@@ -196,10 +211,22 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn beta(&self, key: &ConfigKey) -> Result<Option<Listed>, DatabaseError> {
-        let statement =
-            sql(format!("SELECT id, data_id, app_name, content, md5, beta_ips FROM config_info_beta WHERE {KEY}"));
-        let rows = self.database.query(of_key(statement, key)).await?;
-        let Some(row) = rows.first() else { return Ok(None) };
+        let mut found = self
+            .gray_rows(key)
+            .await?
+            .into_iter()
+            .rfind(|(rule, _)| rule.is_beta())
+            .map(|(rule, row)| (Some(rule.clients), row));
+        if found.is_none() && self.layout().has_beta_tables {
+            let data_key = self.layout().key_of("config_info_beta");
+            let text = format!(
+                "SELECT id, data_id, app_name, content, md5, beta_ips, {data_key} AS data_key FROM config_info_beta WHERE {KEY}"
+            );
+            let row = self.database.query(of_key(sql(text), key)).await?.pop();
+            found = row.map(|row| optional(&row, "beta_ips").map(|addresses| (addresses, row))).transpose()?;
+        }
+        let Some((beta_ips, row)) = found else { return Ok(None) };
+        let row = &row;
         let [data_id, group, tenant] = key.parts();
         Ok(Some(Listed {
             id: row.integer("id")?.to_string(),
@@ -210,7 +237,8 @@ impl Store {
             tenant,
             app_name: optional(row, "app_name")?,
             file_type: None,
-            beta_ips: optional(row, "beta_ips")?,
+            beta_ips,
+            encrypted_data_key: text(row, "data_key")?,
         }))
     }
 
@@ -219,7 +247,7 @@ impl Store {
     /// # Errors
     /// If it is more than an archive may hold, and those of the database.
     pub async fn export_parts(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>, DatabaseError> {
-        let found = chosen("a.id, octet_length(a.content) AS bytes", ids, search)?;
+        let found = chosen("a.id, octet_length(a.content) AS bytes", ids, search, self.layout())?;
         let found = self.database.query(found.and(" LIMIT ?").bind(ARCHIVE_ENTRIES_MAX as i64 + 1)).await?;
         let (mut parts, mut of_part, mut of_all) = (Vec::<Vec<i64>>::new(), 0, 0);
         for row in &found {
@@ -244,15 +272,19 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn export(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Exported>, DatabaseError> {
-        let statement =
-            chosen("a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.md5, a.type", ids, search)?;
+        let data_key = self.layout().key_of("config_info");
+        let columns =
+            format!("id, data_id, group_id, tenant_id, app_name, content, md5, type, c_desc, {data_key} AS data_key");
+        let statement = chosen(&columns, ids, search, self.layout())?;
         let exported = |row: &Row| {
             Ok(Exported {
                 id: row.integer("id")?,
-                key: super::key(row)?,
+                key: self.key(row)?,
                 content: row.text("content")?,
                 app_name: text(row, "app_name")?,
                 file_type: optional(row, "type")?,
+                desc: optional(row, "c_desc")?,
+                data_key: optional(row, "data_key")?.filter(|key| !key.is_empty()),
             })
         };
         self.database.query(statement).await?.iter().map(exported).collect()
@@ -260,11 +292,11 @@ impl Store {
 }
 
 /// Selects these columns of the configurations with these ids, or without ids of all that a search finds.
-fn chosen(columns: &str, ids: &[i64], search: Search<'_>) -> Result<Statement, DatabaseError> {
+fn chosen(columns: &str, ids: &[i64], search: Search<'_>, layout: &Layout) -> Result<Statement, DatabaseError> {
     let selected = |condition: &str| sql(format!("SELECT {columns} FROM config_info a {condition} ORDER BY a.id"));
     match ids.len() {
         0 => {
-            let (condition, bind) = search.condition();
+            let (condition, bind) = search.condition(layout);
             Ok(bind(selected(&condition)))
         }
         count @ ..=IDS_MAX => {
@@ -277,9 +309,10 @@ fn chosen(columns: &str, ids: &[i64], search: Search<'_>) -> Result<Statement, D
 impl Search<'_> {
     /// The condition, and what binds its values. Unlike official nodes a pattern never matches other namespaces: `*`
     /// would show the configurations of all.
-    fn condition(self) -> (String, impl Fn(Statement) -> Statement) {
-        let mut condition = "WHERE a.tenant_id = ?".to_owned();
-        let mut values = vec![self.tenant.to_owned()];
+    fn condition(self, layout: &Layout) -> (String, impl Fn(Statement) -> Statement + use<>) {
+        let (of_namespace, tenants) = layout.configs_in(self.tenant);
+        let mut condition = format!("WHERE {of_namespace}");
+        let mut values: Vec<_> = tenants.into_iter().map(str::to_owned).collect();
         for (column, text) in [("data_id", self.data_id), ("group_id", self.group)] {
             if !text.trim().is_empty() {
                 let operator = if self.is_blur { "LIKE" } else { "=" };

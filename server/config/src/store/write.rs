@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
+use tandem_database::layout::DefaultTenant;
 use tandem_database::{DatabaseError, Statement, Value, sql};
 
-use super::{KEY, Store, key, of_key};
+use super::place::Place;
+use super::{KEY, Store, of_key};
 use crate::key::ConfigKey;
 use crate::releases;
 
 /// Attempts at a write while others create and remove the same configuration.
-const ATTEMPTS: usize = 10;
+pub(super) const ATTEMPTS: usize = 10;
 /// Maximum number of configurations that one transaction removes.
 const IDS_MAX: usize = 500;
 
@@ -46,6 +48,8 @@ pub struct Formal {
     pub file_type: Option<String>,
     /// A schema of the content.
     pub schema: Option<String>,
+    /// `encryptedDataKey`, if a client has encrypted the content.
+    pub data_key: Option<String>,
 }
 
 /// A version that only some clients get.
@@ -57,28 +61,18 @@ pub enum Special {
     Tag(String),
 }
 
-impl Special {
-    /// The table, and the column that tells its clients.
-    fn place(&self) -> (&'static str, &'static str, &str) {
-        match self {
-            Special::Beta(addresses) => ("config_info_beta", "beta_ips", addresses),
-            Special::Tag(tag) => ("config_info_tag", "tag_id", tag),
-        }
-    }
-}
-
 impl Store {
     /// Publishes a formal version: changes the present one, or creates the configuration.
     ///
     /// # Errors
     /// Those of the database.
     pub async fn publish(&self, key: &ConfigKey, formal: &Formal, source: &Source) -> Result<(), DatabaseError> {
-        let present = of_key(sql(format!("SELECT id FROM config_info WHERE {KEY}")), key);
-        let mut exists = !self.database.query(present).await?.is_empty();
+        let place = self.find(key).await?.own()?;
+        let mut exists = place.exists;
         for _ in 0..ATTEMPTS {
             let done = match exists {
-                true => self.update(key, formal, None, source).await?,
-                false => match self.create(key, formal, source).await {
+                true => self.update_at(&place, formal, None, source).await?,
+                false => match self.create_at(&place, formal, source).await {
                     Err(DatabaseError::Duplicate(_)) => false,
                     done => done.map(|()| true)?,
                 },
@@ -102,8 +96,9 @@ impl Store {
         md5: &str,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
-        match self.create(key, formal, source).await {
-            Err(DatabaseError::Duplicate(_)) => self.update(key, formal, Some(md5), source).await,
+        let place = self.place(key).await?.own()?;
+        match self.create_at(&place, formal, source).await {
+            Err(DatabaseError::Duplicate(_)) => self.update_at(&place, formal, Some(md5), source).await,
             created => created.map(|()| true),
         }
     }
@@ -119,13 +114,24 @@ impl Store {
         present_md5: Option<&str>,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
+        self.update_at(&self.place(key).await?.own()?, formal, present_md5, source).await
+    }
+
+    async fn update_at(
+        &self,
+        place: &Place,
+        formal: &Formal,
+        present_md5: Option<&str>,
+        source: &Source,
+    ) -> Result<bool, DatabaseError> {
+        let (key, (.., forget_key)) = (&place.stored, self.key_column("config_info"));
         let condition = format!("WHERE {KEY}{}", if present_md5.is_some() { " AND md5 = ?" } else { "" });
         let bind = |statement: Statement| of_key(statement, key).bind_all(present_md5);
         let mut transaction = vec![lock(&condition, source, bind)];
-        transaction.push(remember("U", &condition, source, bind));
+        transaction.push(self.remember("U", &condition, source, bind));
         let text = format!(
             "UPDATE config_info SET content = ?, md5 = ?, src_ip = ?, src_user = ?, app_name = COALESCE(?, app_name), \
-             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ? {condition}"
+             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ?{forget_key} {condition}"
         );
         let changed = sql(text)
             .bind(Arc::clone(&formal.content))
@@ -135,13 +141,15 @@ impl Store {
             .bind(formal.app_name.clone())
             .bind_all(formal.notes());
         transaction.push(bind(changed));
+        transaction.extend(self.key_of_written(key, formal)?);
         if formal.config_tags.is_some() {
             let text =
                 format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info WHERE {WRITTEN})");
             transaction.push(of_key(sql(text), key).bind(releases::md5(formal.content.as_bytes())));
             transaction.extend(formal.tag_relations(key));
         }
-        Ok(self.write(std::slice::from_ref(key), transaction).await?.first().is_some_and(|matched| *matched > 0))
+        transaction.extend(self.renew_twin(place, true));
+        Ok(self.write(std::slice::from_ref(&place.key), transaction).await?.first().is_some_and(|matched| *matched > 0))
     }
 
     /// Creates a configuration.
@@ -149,12 +157,17 @@ impl Store {
     /// # Errors
     /// [`DatabaseError::Duplicate`] when there is one.
     pub async fn create(&self, key: &ConfigKey, formal: &Formal, source: &Source) -> Result<(), DatabaseError> {
+        self.create_at(&self.place(key).await?.own()?, formal, source).await
+    }
+
+    async fn create_at(&self, place: &Place, formal: &Formal, source: &Source) -> Result<(), DatabaseError> {
+        let (key, (key_column, no_key, _)) = (&place.stored, self.key_column("config_info"));
         let created = of_key(
-            sql(
+            sql(format!(
                 "INSERT INTO config_info (data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
-                 gmt_modified, c_desc, c_use, effect, type, c_schema) \
-                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?, ?, ?, ?, ?)",
-            ),
+                 gmt_modified, c_desc, c_use, effect, type, c_schema{key_column}) \
+                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?, ?, ?, ?, ?{no_key})",
+            )),
             key,
         )
         .bind(formal.app_name.as_deref().unwrap_or_default())
@@ -165,59 +178,23 @@ impl Store {
         .bind(source.now_ms)
         .bind(source.now_ms)
         .bind_all(formal.notes());
+        let (key_column, ..) = self.key_column("his_config_info");
         let remembered = format!(
             "INSERT INTO his_config_info (id, op_type, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, \
-             gmt_create, gmt_modified) SELECT 0, 'I', data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, \
-             gmt_create, gmt_modified FROM config_info WHERE {KEY}"
+             gmt_create, gmt_modified{key_column}) SELECT 0, 'I', data_id, group_id, tenant_id, app_name, content, md5, src_ip, \
+             src_user, gmt_create, gmt_modified{key_column} FROM config_info WHERE {KEY}"
         );
-        let mut transaction = vec![created, of_key(sql(remembered), key)];
-        transaction.extend(formal.tag_relations(key));
-        self.write(std::slice::from_ref(key), transaction).await.map(drop)
+        let mut transaction = vec![created];
+        transaction.extend(self.key_of_written(key, formal)?);
+        transaction.push(of_key(sql(remembered), key));
+        transaction.extend(formal.tag_relations(key).chain(self.renew_twin(place, true)));
+        self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
 
-    /// Publishes a version for some clients, without an entry in the history.
-    ///
-    /// # Errors
-    /// Those of the database.
-    pub async fn publish_special(
-        &self,
-        key: &ConfigKey,
-        special: &Special,
-        content: &Arc<str>,
-        app_name: &str,
-        source: &Source,
-    ) -> Result<(), DatabaseError> {
-        let (table, column, clients) = special.place();
-        let md5 = releases::md5(content.as_bytes());
-        let values = |statement: Statement| {
-            let statement = statement.bind(Arc::clone(content)).bind(&md5).bind(app_name).bind(&source.address);
-            of_key(statement.bind(source.now_ms).bind(clients), key)
-        };
-        // A configuration has one beta release and a release for each tag.
-        let same = if column == "tag_id" { "AND tag_id = ?" } else { "" };
-        let mut changed = values(sql(format!(
-            "UPDATE {table} SET content = ?, md5 = ?, app_name = ?, src_ip = ?, gmt_modified = FROM_MILLIS(?), {column} = ? \
-             WHERE {KEY} {same}"
-        )));
-        if !same.is_empty() {
-            changed = changed.bind(clients);
-        }
-        let created = values(sql(format!(
-            "INSERT INTO {table} (content, md5, app_name, src_ip, gmt_modified, {column}, data_id, group_id, tenant_id, gmt_create) \
-             VALUES (?, ?, ?, ?, FROM_MILLIS(?), ?, ?, ?, ?, FROM_MILLIS(?))"
-        )))
-        .bind(source.now_ms);
-        let keys = std::slice::from_ref(key);
-        for _ in 0..ATTEMPTS {
-            if self.write(keys, vec![changed.clone()]).await?.first().is_some_and(|matched| *matched > 0) {
-                return Ok(());
-            }
-            match self.write(keys, vec![created.clone()]).await {
-                Err(DatabaseError::Duplicate(_)) => {}
-                done => return done.map(drop),
-            }
-        }
-        Err(contested())
+    /// Stores the key of an encrypted content, in the transaction that wrote the content.
+    fn key_of_written(&self, key: &ConfigKey, formal: &Formal) -> Result<Option<Statement>, DatabaseError> {
+        let statement = self.set_key("config_info", WRITTEN, formal.data_key.as_deref())?;
+        Ok(statement.map(|statement| of_key(statement, key).bind(releases::md5(formal.content.as_bytes()))))
     }
 
     /// Removes the formal version, if there is one.
@@ -225,8 +202,10 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn remove(&self, key: &ConfigKey, source: &Source) -> Result<(), DatabaseError> {
-        let transaction = removal(&format!("WHERE {KEY}"), source, |it| of_key(it, key));
-        self.write(std::slice::from_ref(key), transaction).await.map(drop)
+        let Ok(place) = self.place(key).await?.own() else { return Ok(()) };
+        let mut transaction = self.removal(&format!("WHERE {KEY}"), source, |it| of_key(it, &place.stored));
+        transaction.extend(self.renew_twin(&place, false));
+        self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
 
     /// Removes the formal versions with these ids, and returns their names.
@@ -240,25 +219,45 @@ impl Store {
             let bind = |statement: Statement| statement.bind_all(ids.iter().copied());
             let text = format!("SELECT data_id, group_id, tenant_id FROM config_info {condition}");
             let found = self.database.query(bind(sql(text))).await?;
-            let keys = found.iter().map(key).collect::<Result<Vec<_>, _>>()?;
-            self.write(&keys, removal(&condition, source, bind)).await?;
+            let keys = found.iter().map(|row| self.key(row)).collect::<Result<Vec<_>, _>>()?;
+            if self.layout().default_tenant == DefaultTenant::Both {
+                for key in &keys {
+                    self.remove(key, source).await?;
+                }
+            } else {
+                self.write(&keys, self.removal(&condition, source, bind)).await?;
+            }
             removed.extend(keys);
         }
         Ok(removed)
     }
 
-    /// Removes a version for some clients, if there is one.
-    ///
-    /// # Errors
-    /// Those of the database.
-    pub async fn remove_special(&self, key: &ConfigKey, special: &Special) -> Result<(), DatabaseError> {
-        let statement = match special {
-            Special::Beta(_) => of_key(sql(format!("DELETE FROM config_info_beta WHERE {KEY}")), key),
-            Special::Tag(tag) => {
-                of_key(sql(format!("DELETE FROM config_info_tag WHERE {KEY} AND tag_id = ?")), key).bind(tag)
-            }
-        };
-        self.write(std::slice::from_ref(key), vec![statement]).await.map(drop)
+    /// Copies configurations into the history before they change.
+    fn remember(
+        &self,
+        operation: &str,
+        condition: &str,
+        source: &Source,
+        bind: impl Fn(Statement) -> Statement,
+    ) -> Statement {
+        let (key_column, ..) = self.key_column("his_config_info");
+        let text = format!(
+            "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
+             gmt_modified, op_type{key_column}) SELECT id, data_id, group_id, tenant_id, COALESCE(app_name, ''), content, md5, ?, ?, \
+             FROM_MILLIS(?), FROM_MILLIS(?), ?{key_column} FROM config_info {condition}"
+        );
+        let statement = sql(text).bind(&source.address).bind(source.user.clone());
+        bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation))
+    }
+
+    fn removal(&self, condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Vec<Statement> {
+        let tags = format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info {condition})");
+        vec![
+            lock(condition, source, &bind),
+            self.remember("D", condition, source, &bind),
+            bind(sql(tags)),
+            bind(sql(format!("DELETE FROM config_info {condition}"))),
+        ]
     }
 }
 
@@ -280,7 +279,7 @@ impl Formal {
 }
 
 /// The error after [`ATTEMPTS`].
-fn contested() -> DatabaseError {
+pub(super) fn contested() -> DatabaseError {
     DatabaseError::Conflict("others create and remove this configuration all the time".to_owned())
 }
 
@@ -293,25 +292,4 @@ pub(super) fn placeholders(count: usize) -> String {
 /// that began by reading could each wait for the other.
 fn lock(condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Statement {
     bind(sql(format!("UPDATE config_info SET gmt_modified = FROM_MILLIS(?) {condition}")).bind(source.now_ms))
-}
-
-/// Copies configurations into the history before they change.
-fn remember(operation: &str, condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Statement {
-    let text = format!(
-        "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
-         gmt_modified, op_type) SELECT id, data_id, group_id, tenant_id, COALESCE(app_name, ''), content, md5, ?, ?, \
-         FROM_MILLIS(?), FROM_MILLIS(?), ? FROM config_info {condition}"
-    );
-    let statement = sql(text).bind(&source.address).bind(source.user.clone());
-    bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation))
-}
-
-fn removal(condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Vec<Statement> {
-    let tags = format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info {condition})");
-    vec![
-        lock(condition, source, &bind),
-        remember("D", condition, source, &bind),
-        bind(sql(tags)),
-        bind(sql(format!("DELETE FROM config_info {condition}"))),
-    ]
 }

@@ -24,6 +24,7 @@ CREATE TABLE IF NOT EXISTS config_info_beta (
     md5 varchar(32) DEFAULT NULL,
     src_user text,
     src_ip varchar(50) DEFAULT NULL,
+    encrypted_data_key varchar(1024) NOT NULL DEFAULT '',
     gmt_create datetime NOT NULL DEFAULT CURRENT_TIMESTAMP,
     gmt_modified datetime NOT NULL DEFAULT CURRENT_TIMESTAMP,
     UNIQUE KEY uk_configinfobeta_datagrouptenant (data_id, group_id, tenant_id)
@@ -69,6 +70,7 @@ CREATE TABLE IF NOT EXISTS his_config_info (
     src_user text,
     src_ip varchar(50) DEFAULT NULL,
     op_type char(10) DEFAULT NULL,
+    encrypted_data_key varchar(1024) NOT NULL DEFAULT '',
     gmt_create datetime NOT NULL DEFAULT CURRENT_TIMESTAMP,
     gmt_modified datetime NOT NULL DEFAULT CURRENT_TIMESTAMP,
     KEY idx_gmt_create (gmt_create),
@@ -126,14 +128,14 @@ CREATE TABLE IF NOT EXISTS users (
 CREATE TABLE IF NOT EXISTS roles (
     username varchar(50) NOT NULL,
     role varchar(50) NOT NULL,
-    UNIQUE KEY idx_user_role (username, role)
+    PRIMARY KEY (username, role)
 );
 
 CREATE TABLE IF NOT EXISTS permissions (
     role varchar(50) NOT NULL,
     resource varchar(255) NOT NULL,
     action varchar(8) NOT NULL,
-    UNIQUE KEY uk_role_permission (role, resource, action)
+    PRIMARY KEY (role, resource, action)
 );
 
 -- The first user, with the password nacos. Another node may insert it at the same time.
@@ -141,7 +143,7 @@ INSERT IGNORE INTO users (username, password, enabled)
     VALUES ('nacos', '$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu', TRUE);
 INSERT IGNORE INTO roles (username, role) VALUES ('nacos', 'ROLE_ADMIN');
 
--- The last one: a node that finds it takes the others for granted.
+-- The last one: a database that has it is never changed by this script.
 CREATE TABLE IF NOT EXISTS config_info (
     id bigint NOT NULL AUTO_INCREMENT PRIMARY KEY,
     data_id varchar(255) NOT NULL,
@@ -157,6 +159,7 @@ CREATE TABLE IF NOT EXISTS config_info (
     c_schema text,
     src_user text,
     src_ip varchar(50) DEFAULT NULL,
+    encrypted_data_key varchar(1024) NOT NULL DEFAULT '',
     gmt_create datetime NOT NULL DEFAULT CURRENT_TIMESTAMP,
     gmt_modified datetime NOT NULL DEFAULT CURRENT_TIMESTAMP,
     UNIQUE KEY uk_configinfo_datagrouptenant (data_id, group_id, tenant_id)

@@ -1,4 +1,4 @@
-//! All persistent data in one file, which seeds a cluster of any size on either kind of storage (docs/backup.md).
+//! All persistent data in one file, which seeds a cluster of any size on any kind of storage (docs/backup.md).
 //! Everything here blocks, on a blocking thread of the runtime.
 //!
 //! # Layout
@@ -51,8 +51,12 @@ pub struct Source {
 
 impl Source {
     fn new(source: String, naming: KeyValues, tables: Tables) -> Self {
-        let storage = if tables.is_shared() { "mysql" } else { "embedded" }.to_owned();
-        let header = Header { format: FORMAT, created_ms: now_ms(), source, storage, caveat: None };
+        let storage = match (tables.is_shared(), tables.is_postgres()) {
+            (false, _) => "embedded",
+            (true, false) => "mysql",
+            (true, true) => "postgresql",
+        };
+        let header = Header { format: FORMAT, created_ms: now_ms(), source, storage: storage.to_owned(), caveat: None };
         Source { header, naming, tables, _scratch: None }
     }
 
@@ -84,11 +88,11 @@ impl Source {
     /// The data of a stopped node. An embedded database is put together below `scratch`.
     ///
     /// # Errors
-    /// If the disk or the MySQL server fails.
+    /// If the disk or the database server fails.
     pub fn of_folder(salvage: &Salvage, storage: &StorageSettings, scratch: &Path) -> anyhow::Result<Self> {
         let name = salvage.folder().path().display().to_string();
-        if let StorageSettings::MySql(servers) = storage {
-            return Ok(Source::new(name, salvage.replay(None)?.naming, Tables::of_servers(servers)?));
+        if *storage != StorageSettings::Embedded {
+            return Ok(Source::new(name, salvage.replay(None)?.naming, Tables::of_servers(storage)?));
         }
         let scratch = tempfile::Builder::new().prefix(".tandem-").tempdir_in(scratch)?;
         let path = scratch.path().join("database");

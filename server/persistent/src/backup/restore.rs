@@ -15,10 +15,11 @@ use crate::disk::folder::{Folder, Seed};
 use crate::disk::salvage::Salvage;
 use crate::state::KeyValues;
 
-/// Replaces the data of a stopped node, and of its MySQL database if it has one. Returns where its former folder is now.
+/// Replaces the data of a stopped node, and of its database server if it has one. Returns where its former folder is now.
 ///
 /// # Errors
-/// If there is data and `replaces` is false, the backup is damaged, or a row does not fit. Nothing has changed then.
+/// If there is data and `replaces` is false, the backup is damaged, or a row does not fit. Nothing has changed then,
+/// unless the error says so.
 pub fn restore(
     backup: &mut dyn BufRead,
     folder: &Folder,
@@ -32,13 +33,15 @@ pub fn restore(
     if !replaces && folder.exists() && !is_unused() {
         bail!("{shown} has data: choose another --home, or add --force to set it aside");
     }
-    folder.seed("restore", |database| {
+    let mut is_server_changed = false;
+    let seeded = folder.seed("restore", |database| {
         let mut tables = match storage {
             StorageSettings::Embedded => Tables::of_file(database)?,
-            StorageSettings::MySql(servers) => Tables::of_servers(servers)?,
+            _ => Tables::of_servers(storage)?,
         };
         if !replaces && let Some(table) = tables.first_with_data()? {
-            bail!("the MySQL database has data in {table}: choose another one, or add --force to delete its data");
+            let kind = storage.kind();
+            bail!("the {kind} database has data in {table}: choose another one, or add --force to delete its data");
         }
         let (mut refill, mut naming, mut is_naming) = (Refill::begin(tables)?, KeyValues::new(), false);
         file::read(backup, &mut |piece| match piece {
@@ -50,6 +53,13 @@ pub fn restore(
             Piece::Row(values) => refill.row(values.to_vec()),
         })?;
         refill.commit()?;
+        is_server_changed = *storage != StorageSettings::Embedded;
         Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 })
+    });
+    seeded.map_err(|error| match is_server_changed {
+        true => {
+            error.context("the database server has the backup now, and the folder has not: repeat this with --force")
+        }
+        false => error,
     })
 }

@@ -36,6 +36,8 @@ pub struct Outline {
     pub voters: Configuration,
     /// Whether anything was ever written.
     pub has_data: bool,
+    /// Whether anything was written to the embedded database.
+    pub has_database: bool,
 }
 
 impl Salvage {
@@ -97,7 +99,8 @@ impl Salvage {
     /// As [`Salvage::of`].
     pub fn outline(&self) -> Result<Outline, StoreError> {
         let state = self.replay(None)?;
-        Ok(Outline { voters: state.meta.configuration, has_data: state.has_database || !state.naming.is_empty() })
+        let (has_database, has_naming) = (state.has_database, !state.naming.is_empty());
+        Ok(Outline { voters: state.meta.configuration, has_data: has_database || has_naming, has_database })
     }
 
     /// Makes the folder that of a cluster of one with this data. Returns where the former folder is now.

@@ -15,7 +15,7 @@ use tandem_cluster::member::{DIGEST, MemberState};
 use tandem_cluster::members::Members;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
-use tandem_common::settings::storage::StorageSettings;
+use tandem_common::settings::storage::{Choice, StorageSettings};
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics;
@@ -95,7 +95,17 @@ impl GroupMember {
                 let _ = timeout(WAIT_MAX, self.group.transfer(None)).await;
             }
             if self.has_caught_up.get().is_some() && !std::mem::replace(&mut is_storage_judged, true) {
-                self.warn_of_unserved_database(&settings);
+                match settings.storage_choice {
+                    _ if settings.storage == StorageSettings::Embedded || !self.replica.has_transactions() => {}
+                    // The next start finds that data in this home, as the other members did.
+                    Choice::Implied => {
+                        restart("the other members use the embedded database in spite of db.url".to_owned())
+                    }
+                    _ => warn!(
+                        "the embedded database has data, which is kept and not served while a database server is \
+                         configured; docs/backup.md says how to move it"
+                    ),
+                }
             }
             if !is_alone {
                 if let Some(why) = self.compare(&mut checks, &members, settings.raft.check_interval).await {
@@ -106,15 +116,6 @@ impl GroupMember {
                 let _ = spawn_blocking(move || replica.verify_files()).await;
                 checks.at = Instant::now();
             }
-        }
-    }
-
-    fn warn_of_unserved_database(&self, settings: &Settings) {
-        if settings.storage != StorageSettings::Embedded && self.replica.has_transactions() {
-            warn!(
-                "the embedded database has data, which is kept and not served while MySQL is configured; \
-                 docs/backup.md says how to move it"
-            );
         }
     }
 

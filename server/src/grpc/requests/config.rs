@@ -58,11 +58,12 @@ struct Additions {
     usage: Option<String>,
     effect: Option<String>,
     schema: Option<String>,
+    data_key: Option<String>,
 }
 
 bean!(Additions = Additions::default();
     "type" => kind, "tag" => tag, "appName" => app_name, "betaIps" => beta_ips, "config_tags" => config_tags,
-    "desc" => desc, "use" => usage, "effect" => effect, "schema" => schema);
+    "desc" => desc, "use" => usage, "effect" => effect, "schema" => schema, "encryptedDataKey" => data_key);
 
 impl Asked {
     /// Clients from 3.0 on call the default namespace `public`.
@@ -105,7 +106,8 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
     let mut json = success();
-    json.raw(",\"content\":").string(&String::from_utf8_lossy(&content)).raw(",\"encryptedDataKey\":\"\"");
+    json.raw(",\"content\":").string(&String::from_utf8_lossy(&content));
+    json.raw(",\"encryptedDataKey\":").string(release.data_key.as_deref().unwrap_or_default());
     json.raw(",\"contentType\":").string(&file_type).raw(",\"md5\":").string(&release.md5);
     json.raw(",\"lastModified\":").int(release.modified_ms).raw(",\"beta\":").bool(kind == Kind::Beta);
     if let Kind::Tag(tag) = &kind {
@@ -135,6 +137,7 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
             effect: additions.effect,
             file_type: Some(file_type::published(additions.kind.as_deref()).to_owned()),
             schema: additions.schema,
+            data_key: additions.data_key.filter(|key| !java::is_blank(key)),
         },
     };
     configs(request.client)?.publish(&publication, &source(&request, user)).await?;

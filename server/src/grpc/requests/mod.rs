@@ -151,7 +151,7 @@ impl Request<'_> {
     /// The user with the token in the headers. `None` if callers need not log in.
     async fn user(&self) -> Result<Option<User>, Refusal> {
         let node = &self.client.node;
-        if !node.settings.auth.is_enabled {
+        if !node.needs_login() {
             return Ok(None);
         }
         let header = |name| self.headers.get(name).map(String::as_str).filter(|text| !text.is_empty());

@@ -7,6 +7,7 @@ use http::Method;
 use tandem_auth::resource::{self, Action};
 use tandem_common::clock::now_ms;
 use tandem_common::java;
+use tandem_config::archive::Layout;
 use tandem_config::file_type;
 use tandem_config::key::ConfigKey;
 use tandem_config::notices::Kind;
@@ -87,6 +88,7 @@ fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
                 effect: given("effect"),
                 file_type: Some(file_type::published(params.get("type")).to_owned()),
                 schema: given("schema"),
+                data_key: given("encryptedDataKey").filter(|key| !java::is_blank(key)),
             },
         };
         node.configs()?.publish(&publication, &source(request)).await?;
@@ -132,7 +134,8 @@ fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         (Some("all"), _) => return config_list::detail(node, request),
         (_, Some("accurate" | "blur")) => return config_list::search(node, request),
         _ if params.get("beta") == Some("true") => return config_list::beta(node, request),
-        _ if params.get("export") == Some("true") => return config_transfer::export(node, request),
+        _ if params.get("export") == Some("true") => return config_transfer::export(node, request, Layout::V1),
+        _ if params.get("exportV2") == Some("true") => return config_transfer::export(node, request, Layout::V2),
         _ => {}
     }
     Box::pin(async move {
@@ -172,6 +175,7 @@ fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Respo
         Kind::Tag(_) | Kind::Formal => {}
     }
     headers.push(("Content-MD5", release.md5.to_string()));
+    headers.extend(release.data_key.as_ref().map(|key| ("Encrypted-Data-Key", key.replace(['\r', '\n'], ""))));
     headers.extend(NOT_CACHED.map(|(name, value)| (name, value.to_owned())));
     headers.push(("Last-Modified", http_date(release.modified_ms)));
     Response {

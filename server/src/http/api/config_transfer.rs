@@ -4,11 +4,12 @@ use std::collections::HashMap;
 use std::io::{self, BufReader, Cursor, Read, Seek};
 use std::sync::Arc;
 
+use serde::Serialize;
 use serde_json::json;
 use tandem_auth::resource::Action;
 use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
-use tandem_config::archive::{self, Packer, Unpacker, Unusable};
+use tandem_config::archive::{self, Findings, Imported, Layout, Packer, Refusal, Unpacker, Unusable};
 use tandem_config::error::ConfigError;
 use tandem_config::key::ConfigKey;
 use tandem_config::store::search::{Exported, Search};
@@ -65,15 +66,15 @@ fn policy(name: &str) -> Result<Policy, ApiError> {
     })
 }
 
-/// `export=true`
-pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
+/// `export=true` and `exportV2=true`
+pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request, layout: Layout) -> Answer<'a> {
+    Box::pin(async move {
         let params = &request.params;
         let absent = || {
             let what = "Cannot invoke \"java.util.List.removeAll(java.util.Collection)\" because \"ids\" is null";
             ApiError::internal(what)
         };
-        let ids = params.spring_numbers("ids")?.ok_or_else(absent)?;
+        let ids = params.spring_numbers("ids")?.or_else(|| (layout == Layout::V2).then(Vec::new)).ok_or_else(absent)?;
         let search = Search {
             data_id: params.spring_optional("dataId", ""),
             group: params.spring_optional("group", ""),
@@ -84,7 +85,8 @@ pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
         let configs = node.configs()?;
         let _turn = configs.lists.acquire().await;
         let in_memory = node.settings.limits.client_body_bytes;
-        let mut packer = Packer::new(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")));
+        let mut packer =
+            Packer::in_layout(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
         for ids in configs.store.export_parts(&ids, search).await? {
             let found = configs.store.export(&ids, search).await?;
             found.iter().try_for_each(|config| request.check(&config.key, Action::Read))?;
@@ -153,21 +155,47 @@ async fn import_file(
         return refused(NO_NAMESPACE);
     }
     let _turn = configs.transfers.acquire().await;
-    let unpacker = match tasks::wait(|| Unpacker::open(file)) {
-        Ok(unpacker) => unpacker,
-        Err(Unusable::Meta) => return refused(BAD_META),
-        Err(Unusable::Name) => return refused(BAD_NAME),
-        Err(Unusable::Empty) => return refused(NO_DATA),
-        Err(Unusable::LargeContent) => return refused((BAD_NAME.0, &validate::too_large())),
-        Err(Unusable::Large) => return refused((BAD_NAME.0, &archive::too_large())),
+    let stored = |config: Imported| (ConfigKey::new(&config.data_id, &config.group, tenant), Formal::from(config));
+    let fit = |config| {
+        let (key, formal) = stored(config);
+        configs.store.check_fit(&key, &formal)
     };
-    let mut imported = unpacker.map(|config| {
-        let config = config.map_err(|_| ConfigError::Refused("the archive cannot be read any more".to_owned()))?;
-        let key = ConfigKey::new(&config.data_id, &config.group, tenant);
-        Ok((key, Formal { content: config.content.into(), app_name: config.app_name, ..Formal::default() }))
-    });
+    let mut unpacker = match tasks::wait(|| Unpacker::checked(file, &fit)) {
+        Ok(unpacker) => unpacker,
+        Err(refusal) => return refused_archive(&refusal),
+    };
+    let skipped = std::mem::take(&mut unpacker.skipped);
+    let unreadable = |_| ConfigError::Refused("the archive cannot be read any more".to_owned());
+    let mut imported = unpacker.map(|config| config.map(stored).map_err(unreadable));
     let outcome = configs.transfer_each(&mut imported, policy, &source(request)).await?;
-    with_status(200, 200, "导入成功", Some(outcome))
+    with_status(200, 200, "导入成功", Some(Naming::these(outcome, &skipped)))
+}
+
+/// The data of a response, with the entries that were not imported if there are any.
+#[derive(Serialize)]
+struct Naming<'a, T> {
+    #[serde(flatten)]
+    data: T,
+    #[serde(flatten)]
+    findings: Option<&'a Findings>,
+}
+
+impl<'a, T> Naming<'a, T> {
+    fn these(data: T, findings: &'a Findings) -> Self {
+        Naming { data, findings: Some(findings).filter(|it| it.count > 0) }
+    }
+}
+
+fn refused_archive(refusal: &Refusal) -> Result<Response, ApiError> {
+    let (large_content, large) = (validate::too_large(), archive::too_large());
+    let (code, message) = match refusal.why {
+        Unusable::Meta => BAD_META,
+        Unusable::Name => BAD_NAME,
+        Unusable::Empty => NO_DATA,
+        Unusable::LargeContent => (BAD_NAME.0, &*large_content),
+        Unusable::Large => (BAD_NAME.0, &*large),
+    };
+    with_status(200, code, message, Some(Naming::these(json!({"succCount": 0}), &refusal.findings)))
 }
 
 /// A configuration to clone, and its new name.
@@ -204,13 +232,13 @@ pub(super) fn clone<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
         }
         let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
         let clones = found.into_iter().map(|config| {
-            let Exported { id, key, content, app_name, file_type } = config;
+            let Exported { id, key, content, app_name, file_type, data_key, .. } = config;
             let [data_id, group, _] = key.parts();
             let renamed = |name: fn(&Chosen) -> &String, old: String| {
                 chosen.get(&id).map(name).filter(|name| !java::is_blank(name)).cloned().unwrap_or(old)
             };
             let (data_id, group) = (renamed(|it| &it.data_id, data_id), renamed(|it| &it.group, group));
-            let formal = Formal { content, app_name: Some(app_name), file_type, ..Formal::default() };
+            let formal = Formal { content, app_name: Some(app_name), file_type, data_key, ..Formal::default() };
             (ConfigKey::new(&data_id, &group, tenant), formal)
         });
         let outcome = configs.transfer(clones.collect(), policy, &source(request)).await?;

@@ -19,9 +19,14 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Whether clients are served now. Official nodes look at their storage instead (compat/spec/membership.md §5).
+/// Whether clients are served now, and the database answers (compat/spec/membership.md §5).
 fn readiness<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
-    Box::pin(async { Ok(answer(node.is_ready())) })
+    Box::pin(async {
+        Ok(match node.lacks_database() {
+            true => Response { status: 500, ..Response::text("Config is not in readiness") },
+            false => answer(node.is_ready()),
+        })
+    })
 }
 
 /// Whether the process is alive. A node without a majority is, because a restart would not help.

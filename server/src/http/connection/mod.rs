@@ -253,7 +253,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Connection<'a, S> {
     /// Therefore input is read and dropped for a moment.
     pub(super) async fn close(mut self) {
         let due = Instant::now() + self.limits.patience;
-        let mut is_open = self.stream.shutdown().await.is_ok();
+        let mut is_open = self.timer.within(due, self.stream.shutdown()).await.is_ok();
         while is_open {
             self.input.clear();
             self.input.reserve(INPUT_BYTES);
@@ -270,7 +270,8 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Connection<'a, S> {
                 return Err(io::ErrorKind::WriteZero.into());
             }
         }
-        Ok(())
+        // TLS keeps the last bytes for a slow client.
+        self.timer.within(began + self.limits.pace.time_for(all), self.stream.flush()).await
     }
 }
 

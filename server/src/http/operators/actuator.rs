@@ -27,7 +27,7 @@ pub fn routes() -> Vec<Route> {
 /// Spring Boot answers 503 if a part is down.
 fn health<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        Ok(match node.is_ready() {
+        Ok(match node.is_ready() && !node.lacks_database() {
             true => json("{\"status\":\"UP\"}", 200, request),
             false => json("{\"status\":\"DOWN\"}", 503, request),
         })
@@ -65,7 +65,8 @@ pub(crate) fn figures(node: &Node) -> Figures {
         unanswered,
         push_costs: node.pushes.costs(),
         leads: node.persistent.get().is_some_and(|member| member.is_leader()),
-        is_storage_healthy: node.persistent.get().is_some_and(|member| member.trouble().is_none()),
+        is_storage_healthy: node.persistent.get().is_some_and(|member| member.trouble().is_none())
+            && node.database().is_ok_and(|database| database.trouble().is_none()),
         configs: configs.map_or(0, |configs| configs.cache.len()),
         polls: configs.map_or(0, |configs| configs.polls.len()),
         config_calls: configs.map(|configs| configs.calls()).unwrap_or_default(),

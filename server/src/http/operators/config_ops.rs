@@ -37,10 +37,10 @@ fn health<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Reads every configuration again that differs from the database.
+/// Reads every configuration again.
 fn local_cache<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        node.configs()?.compare().await?;
+        node.configs()?.reload().await?;
         Ok(Response::text("200"))
     })
 }

@@ -1,16 +1,20 @@
-//! Replaces all rows of a database by those of another one, of either kind, in one transaction. Blocks, like
+//! Replaces all rows of a database by those of another one, of any kind and layout, in one transaction. Blocks, like
 //! [`tables`](crate::tables).
+
+mod gray;
 
 use anyhow::{Context as _, bail, ensure};
 
+use self::gray::Conversion;
+use super::layout::DATA_KEY;
 use super::statement::{Value, md5, sql};
-use super::tables::{Column, NAMES, Tables};
+use super::tables::{Column, NAMES, Tables, own_rows};
 
 /// Rows, and bytes of their texts, from which on a statement is sent.
 const BATCH_ROWS: usize = 200;
 const BATCH_BYTES: usize = 1024 * 1024;
-/// The hash of the password `nacos` that the official schema inserts.
-const FIRST_PASSWORD: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+/// A time that is after the epoch in every time zone.
+const DAY_MS: i64 = 86_400_000;
 
 /// Tables that are being filled. Nothing changes unless [`Refill::commit`] succeeds.
 pub struct Refill {
@@ -20,6 +24,9 @@ pub struct Refill {
     columns: Vec<(String, Option<Column>)>,
     rows: Vec<Vec<Value>>,
     bytes: usize,
+    /// Whether the table has a column for keys, and the rows have no values for it.
+    lacks_key: bool,
+    conversion: Conversion,
 }
 
 impl Tables {
@@ -29,13 +36,7 @@ impl Tables {
     /// Those of the database.
     pub fn first_with_data(&mut self) -> anyhow::Result<Option<&'static str>> {
         for table in NAMES {
-            let any = sql(format!("SELECT 1 FROM {table}"));
-            let any = match table {
-                "users" => any.and(" WHERE username <> 'nacos' OR password <> ?").bind(FIRST_PASSWORD),
-                "roles" => any.and(" WHERE username <> 'nacos' OR role <> 'ROLE_ADMIN'"),
-                _ => any,
-            };
-            if !self.columns(table)?.is_empty() && self.number(&any.and(" LIMIT 1"))? > 0 {
+            if !self.columns(table)?.is_empty() && self.number(&own_rows(table))? > 0 {
                 return Ok(Some(table));
             }
         }
@@ -55,7 +56,8 @@ impl Refill {
                 tables.execute(&sql(format!("DELETE FROM {table}")))?;
             }
         }
-        Ok(Refill { tables, table: "", columns: Vec::new(), rows: Vec::new(), bytes: 0 })
+        let conversion = Conversion::for_tables(&mut tables)?;
+        Ok(Refill { tables, table: "", columns: Vec::new(), rows: Vec::new(), bytes: 0, lacks_key: false, conversion })
     }
 
     /// The next rows are for this table, and have values for these columns.
@@ -68,6 +70,8 @@ impl Refill {
         let here = self.tables.columns(self.table)?;
         let taking = |name: &String| (name.clone(), here.iter().find(|it| it.name == *name).cloned());
         self.columns = columns.iter().map(taking).collect();
+        self.lacks_key = here.iter().any(|it| it.name == DATA_KEY) && !columns.iter().any(|it| it == DATA_KEY);
+        self.conversion.table(self.table);
         Ok(())
     }
 
@@ -83,7 +87,10 @@ impl Refill {
         if let (Some(content), Some(sum), false) = (at("content"), at("md5"), self.tables.is_shared())
             && let Value::Text(content) = &values[content]
         {
-            values[sum] = md5(content).into();
+            values[sum] = md5(content.as_bytes()).into();
+        }
+        if !self.conversion.row(table, self.columns.iter().map(|(name, _)| name.as_str()), &mut values)? {
+            return Ok(());
         }
         let mut row = Vec::new();
         for ((name, column), value) in self.columns.iter().zip(values) {
@@ -91,7 +98,7 @@ impl Refill {
             match column {
                 Some(_) => row.push(value),
                 None if matches!(value, Value::Null) || value == Value::from("") => {}
-                None => bail!("this database has no place for {name:?} of {table}: restore to a MySQL schema that has"),
+                None => bail!("this database has no place for {name:?} of {table}: restore to a schema that has"),
             }
             self.bytes += bytes;
         }
@@ -107,8 +114,14 @@ impl Refill {
             return Ok(());
         }
         let columns = || self.columns.iter().filter_map(|(_, column)| column.as_ref());
-        let names: Vec<_> = columns().map(|it| format!("`{}`", it.name)).collect();
-        let places: Vec<_> = columns().map(|it| if it.is_time { "FROM_MILLIS(?)" } else { "?" }).collect();
+        let place = |it: &Column| match it {
+            Column { is_time: true, .. } => "FROM_MILLIS(?)",
+            Column { is_boolean: true, .. } => "? <> 0",
+            _ => "?",
+        };
+        let all = columns().map(|it| (format!("`{}`", it.name), place(it)));
+        // In the schemas of 2.1 to 2.3 the key has no default.
+        let (names, places): (Vec<_>, Vec<_>) = all.chain(self.lacks_key.then(|| (DATA_KEY.to_owned(), "''"))).unzip();
         let rows = vec![format!("({})", places.join(", ")); self.rows.len()];
         let text = format!("INSERT INTO {} ({}) VALUES {}", self.table, names.join(", "), rows.join(", "));
         self.bytes = 0;
@@ -124,13 +137,33 @@ impl Refill {
         self.send()?;
         // The history knows deleted configurations by their ids, so none of these may be given again.
         let given = self.tables.number(&sql("SELECT max(id) FROM his_config_info"))?;
-        if given > self.tables.number(&sql("SELECT max(id) FROM config_info"))? {
-            let text = "INSERT INTO config_info (id, data_id, group_id, content, gmt_create, gmt_modified) \
-                VALUES (?, '', '', '', FROM_MILLIS(86400000), FROM_MILLIS(86400000))";
-            self.tables.execute(&sql(text).bind(given))?;
+        let is_ahead = given > self.tables.number(&sql("SELECT max(id) FROM config_info"))?;
+        if is_ahead {
+            let names = ["id", "data_id", "group_id", "content", "gmt_create", "gmt_modified"];
+            self.table("config_info", &names.map(str::to_owned))?;
+            self.row(vec![given.into(), "".into(), "".into(), "".into(), DAY_MS.into(), DAY_MS.into()])?;
+            self.send()?;
+        }
+        self.advance_sequences()?;
+        if is_ahead {
             self.tables.execute(&sql("DELETE FROM config_info WHERE id = ?").bind(given))?;
         }
+        self.finish_conversion()?;
         self.tables.run("COMMIT")?;
         self.tables.close()
+    }
+
+    /// The sequences of PostgreSQL do not notice rows that bring their ids.
+    fn advance_sequences(&mut self) -> anyhow::Result<()> {
+        let is_postgres = self.tables.is_postgres();
+        for table in NAMES.into_iter().filter(|_| is_postgres) {
+            let columns = self.tables.columns(table)?;
+            if let Some(id) = ["nid", "id"].into_iter().find(|id| columns.iter().any(|it| it.name == *id)) {
+                let sequence = format!("pg_get_serial_sequence('{table}', '{id}')");
+                let text = format!("SELECT setval({sequence}, GREATEST(max({id}), nextval({sequence}))) FROM {table}");
+                self.tables.execute(&sql(text))?;
+            }
+        }
+        Ok(())
     }
 }

@@ -1,0 +1,164 @@
+//! The rows of a configuration in the layout of this database ([`tandem_database::layout`]).
+
+use tandem_database::layout::{DATA_KEY, TWIN_USER};
+use tandem_database::{DatabaseError, Statement, sql};
+
+use super::write::{Formal, placeholders};
+use super::{KEY, Store, of_key};
+use crate::error::ConfigError;
+use crate::key::ConfigKey;
+use crate::validate;
+
+/// Where a formal version is written.
+pub(super) struct Place {
+    /// Its name for clients.
+    pub(super) key: ConfigKey,
+    /// Its name in the table.
+    pub(super) stored: ConfigKey,
+    /// Whether there was a row, if the database was asked.
+    pub(super) exists: bool,
+    /// The name of another configuration that the database takes for the same.
+    pub(super) collision: Option<ConfigKey>,
+}
+
+impl Place {
+    /// The same place, unless a write would replace another configuration.
+    pub(super) fn own(self) -> Result<Self, DatabaseError> {
+        let Some(other) = &self.collision else { return Ok(self) };
+        let [key, other] = [&self.key, other].map(ConfigKey::as_str);
+        Err(DatabaseError::Failed(format!(
+            "the collation of the table config_info does not tell {key:?} from {other:?}"
+        )))
+    }
+}
+
+impl Store {
+    /// The name under which the cache has a configuration.
+    pub(crate) fn normal(&self, key: &ConfigKey) -> ConfigKey {
+        let [data_id, group, tenant] = key.parts();
+        ConfigKey::new(&data_id, &group, self.layout().namespace(&tenant))
+    }
+
+    /// The names under which a configuration is written, the main one first.
+    pub(super) fn spellings(&self, key: &ConfigKey) -> Vec<ConfigKey> {
+        let [data_id, group, tenant] = key.parts();
+        self.layout().tenants(&tenant).into_iter().map(|tenant| ConfigKey::new(&data_id, &group, tenant)).collect()
+    }
+
+    /// The condition for the rows under all of these names, and the values of its placeholders.
+    pub(super) fn any_spelling(&self, key: &ConfigKey) -> (String, Vec<String>) {
+        let [data_id, group, tenant] = key.parts();
+        let tenants = self.layout().tenants(&tenant);
+        let condition = format!("data_id = ? AND group_id = ? AND tenant_id IN ({})", placeholders(tenants.len()));
+        (condition, [data_id, group].into_iter().chain(tenants.into_iter().map(str::to_owned)).collect())
+    }
+
+    /// The name of the row that counts. Asks the database only if there can be two.
+    pub(super) async fn stored(&self, key: &ConfigKey) -> Result<ConfigKey, DatabaseError> {
+        match <[_; 1]>::try_from(self.spellings(key)) {
+            Ok([only]) => Ok(only),
+            Err(_) => Ok(self.find(key).await?.stored),
+        }
+    }
+
+    /// The place of a write. The embedded database has one layout, and need not be asked.
+    pub(super) async fn place(&self, key: &ConfigKey) -> Result<Place, DatabaseError> {
+        match self.database.is_shared() {
+            true => self.find(key).await,
+            false => Ok(Place { key: key.clone(), stored: key.clone(), exists: false, collision: None }),
+        }
+    }
+
+    /// Asks the database for the place of a configuration.
+    pub(super) async fn find(&self, key: &ConfigKey) -> Result<Place, DatabaseError> {
+        let key = self.normal(key);
+        let [data_id, group, namespace] = key.parts();
+        let (condition, tenants) = self.layout().configs_in(&namespace);
+        let text = format!(
+            "SELECT data_id, group_id, tenant_id FROM config_info a WHERE data_id = ? AND group_id = ? AND {condition}"
+        );
+        let rows = self.database.query(sql(text).bind(&data_id).bind(&group).bind_all(tenants.clone())).await?;
+        let found = rows.first().map(|row| self.key(row)).transpose()?;
+        let tenant = rows.first().map(|row| row.text("tenant_id")).transpose()?;
+        let stored =
+            ConfigKey::new(&data_id, &group, tenant.as_deref().or(tenants.first().copied()).unwrap_or_default());
+        Ok(Place { stored, exists: found.is_some(), collision: found.filter(|found| *found != key), key })
+    }
+
+    /// Removes the twin of a row, if it can have one. With `is_copied`, a copy of the row takes its place.
+    pub(super) fn renew_twin(&self, place: &Place, is_copied: bool) -> Vec<Statement> {
+        let Some(twin) = self.spellings(&place.key).into_iter().find(|it| *it != place.stored) else {
+            return Vec::new();
+        };
+        let remove = |table| of_key(sql(format!("DELETE FROM {table} WHERE {KEY}")), &twin);
+        let mut statements = vec![remove("config_tags_relation"), remove("config_info")];
+        if is_copied {
+            let [.., tenant] = twin.parts();
+            let columns = format!(
+                "data_id, group_id, app_name, content, md5, src_ip, gmt_create, gmt_modified, c_desc, c_use, effect, type, \
+                 c_schema{}",
+                self.key_column("config_info").0
+            );
+            let row = format!(
+                "INSERT INTO config_info ({columns}, tenant_id, src_user) SELECT {columns}, ?, ? FROM config_info WHERE {KEY}"
+            );
+            let tags = "INSERT INTO config_tags_relation (id, tag_name, tag_type, data_id, group_id, tenant_id) \
+                SELECT c.id, t.tag_name, t.tag_type, c.data_id, c.group_id, c.tenant_id FROM config_info c \
+                JOIN config_tags_relation t ON t.data_id = c.data_id AND t.group_id = c.group_id \
+                WHERE c.data_id = ? AND c.group_id = ? AND c.tenant_id = ? AND t.tenant_id <> c.tenant_id \
+                AND t.tenant_id IN ('', 'public') ORDER BY t.nid";
+            statements.extend([of_key(sql(row).bind(tenant).bind(TWIN_USER), &place.stored), of_key(sql(tags), &twin)]);
+        }
+        statements
+    }
+
+    /// What a statement appends to its columns, to its values and to its assignments for a content without a key. The
+    /// embedded database has defaults and triggers for that.
+    pub(super) fn key_column(&self, table: &str) -> (&'static str, &'static str, &'static str) {
+        match self.database.is_shared() && self.layout().has_key(table) {
+            true => (", encrypted_data_key", ", ''", ", encrypted_data_key = ''"),
+            false => ("", "", ""),
+        }
+    }
+
+    /// The statement that gives the rows with this condition their key, once the condition is bound.
+    pub(super) fn set_key(
+        &self,
+        table: &str,
+        condition: &str,
+        data_key: Option<&str>,
+    ) -> Result<Option<Statement>, DatabaseError> {
+        self.check_key(table, data_key)?;
+        Ok(data_key.map(|key| sql(format!("UPDATE {table} SET {DATA_KEY} = ? WHERE {condition}")).bind(key)))
+    }
+
+    fn check_key(&self, table: &str, data_key: Option<&str>) -> Result<(), DatabaseError> {
+        match data_key.is_none() || self.layout().has_key(table) {
+            true => Ok(()),
+            false => Err(DatabaseError::Failed(format!(
+                "an encrypted content cannot be kept: the table {table} has no column {DATA_KEY} for its key"
+            ))),
+        }
+    }
+
+    /// Checks that the tables can hold a configuration, so that an import does not fail halfway.
+    ///
+    /// # Errors
+    /// What does not fit.
+    pub fn check_fit(&self, key: &ConfigKey, formal: &Formal) -> Result<(), ConfigError> {
+        let ([data_id, group, _], layout) = (key.parts(), self.layout());
+        self.check_key("config_info", formal.data_key.as_deref())?;
+        if self.database.is_shared() {
+            validate::note("dataId", Some(&data_id), 255)?;
+            validate::note("group", Some(&group), 128)?;
+        }
+        let notes = [&formal.desc, &formal.app_name, &formal.file_type].into_iter().flatten().map(String::as_str);
+        let mut characters = notes.chain([&*formal.content]).flat_map(str::chars);
+        match characters.find(|c| *c > layout.char_max || layout.is_postgres && *c == '\0') {
+            Some(c) => {
+                Err(ConfigError::Refused(format!("the tables cannot hold the character U+{:04X}", u32::from(c))))
+            }
+            None => Ok(()),
+        }
+    }
+}

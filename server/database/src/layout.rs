@@ -1,0 +1,170 @@
+//! What differs between the official schemas. A node uses each of them as it is, so that the operator can go back.
+//!
+//! | from Nacos | the tables have |
+//! |---|---|
+//! | 2.1 | the column `encrypted_data_key`, at first without a default |
+//! | 2.5 | `config_info_gray` instead of, or beside, `config_info_beta` and `config_info_tag` |
+//! | 3.0 | `public` as the tenant of the default namespace, and by default a twin of each such row with an empty one |
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The column with the key of an encrypted content.
+pub const DATA_KEY: &str = "encrypted_data_key";
+/// The table with beta and tag releases from Nacos 2.5 on.
+pub const GRAY: &str = "config_info_gray";
+/// The tenant of the default namespace from Nacos 3.0 on.
+pub const PUBLIC: &str = "public";
+/// The `src_user` by which Nacos 3 knows a twin from its original.
+pub const TWIN_USER: &str = "nacos_namespace_migrate";
+/// The tables that may have the column [`DATA_KEY`].
+pub(crate) const KEYED: [&str; 4] = ["config_info", "config_info_beta", "his_config_info", GRAY];
+
+/// The tenants under which the tables keep the default namespace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DefaultTenant {
+    /// The empty one.
+    Empty,
+    /// Both. Of two rows with one name the newer counts.
+    Both,
+    /// [`PUBLIC`] alone.
+    Public,
+}
+
+/// The shape of the tables of one database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Layout {
+    /// Whether there are `config_info_beta` and `config_info_tag`.
+    pub has_beta_tables: bool,
+    /// Whether there is [`GRAY`].
+    pub has_gray_table: bool,
+    /// Whether the history has the column `publish_type`, and with it entries of gray releases.
+    pub has_gray_history: bool,
+    /// The spelling of the default namespace.
+    pub default_tenant: DefaultTenant,
+    /// The highest character that a content may have. MySQL's `utf8` ends before the emoji.
+    pub char_max: char,
+    /// Whether it is PostgreSQL, which keeps rows in no order and has no NUL in texts.
+    pub is_postgres: bool,
+    /// Which of [`KEYED`] have the column.
+    pub(crate) keyed: [bool; 4],
+}
+
+impl Layout {
+    pub(crate) const EMBEDDED: Layout = Layout {
+        has_beta_tables: true,
+        has_gray_table: false,
+        has_gray_history: false,
+        default_tenant: DefaultTenant::Empty,
+        char_max: char::MAX,
+        is_postgres: false,
+        keyed: [true, true, true, false],
+    };
+
+    /// The same with the setting `nacos.config.namespace.compatible.mode`.
+    pub(crate) fn with_compatibility(mut self, is_compatible: bool) -> Self {
+        if self.has_gray_table && !is_compatible {
+            self.default_tenant = DefaultTenant::Public;
+        }
+        self
+    }
+
+    /// Whether a table has the column [`DATA_KEY`].
+    pub fn has_key(&self, table: &str) -> bool {
+        KEYED.iter().zip(self.keyed).any(|(name, has_key)| *name == table && has_key)
+    }
+
+    /// What selects the key of an encrypted content from a table.
+    pub fn key_of(&self, table: &str) -> &'static str {
+        if self.has_key(table) { DATA_KEY } else { "''" }
+    }
+
+    /// The namespace that a tenant of the tables stands for.
+    pub fn namespace<'a>(&self, tenant: &'a str) -> &'a str {
+        if tenant == PUBLIC && self.default_tenant != DefaultTenant::Empty { "" } else { tenant }
+    }
+
+    /// The tenants under which a namespace is written, the main one first.
+    pub fn tenants<'a>(&self, namespace: &'a str) -> Vec<&'a str> {
+        match (self.namespace(namespace), self.default_tenant) {
+            ("", DefaultTenant::Both) => vec![PUBLIC, ""],
+            ("", DefaultTenant::Public) => vec![PUBLIC],
+            _ => vec![namespace],
+        }
+    }
+
+    /// The condition for the rows of `config_info a` that count in a namespace, and the values of its placeholders.
+    pub fn configs_in<'a>(&self, namespace: &'a str) -> (&'static str, Vec<&'a str>) {
+        let tenants = self.tenants(namespace);
+        (if tenants.len() == 1 { "a.tenant_id = ?" } else { NEWER_TWIN }, tenants)
+    }
+}
+
+/// The rows of `config_info a` under two tenants that have no newer twin.
+pub(crate) const NEWER_TWIN: &str = "a.tenant_id IN (?, ?) AND NOT EXISTS (SELECT 1 FROM config_info twin \
+    WHERE twin.data_id = a.data_id AND twin.group_id = a.group_id AND twin.tenant_id IN ('', 'public') \
+    AND (twin.gmt_modified, twin.tenant_id) > (a.gmt_modified, a.tenant_id))";
+
+impl fmt::Display for Layout {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match (self.has_gray_table, self.default_tenant) {
+            (true, DefaultTenant::Empty) => "Nacos 2.5 or 3.x",
+            (true, _) => "Nacos 3.x",
+            _ if self.has_key("config_info") => "Nacos 2.1 to 2.4",
+            _ => "Nacos 1.4 or 2.0",
+        })
+    }
+}
+
+/// The clients of a row in [`GRAY`]: its column `gray_rule`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GrayRule {
+    /// `beta`, `tag`, or a kind that only Nacos knows.
+    #[serde(rename = "type")]
+    pub kind: String,
+    #[serde(default)]
+    version: String,
+    /// The comma-separated addresses, or the tag.
+    #[serde(rename = "expr")]
+    pub clients: String,
+    #[serde(default)]
+    priority: i32,
+}
+
+impl GrayRule {
+    /// The rule of a beta release.
+    pub fn beta(addresses: &str) -> Self {
+        GrayRule {
+            kind: "beta".to_owned(),
+            version: "1.0.0".to_owned(),
+            clients: addresses.to_owned(),
+            priority: i32::MAX,
+        }
+    }
+
+    /// The rule of a release for a tag.
+    pub fn tag(tag: &str) -> Self {
+        GrayRule { kind: "tag".to_owned(), priority: i32::MAX - 1, ..GrayRule::beta(tag) }
+    }
+
+    /// Parses the column. `None` unless it is the rule of a beta or tag release.
+    pub fn parse(json: &str) -> Option<Self> {
+        serde_json::from_str(json).ok().filter(|rule: &Self| matches!(&*rule.kind, "beta" | "tag"))
+    }
+
+    /// Whether it is the rule of a beta release.
+    pub fn is_beta(&self) -> bool {
+        self.kind == "beta"
+    }
+
+    /// The column `gray_name`.
+    pub fn name(&self) -> String {
+        if self.is_beta() { self.kind.clone() } else { format!("tag_{}", self.clients) }
+    }
+
+    /// The column `gray_rule`.
+    pub fn json(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+}

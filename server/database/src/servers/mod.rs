@@ -1,0 +1,181 @@
+//! Database servers. If several are configured (`db.num`), the first one that takes writes is used, as by official nodes
+//! (compat/spec/config-auth-console.md §4).
+//!
+//! # Layout
+//! - `pool`: the connections to one server
+//! - `connection`: one of them, to `mysql` or `postgres`
+//! - `schema`: recognises the tables, or creates them
+//! - here: the choice of a server
+
+pub(crate) mod connection;
+mod mysql;
+pub(crate) mod pool;
+mod postgres;
+mod schema;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::bail;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tandem_common::settings::storage::StorageSettings;
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use self::connection::{Connection, Failure};
+use self::pool::Pool;
+use super::layout::Layout;
+use super::statement::sql;
+
+/// Time between two looks for a server that takes writes.
+const CHOICE_PERIOD: Duration = Duration::from_secs(3);
+/// Longest wait for the answer to [`PROBE`].
+const PROBE_MAX: Duration = Duration::from_secs(4);
+/// Time between two attempts to reach a server at the start.
+const RETRY: Duration = Duration::from_millis(250);
+/// Deletes nothing, and fails at a server that takes no writes. Official nodes ask the same way.
+const PROBE: &str = "DELETE FROM config_info WHERE data_id = 'com.alibaba.nacos.testMasterDB'";
+
+/// The servers of the settings.
+pub(crate) struct Servers {
+    all: Vec<Pool>,
+    /// The place of the server in use, and why no server takes writes.
+    state: Mutex<(usize, Option<Trouble>)>,
+}
+
+/// Why no server takes writes.
+#[derive(Debug, Clone)]
+pub(crate) struct Trouble {
+    pub(crate) why: String,
+    /// Whether the server in use does not answer at all.
+    pub(crate) is_unreachable: bool,
+}
+
+/// What a node would find at a server.
+#[derive(Debug)]
+pub struct Examined {
+    /// Its host and port.
+    pub address: String,
+    /// Its state in words, or why it cannot be used.
+    pub finding: Result<String, String>,
+}
+
+/// Tries every server of the settings, and changes nothing.
+///
+/// # Errors
+/// If a file for TLS cannot be used.
+pub async fn examine(storage: &StorageSettings) -> anyhow::Result<Vec<Examined>> {
+    let finding = async |pool: &Pool| {
+        let mut connection = pool.connect().await?;
+        let tls = if connection.is_encrypted().await? { "with TLS" } else { "without TLS" };
+        let Some(layout) = schema::recognise(&mut connection).await? else {
+            return Ok(format!("empty, so the node creates the tables; {tls}"));
+        };
+        connection.rows(&sql(PROBE)).await.map(|_| format!("writable, with the tables of {layout}; {tls}"))
+    };
+    let examined = async |pool: &Pool| Examined {
+        address: pool.address.clone(),
+        finding: finding(pool).await.map_err(|failure: Failure| failure.to_string()),
+    };
+    Ok(join_all(Pool::all(storage)?.iter().map(examined)).await)
+}
+
+impl Servers {
+    /// Chooses a server, and creates the tables if it has none. Waits for servers that are still starting.
+    pub(crate) async fn connect(storage: &StorageSettings) -> anyhow::Result<(Self, Layout)> {
+        let (all, begun) = (Pool::all(storage)?, Instant::now());
+        loop {
+            let (mut reasons, mut may_come) = (Vec::new(), false);
+            for (place, pool) in all.iter().enumerate() {
+                match prepare(pool).await {
+                    Ok((layout, tls)) => {
+                        info!(server = pool.address, tls, tables = %layout, "configurations are kept in this database");
+                        return Ok((Servers { all, state: Mutex::new((place, None)) }, layout));
+                    }
+                    Err(failure) => {
+                        may_come |= matches!(failure, Failure::Broken(_)) && begun.elapsed() < pool.limits.wait;
+                        reasons.push(format!("{}: {failure}", pool.address));
+                    }
+                }
+            }
+            if !may_come {
+                bail!("no database of db.url can be used ({})", reasons.join("; "));
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    /// The connections to the server in use.
+    pub(crate) fn current(&self) -> &Pool {
+        &self.all[self.state.lock().0]
+    }
+
+    /// Why no server takes writes; `None` when one does.
+    pub(crate) fn trouble(&self) -> Option<Trouble> {
+        self.state.lock().1.clone()
+    }
+
+    /// Looks for another server whenever the one in use takes no writes.
+    pub(crate) async fn keep_choosing(self: Arc<Self>) {
+        // Apart from the pools, so that a probe never waits behind requests.
+        let mut probes: Vec<Option<Connection>> = self.all.iter().map(|_| None).collect();
+        loop {
+            sleep(CHOICE_PERIOD).await;
+            let trouble = self.choose(&mut probes).await;
+            let before = std::mem::replace(&mut self.state.lock().1, trouble.clone());
+            match (before, trouble) {
+                (None, Some(Trouble { why, .. })) => {
+                    warn!(why, "no database takes writes; what is known is still served")
+                }
+                (Some(_), None) => info!("a database takes writes again"),
+                _ => {}
+            }
+        }
+    }
+
+    /// Keeps the server in use, or takes the first other one that takes writes.
+    async fn choose(&self, probes: &mut [Option<Connection>]) -> Option<Trouble> {
+        let current = self.state.lock().0;
+        let failure = probe(&self.all[current], &mut probes[current]).await.err()?;
+        let mut why = format!("{}: {failure}", self.all[current].address);
+        let others = self.all.iter().zip(probes).enumerate().filter(|(place, _)| *place != current);
+        let probed = others.map(async |(place, (pool, kept))| (place, probe(pool, kept).await));
+        for (place, result) in join_all(probed).await {
+            let server = &self.all[place].address;
+            let Err(failure) = result else {
+                warn!(server, why, "another database is used now");
+                self.state.lock().0 = place;
+                return None;
+            };
+            why += &format!("; {server}: {failure}");
+        }
+        Some(Trouble { why, is_unreachable: matches!(failure, Failure::Broken(_)) })
+    }
+}
+
+/// Makes sure that there are tables, and that they can be written. Also returns whether the connection has TLS.
+async fn prepare(pool: &Pool) -> Result<(Layout, bool), Failure> {
+    let mut connection = pool.connect().await?;
+    let layout = schema::recognise_or_create(&mut connection).await?;
+    connection.rows(&sql(PROBE)).await?;
+    Ok((layout, connection.is_encrypted().await?))
+}
+
+/// After a failure all connections are opened anew, because the server's name may have moved to another host.
+async fn probe(pool: &Pool, kept: &mut Option<Connection>) -> Result<(), Failure> {
+    let asked = async {
+        // The server may have closed a kept connection for being idle.
+        if let Some(mut connection) = kept.take()
+            && connection.rows(&sql(PROBE)).await.is_ok()
+        {
+            return Ok(connection);
+        }
+        pool.forget_idle();
+        let mut connection = pool.connect().await?;
+        connection.rows(&sql(PROBE)).await.map(|_| connection)
+    };
+    let connection = connection::within(PROBE_MAX, asked).await.inspect_err(|_| pool.forget_idle())?;
+    *kept = Some(connection);
+    Ok(())
+}

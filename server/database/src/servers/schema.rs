@@ -1,0 +1,116 @@
+//! Recognises the tables of a server. Tables and the first user are created only in an empty database.
+
+use std::time::Duration;
+
+use super::connection::{Connection, Failure};
+use crate::layout::{DATA_KEY, DefaultTenant, GRAY, GrayRule, KEYED, Layout};
+use crate::tables::{NAMES, own_rows};
+use crate::{DatabaseError, sql};
+
+const MYSQL: &str = include_str!("../schema/mysql.sql");
+const POSTGRES: &str = include_str!("../schema/postgres.sql");
+/// The tables of every version. Capacities are not needed for a start.
+const NEEDED: [&str; 7] =
+    ["config_info", "config_tags_relation", "his_config_info", "tenant_info", "users", "roles", "permissions"];
+/// Longest time for creating all tables.
+const CREATION_MAX: Duration = Duration::from_secs(120);
+
+/// The layout of the tables. `None` for a database without data, in which they can be created.
+pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layout>, Failure> {
+    let text = match connection.is_postgres() {
+        true => {
+            "SELECT table_name::text AS t, column_name::text AS c, '' AS charset \
+                 FROM information_schema.columns WHERE table_schema = current_schema()"
+        }
+        false => {
+            "SELECT table_name AS t, column_name AS c, character_set_name AS charset \
+                  FROM information_schema.columns WHERE table_schema = DATABASE()"
+        }
+    };
+    let rows = connection.rows(&sql(text)).await?;
+    let columns = rows.iter().map(|row| Ok([row.text("t")?, row.text("c")?, row.text("charset")?]));
+    let columns = columns.collect::<Result<Vec<_>, DatabaseError>>()?;
+    let has = |table: &str| columns.iter().any(|[name, ..]| **name == *table);
+    let charset =
+        |table: &str, column: &str| columns.iter().find(|[t, c, _]| **t == *table && **c == *column).map(|it| &*it[2]);
+    if !has("config_info") && !has_data(connection, &has).await? {
+        return Ok(None);
+    }
+    let has_beta_tables = has("config_info_beta") && has("config_info_tag");
+    let mut missing: Vec<_> = NEEDED.into_iter().filter(|table| !has(table)).collect();
+    missing.extend(
+        (!has_beta_tables && !has(GRAY)).then_some("config_info_gray, or config_info_beta and config_info_tag"),
+    );
+    if !missing.is_empty() {
+        return Err(Failure::Refused(DatabaseError::Failed(format!(
+            "the database has tables of Nacos, so this node creates none, but it lacks {}: add that from the schema of \
+             Nacos 1.4 or later, or let the user read it",
+            missing.join(", ")
+        ))));
+    }
+    Ok(Some(Layout {
+        has_beta_tables,
+        has_gray_table: has(GRAY),
+        has_gray_history: charset("his_config_info", "publish_type").is_some(),
+        default_tenant: if has(GRAY) { examine_gray(connection).await? } else { DefaultTenant::Empty },
+        char_max: if matches!(charset("config_info", "content"), Some("utf8" | "utf8mb3")) {
+            '\u{ffff}'
+        } else {
+            char::MAX
+        },
+        is_postgres: connection.is_postgres(),
+        keyed: KEYED.map(|table| charset(table, DATA_KEY).is_some()),
+    }))
+}
+
+/// As [`recognise`], after creating the tables where there are none.
+pub(super) async fn recognise_or_create(connection: &mut Connection) -> Result<Layout, Failure> {
+    if let Some(layout) = recognise(connection).await? {
+        return Ok(layout);
+    }
+    let silence = std::mem::replace(&mut connection.silence, CREATION_MAX);
+    // Nodes that start together take turns. The lock ends with the connection.
+    let is_postgres = connection.is_postgres();
+    connection
+        .run(if is_postgres { "SELECT pg_advisory_lock(8848)" } else { "DO GET_LOCK('tandem', 60)" })
+        .await
+        .or_else(|failure| match failure {
+            // Galera has no locks, and the script for MySQL is safe without.
+            Failure::Refused(_) => Ok(()),
+            broken => Err(broken),
+        })?;
+    if recognise(connection).await?.is_none() {
+        connection.run(if is_postgres { POSTGRES } else { MYSQL }).await?;
+        tracing::info!("the database was empty: the tables and the user nacos are created");
+    }
+    connection.silence = silence;
+    recognise(connection).await?.ok_or_else(|| DatabaseError::failed("the tables were not created").into())
+}
+
+/// Whether a table has more than an interrupted creation leaves.
+async fn has_data(connection: &mut Connection, exists: &(dyn Fn(&str) -> bool + Sync)) -> Result<bool, Failure> {
+    for table in NAMES {
+        if exists(table) && !connection.rows(&own_rows(table)).await?.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Tells the rows of 3.x from those of 2.5, which has the same tables, and names the releases that are not served.
+async fn examine_gray(connection: &mut Connection) -> Result<DefaultTenant, Failure> {
+    let gray = connection.rows(&sql(format!("SELECT data_id, gray_name, gray_rule FROM {GRAY}"))).await?;
+    for row in gray {
+        if GrayRule::parse(&row.text("gray_rule")?).is_none() {
+            let (data_id, name) = (row.text("data_id")?, row.text("gray_name")?);
+            tracing::warn!(
+                ?data_id,
+                ?name,
+                "a gray release is neither a beta nor a tag release: it is kept and not served"
+            );
+        }
+    }
+    let public = "SELECT 1 FROM config_info WHERE tenant_id = 'public' \
+        UNION ALL SELECT 1 FROM config_info_gray WHERE tenant_id = 'public' LIMIT 1";
+    Ok(if connection.rows(&sql(public)).await?.is_empty() { DefaultTenant::Empty } else { DefaultTenant::Both })
+}

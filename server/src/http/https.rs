@@ -1,0 +1,60 @@
+//! TLS on the HTTP port. Members call each other in plain text all the same, as on the port for Raft.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use tandem_common::settings::https::{HttpsSettings, PREFIX};
+use tokio_rustls::rustls::{RootCertStore, ServerConfig};
+
+use super::connection::head::Head;
+use super::response::Response;
+use super::routes::Router;
+use super::{firewall, pipeline};
+use crate::node::Node;
+use crate::tls::Rules;
+
+/// The `User-Agent` of the commands of this program.
+pub(crate) const OWN_AGENT: &str = "tandem-server";
+
+/// The certificate of the port and its rules for clients.
+#[derive(Debug)]
+pub struct Https(pub(super) Arc<ServerConfig>);
+
+impl Https {
+    /// Reads the certificates and the key.
+    ///
+    /// # Errors
+    /// One sentence that names the unusable setting.
+    pub fn load(settings: &HttpsSettings) -> anyhow::Result<Self> {
+        let HttpsSettings { identity, protocols, ciphers, needs_certificate, .. } = settings;
+        let (chain, key) = identity.read()?;
+        let mut client_issuers = None;
+        if let Some(file) = &settings.client_issuers {
+            let issuers = client_issuers.insert(RootCertStore::empty());
+            file.certificates()?
+                .into_iter()
+                .try_for_each(|it| issuers.add(it))
+                .map_err(|error| file.unusable(error))?;
+        }
+        let rules = Rules { prefix: PREFIX, protocols, ciphers, client_issuers, needs_certificate: *needs_certificate };
+        let config = rules.config()?.with_single_cert(chain, key);
+        let config =
+            config.map_err(|error| identity.certificates.unusable(format!("the key does not fit it: {error}")))?;
+        Ok(Https(Arc::new(config)))
+    }
+}
+
+/// Whether a request in plain text is that of a member, or of a command of this program on the node's host.
+pub(super) fn is_of_member(node: &Node, router: &Router, head: &Head, peer: IpAddr) -> bool {
+    let path = firewall::path(&head.method, &head.path).ok();
+    let path = path.as_deref().and_then(|path| pipeline::below_context(node, path));
+    let is_signed =
+        head.headers.text("user-agent").is_some_and(|agent| agent.starts_with("Nacos-Server") || agent == OWN_AGENT);
+    let is_for_members = !node.settings.standalone && path.is_some_and(|path| router.is_for_members(path));
+    node.callers.is_known(peer) && (is_signed || is_for_members)
+}
+
+/// Tomcat's response to plain text at a port with TLS.
+pub(super) fn required() -> Response {
+    Response { status: 400, ..Response::text("Bad Request\r\nThis combination of host and port requires TLS.\r\n") }
+}

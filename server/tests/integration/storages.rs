@@ -1,0 +1,47 @@
+//! The recorded requests about configurations and authentication, at nodes with a database server that demands TLS.
+
+use clap::Parser as _;
+use tandem_common::settings::Settings;
+use tandem_common::settings::flags::Flags;
+use tandem_common::settings::storage::StorageSettings;
+use tandem_database::tables::NAMES;
+use tandem_database::{Database, sql};
+
+use crate::config::mysql_flags;
+use crate::mariadb::MariaDb;
+use crate::postgres::Postgres;
+use crate::{auth, config};
+
+fn storage(flags: &[String]) -> StorageSettings {
+    let words = ["tandem-server", "--home", "/nowhere", "--mode", "standalone", "--ip", "127.0.0.1"].map(str::to_owned);
+    Settings::load(&Flags::parse_from(words.iter().chain(flags)), Default::default()).unwrap().storage
+}
+
+/// Drops the tables, so that the next node finds an empty database.
+pub(crate) async fn empty(database: &Database) {
+    if database.is_shared() {
+        database.write(NAMES.map(|table| sql(format!("DROP TABLE IF EXISTS {table}"))).into()).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_recordings_hold_on_postgresql() {
+    let Ok(server) = Postgres::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    config::replay(storage(&server.flags())).await;
+    auth::replay(storage(&server.flags())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_recordings_hold_on_mysql_with_tls() {
+    let Ok(server) = MariaDb::start_with_tls().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    server.command("select 1").await;
+    config::replay(storage(&mysql_flags(server.port))).await;
+    auth::replay(storage(&mysql_flags(server.port))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_on_one_postgresql_serve_the_same() {
+    let Ok(server) = Postgres::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let cluster = config::Cluster::start(&server.flags());
+    config::changes_reach_every_node(&cluster.configs()).await;
+}
