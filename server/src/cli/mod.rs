@@ -7,6 +7,7 @@
 //! - `progress`: tells how far a long read or write is
 
 mod backup;
+mod check;
 mod inspect;
 mod progress;
 mod recover;
@@ -42,6 +43,8 @@ pub struct Cli {
 #[allow(missing_docs, reason = "clap would show it")]
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Print the settings that a node would use, each with its source, and try its database
+    Check(check::Check),
     /// Write all persistent data of a running or stopped node into one file
     Backup(backup::Backup),
     /// Seed a stopped node from a backup; the other members then start without data
@@ -118,6 +121,7 @@ impl Command {
         let runtime = runtime.context("no runtime")?;
         let _entered = runtime.enter();
         match self {
+            Command::Check(check) => check.run(environment),
             Command::Backup(backup) => backup.run(environment),
             Command::Restore(restore) => restore.run(environment),
             Command::Recover(recover) => recover.run(environment),
