@@ -7,7 +7,9 @@
 
 mod backup;
 mod damage;
+mod databases;
 mod https;
+mod layouts;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../integration/mariadb.rs"]
 mod mariadb;
@@ -19,5 +21,7 @@ mod postgres;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../integration/process.rs"]
 mod process;
+mod relay;
+mod settings;
 mod size;
 mod versions;

@@ -1,0 +1,55 @@
+//! A TCP relay before a database, which can stand for a host that hangs and is then replaced.
+
+use std::io::{Read as _, Write as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::thread;
+
+pub(super) struct Relay {
+    port: u16,
+    /// Odd while the host hangs. A connection passes bytes only in the even era in which it began.
+    era: Arc<AtomicUsize>,
+}
+
+impl Relay {
+    pub(super) fn open(port: u16, to: u16) -> Self {
+        let (listener, era) = (TcpListener::bind(("127.0.0.1", port)).unwrap(), Arc::new(AtomicUsize::new(0)));
+        let shared = Arc::clone(&era);
+        thread::spawn(move || {
+            for client in listener.incoming().flatten().take_while(|_| shared.load(SeqCst) != usize::MAX) {
+                let Ok(server) = TcpStream::connect(("127.0.0.1", to)) else { continue };
+                let (back, born) = ((server.try_clone().unwrap(), client.try_clone().unwrap()), shared.load(SeqCst));
+                for (from, to) in [(client, server), back] {
+                    let era = Arc::clone(&shared);
+                    thread::spawn(move || pass(from, to, || born % 2 == 0 && era.load(SeqCst) == born));
+                }
+            }
+        });
+        Relay { port, era }
+    }
+
+    /// Begins or ends the hang. The connections of its time never get a byte again.
+    pub(super) fn switch(&self) {
+        self.era.fetch_add(1, SeqCst);
+    }
+}
+
+fn pass(mut from: TcpStream, mut to: TcpStream, is_open: impl Fn() -> bool) {
+    let mut bytes = [0; 16 * 1024];
+    while let Ok(length @ 1..) = from.read(&mut bytes) {
+        if is_open() && to.write_all(&bytes[..length]).is_err() {
+            break;
+        }
+    }
+    if is_open() {
+        let _ = to.shutdown(Shutdown::Both);
+    }
+}
+
+impl Drop for Relay {
+    fn drop(&mut self) {
+        self.era.store(usize::MAX, SeqCst);
+        let _ = TcpStream::connect(("127.0.0.1", self.port));
+    }
+}
