@@ -9,6 +9,7 @@
 mod backup;
 mod check;
 mod inspect;
+mod migrate;
 mod progress;
 mod recover;
 mod remote;
@@ -45,6 +46,8 @@ pub struct Cli {
 pub enum Command {
     /// Print the settings that a node would use, each with its source, and try its database
     Check(check::Check),
+    /// Copy namespaces, configurations and persistent instances from a running Nacos; exit with 1 if something differs
+    Migrate(migrate::Migrate),
     /// Write all persistent data of a running or stopped node into one file
     Backup(backup::Backup),
     /// Seed a stopped node from a backup; the other members then start without data
@@ -122,6 +125,7 @@ impl Command {
         let _entered = runtime.enter();
         match self {
             Command::Check(check) => check.run(environment),
+            Command::Migrate(migrate) => return migrate.run(environment),
             Command::Backup(backup) => backup.run(environment),
             Command::Restore(restore) => restore.run(environment),
             Command::Recover(recover) => recover.run(environment),

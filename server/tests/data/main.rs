@@ -14,6 +14,7 @@ mod layouts;
 #[path = "../integration/mariadb.rs"]
 mod mariadb;
 mod mending;
+mod migrate;
 mod moving;
 mod node;
 #[path = "../integration/postgres.rs"]

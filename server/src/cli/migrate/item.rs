@@ -1,0 +1,102 @@
+//! What `migrate` copies, in one form for every version: as the parameters of the request of Nacos 1.x that writes it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use http::Method;
+use serde_json::Value;
+
+/// The kinds of items, in the order in which they are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Namespace,
+    Config,
+    Beta,
+    Service,
+    Cluster,
+    Instance,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Kind::Namespace => "namespace",
+            Kind::Config => "configuration",
+            Kind::Beta => "beta release",
+            Kind::Service => "service",
+            Kind::Cluster => "cluster",
+            Kind::Instance => "persistent instance",
+        }
+    }
+
+    /// The request that writes an item, by whether the target has one of this name.
+    pub(super) fn request(self, exists: bool) -> (Method, &'static str) {
+        let either = if exists { Method::PUT } else { Method::POST };
+        match self {
+            Kind::Namespace => (either, "/v1/console/namespaces"),
+            Kind::Config | Kind::Beta => (Method::POST, "/v1/cs/configs"),
+            Kind::Service => (either, "/v1/ns/service"),
+            Kind::Cluster => (Method::PUT, "/v1/ns/cluster"),
+            Kind::Instance => (Method::POST, "/v1/ns/instance"),
+        }
+    }
+}
+
+/// Names of parameters with their values.
+pub(super) type Params = Vec<(&'static str, String)>;
+
+/// One thing at one server.
+#[derive(Debug, Clone)]
+pub(super) struct Item {
+    pub(super) kind: Kind,
+    /// The parameters that name it.
+    pub(super) key: Params,
+    /// The parameters that are copied and compared.
+    pub(super) fields: Params,
+    /// The parameters that are copied, and that the target may change by itself.
+    pub(super) unchecked: Params,
+    /// Why it cannot be copied.
+    pub(super) obstacle: Option<&'static str>,
+}
+
+impl Item {
+    pub(super) fn new(kind: Kind, key: Params, fields: Params) -> Self {
+        Item { kind, key, fields, unchecked: Vec::new(), obstacle: None }
+    }
+
+    /// The item of the same name among these.
+    pub(super) fn among<'a>(&self, others: &'a [Item]) -> Option<&'a Item> {
+        others.iter().find(|other| (other.kind, &other.key) == (self.kind, &self.key))
+    }
+
+    /// The names of the fields that differ.
+    pub(super) fn differences(&self, other: &Item) -> Vec<&'static str> {
+        self.fields.iter().filter(|field| !other.fields.contains(field)).map(|(name, _)| *name).collect()
+    }
+
+    pub(super) fn field(&self, name: &str) -> Option<&str> {
+        self.fields.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
+    }
+}
+
+impl fmt::Display for Item {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts: Vec<_> = self.key.iter().map(|(_, value)| if value.is_empty() { "public" } else { value }).collect();
+        write!(formatter, "{} {:?}", self.kind.name(), parts.join("/"))
+    }
+}
+
+/// The first of these fields that has a value, as text. Versions differ in their names.
+pub(super) fn text(object: &Value, names: &[&str]) -> String {
+    match names.iter().map(|name| &object[name]).find(|value| !value.is_null()) {
+        None => String::new(),
+        Some(Value::String(text)) => text.clone(),
+        Some(other) => other.to_string(),
+    }
+}
+
+/// An object as JSON with sorted keys, with only the fields that `is_kept` and without those that are `null`.
+pub(super) fn sorted(object: &Value, is_kept: impl Fn(&str) -> bool) -> String {
+    let fields = object.as_object().into_iter().flatten().filter(|(name, value)| is_kept(name) && !value.is_null());
+    serde_json::to_string(&fields.collect::<BTreeMap<_, _>>()).unwrap_or_default()
+}

@@ -1,0 +1,247 @@
+//! `tandem-server migrate` (docs/move-from-nacos.md). It keeps no state: each run writes what the target lacks or has
+//! otherwise, and deletes nothing, so an interrupted run can simply be repeated.
+//!
+//! # Layout
+//! - `item`: what is copied
+//! - `server`, `read`: the requests to either side
+//! - here: the passes, and the report
+
+mod item;
+mod read;
+mod server;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use futures::{StreamExt as _, stream};
+use tandem_common::telemetry::logs::Seldom;
+use tandem_persistent::disk::folder::Folder;
+use tokio::runtime::Handle;
+
+use self::item::Kind;
+use self::read::{Unit, lasting};
+use self::server::{Refused, Server};
+use super::remote::{Login, Remote};
+use super::{Environment, Place, local_url};
+
+/// Units that are worked on at a time. The source may be in production.
+const AT_ONCE: usize = 8;
+/// Time between two lines about the progress.
+const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
+/// Official nodes show a write with a delay, so a difference is looked at this often, with a pause in between.
+const LOOKS: usize = 4;
+const LOOK_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Args)]
+pub struct Migrate {
+    /// The source: a running Nacos of any version, or Tandem, such as http://10.0.0.1:8848
+    #[arg(long, value_name = "URL")]
+    from: String,
+    /// An administrator of the source; the password is read from NACOS_PASSWORD
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// The target: a running Tandem, or Nacos 1.x or 2.x [default: the node that runs in --home]
+    #[arg(long, value_name = "URL")]
+    to: Option<String>,
+    /// An administrator of the target; the password is read from NACOS_TO_PASSWORD
+    #[arg(long, value_name = "NAME")]
+    to_user: Option<String>,
+    /// Copy only this namespace, also one that the source does not list; can be repeated [default: all]
+    #[arg(long, value_name = "ID")]
+    namespace: Vec<String>,
+    /// PEM file with the issuers to trust at https URLs [default: the public authorities]
+    #[arg(long, value_name = "FILE")]
+    cacert: Option<PathBuf>,
+    /// Say what would be written, and write nothing
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    place: Place,
+}
+
+/// What a pass found of one item.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    New,
+    Changed,
+    Equal,
+    Failed,
+}
+
+/// The result for one item, with its name and what more there is to say.
+type Finding = (Kind, State, String);
+
+struct Migration {
+    source: Server,
+    target: Server,
+}
+
+impl Migrate {
+    pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<ExitCode> {
+        let mut login = |user, names: [&'static str; 2]| Login { user, password: environment.remove(names[1]), names };
+        let logins =
+            [login(self.user, ["--user", "NACOS_PASSWORD"]), login(self.to_user, ["--to-user", "NACOS_TO_PASSWORD"])];
+        let (to, context_path) = match self.to {
+            Some(url) => (url, "/nacos".to_owned()),
+            None => {
+                let settings = self.place.load(environment)?;
+                let home = settings.home.display();
+                ensure!(
+                    Folder::of_home(&settings.home).is_in_use(),
+                    "no node runs in {home}: start it, or name one with --to URL"
+                );
+                (local_url(&settings), settings.context_path)
+            }
+        };
+        let [of_source, of_target] = logins;
+        let source = Remote::new(&self.from, "/nacos", of_source, self.cacert.as_deref()).context("--from")?;
+        let target = Remote::new(&to, &context_path, of_target, self.cacert.as_deref()).context("--to")?;
+        ensure!(source.base != target.base, "{} is both the source and the target", source.base);
+        Handle::current().block_on(async {
+            let migration = Migration {
+                source: Server::connect(source, false).await?,
+                target: Server::connect(target, true).await?,
+            };
+            let is_whole = migration.run(&self.namespace, self.dry_run).await;
+            Ok(if is_whole.context("the migration is incomplete, and can be repeated")? {
+                ExitCode::SUCCESS
+            } else {
+                ExitCode::FAILURE
+            })
+        })
+    }
+}
+
+impl Migration {
+    /// Returns whether the target has everything, or would have.
+    async fn run(&self, namespaces: &[String], is_dry: bool) -> anyhow::Result<bool> {
+        println!("From {} to {}", self.source.remote.base, self.target.remote.base);
+        let chosen = namespaces.iter().map(|id| if id == "public" { String::new() } else { id.clone() });
+        let namespaces: BTreeSet<_> = match namespaces {
+            [] => self.source.namespaces().await?.into_iter().collect(),
+            _ => chosen.collect(),
+        };
+        let units = units_of(&self.source, &namespaces).await?;
+        let findings = self.pass(if is_dry { "reading" } else { "copying" }, &units, !is_dry).await?;
+        let findings: Vec<_> = findings.into_iter().flat_map(|(_, findings)| findings).collect();
+        report(&findings, is_dry);
+        let mut is_whole = findings.iter().all(|(_, state, _)| *state != State::Failed);
+        if !is_dry {
+            is_whole &= self.compare(&namespaces).await?;
+        }
+        let users = self.source.users().await.map_or(String::new(), |users| format!(" {users:?}"));
+        println!("\nNo API lets this command copy:");
+        println!("  the users{users} with their roles and permissions: create them again");
+        println!(
+            "  the history, tag releases, capacities, and namespaces that the source does not list (see --namespace)"
+        );
+        println!("Ephemeral instances come back when their clients connect to the target.");
+        Ok(is_whole)
+    }
+
+    /// Reads both sides again, and says whether the target has everything that the source has.
+    async fn compare(&self, namespaces: &BTreeSet<String>) -> anyhow::Result<bool> {
+        let all = units_of(&self.source, namespaces).await?;
+        let (mut units, mut equal, mut differing) = (all.clone(), 0, Vec::new());
+        for look in 0..LOOKS {
+            tokio::time::sleep(if look == 0 || units.is_empty() { Duration::ZERO } else { LOOK_PAUSE }).await;
+            let is_equal = |(_, findings): &(Unit, Vec<Finding>)| findings.iter().all(|it| it.1 == State::Equal);
+            let (same, others): (Vec<_>, Vec<_>) =
+                self.pass("comparing", &units, false).await?.into_iter().partition(is_equal);
+            equal += same.iter().map(|(_, findings)| findings.len()).sum::<usize>();
+            (units, differing) = others.into_iter().unzip();
+        }
+        let (same, differing): (Vec<_>, Vec<_>) = differing.into_iter().flatten().partition(|it| it.1 == State::Equal);
+        println!("\nComparison: {} equal, {} different", equal + same.len(), differing.len());
+        for (_, state, what) in &differing {
+            println!("  {}: {what}", if *state == State::New { "missing" } else { "different" });
+        }
+        let of_target = units_of(&self.target, namespaces).await?;
+        let further = of_target.difference(&all).filter(|unit| matches!(unit, Unit::Config(_))).count();
+        if further > 0 {
+            println!("  {further} further configurations are only at the target, and stay");
+        }
+        Ok(differing.is_empty())
+    }
+
+    async fn pass(
+        &self,
+        doing: &str,
+        units: &BTreeSet<Unit>,
+        writes: bool,
+    ) -> anyhow::Result<Vec<(Unit, Vec<Finding>)>> {
+        let (mut all, progress) = (Vec::new(), Seldom::every(PROGRESS_PERIOD));
+        let mut visits =
+            stream::iter(units).map(|unit| self.visit(unit, writes)).buffered(AT_ONCE).zip(stream::iter(units));
+        while let Some((findings, unit)) = visits.next().await {
+            all.push((unit.clone(), findings?));
+            if progress.is_due() || all.len() == units.len() {
+                eprintln!("{doing}: {} of {}", all.len(), units.len());
+            }
+        }
+        Ok(all)
+    }
+
+    /// Compares the items of a unit. With `writes`, it also writes those that differ.
+    async fn visit(&self, unit: &Unit, writes: bool) -> anyhow::Result<Vec<Finding>> {
+        let (wanted, present) = match futures::join!(self.source.items(unit), self.target.items(unit)) {
+            (Ok(wanted), Ok(present)) => (lasting(wanted), present),
+            (Err(error), _) | (_, Err(error)) => {
+                let (kind, names) = match unit {
+                    Unit::Namespace(id) => (Kind::Namespace, id.clone()),
+                    Unit::Config(names) => (Kind::Config, names.join("/")),
+                    Unit::Service(names) => (Kind::Service, names.join("/")),
+                };
+                return Ok(vec![(
+                    kind,
+                    State::Failed,
+                    format!("{} {names:?}: {}", kind.name(), error.downcast::<Refused>()?),
+                )]);
+            }
+        };
+        let mut findings = Vec::new();
+        for item in &wanted {
+            let (state, what) = match (item.obstacle, item.among(&present).map(|other| item.differences(other))) {
+                (Some(why), _) => (State::Failed, format!("{item}: {why}")),
+                (_, None) => (State::New, item.to_string()),
+                (_, Some(fields)) if fields.is_empty() => (State::Equal, String::new()),
+                (_, Some(fields)) => (State::Changed, format!("{item}: {}", fields.join(", "))),
+            };
+            let is_due = writes && matches!(state, State::New | State::Changed);
+            findings.push(match if is_due { self.target.write(item, state == State::Changed).await } else { Ok(()) } {
+                Ok(()) => (item.kind, state, what),
+                Err(error) => (item.kind, State::Failed, format!("{item}: {}", error.downcast::<Refused>()?)),
+            });
+        }
+        Ok(findings)
+    }
+}
+
+async fn units_of(server: &Server, namespaces: &BTreeSet<String>) -> anyhow::Result<BTreeSet<Unit>> {
+    let mut units: BTreeSet<_> = namespaces.iter().filter(|id| !id.is_empty()).cloned().map(Unit::Namespace).collect();
+    for namespace in namespaces {
+        units.extend(server.units(namespace).await?);
+    }
+    Ok(units)
+}
+
+fn report(findings: &[Finding], is_dry: bool) {
+    let mut counts = BTreeMap::<Kind, [usize; 4]>::new();
+    for (kind, state, what) in findings {
+        counts.entry(*kind).or_default()[*state as usize] += 1;
+        match state {
+            State::Changed => println!("  {}: {what}", if is_dry { "would replace" } else { "replaced" }),
+            State::Failed => println!("  not copied: {what}"),
+            State::New | State::Equal => {}
+        }
+    }
+    let title = if is_dry { "Dry run, nothing written" } else { "Copied" };
+    println!("\n{title:<26}{:>9}{:>9}{:>9}{:>9}", "new", "changed", "equal", "failed");
+    for (kind, [new, changed, equal, failed]) in counts {
+        println!("  {:<24}{new:>9}{changed:>9}{equal:>9}{failed:>9}", kind.name());
+    }
+}

@@ -1,0 +1,202 @@
+//! Reads the items of a server, through the API of 1.x and 2.x or through that of 3.x.
+
+use serde_json::Value;
+use tandem_config::file_type;
+use tandem_config::releases::md5;
+use tandem_database::layout::GrayRule;
+
+use super::item::{Item, Kind, Params, sorted, text};
+use super::server::Server;
+
+const DECRYPTED: &str = "the source decrypts it for every reader: publish it again with its client";
+
+/// Items that are read together.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Unit {
+    Namespace(String),
+    /// Namespace, group and data id: a configuration with its beta release.
+    Config([String; 3]),
+    /// Namespace, group and name: a service with its clusters and persistent instances.
+    Service([String; 3]),
+}
+
+/// The id of a namespace where the default one has a name.
+fn named(namespace: &str) -> &str {
+    if namespace.is_empty() { "public" } else { namespace }
+}
+
+impl Server {
+    fn path(&self, older: &'static str, v3: &'static str) -> &'static str {
+        if self.is_v3 { v3 } else { older }
+    }
+
+    async fn namespace_list(&self) -> anyhow::Result<Vec<Value>> {
+        let list = self.get(self.path("/v1/console/namespaces", "/v3/admin/core/namespace/list"), &[]).await?;
+        Ok(list.as_array().cloned().unwrap_or_default())
+    }
+
+    /// The ids of all namespaces. The default one is empty.
+    pub(super) async fn namespaces(&self) -> anyhow::Result<Vec<String>> {
+        let ids = self.namespace_list().await?.into_iter().map(|it| text(&it, &["namespace"]));
+        Ok([String::new()].into_iter().chain(ids.filter(|id| named(id) != "public")).collect())
+    }
+
+    /// The configurations and services of a namespace.
+    pub(super) async fn units(&self, namespace: &str) -> anyhow::Result<Vec<Unit>> {
+        let names =
+            |entry: &Value, name| [namespace.to_owned(), text(entry, &["group", "groupName"]), text(entry, &[name])];
+        let of_namespace = match self.is_v3 {
+            true => [("namespaceId", named(namespace)), ("groupName", "")],
+            false => [("tenant", namespace), ("group", "")],
+        };
+        let params = [&of_namespace[..], &[("search", "accurate"), ("dataId", "")]].concat();
+        let path = self.path("/v1/cs/configs", "/v3/admin/cs/config/list");
+        let configs = self.list(path, &params, |entry| Unit::Config(names(entry, "dataId"))).await?;
+        let path = self.path("/v1/ns/catalog/services", "/v3/admin/ns/service/list");
+        let params = [("namespaceId", named(namespace)), ("withInstances", "false")];
+        let services = self.list(path, &params, |entry| Unit::Service(names(entry, "name"))).await?;
+        Ok([configs, services].concat())
+    }
+
+    /// The names of all users.
+    pub(super) async fn users(&self) -> anyhow::Result<Vec<String>> {
+        let path = self.path("/v1/auth/users", "/v3/auth/user/list");
+        self.list(path, &[("search", "accurate")], |user| text(user, &["username"])).await
+    }
+
+    /// The items of a unit, in the order in which they are written. None if the server lacks it.
+    pub(super) async fn items(&self, unit: &Unit) -> anyhow::Result<Vec<Item>> {
+        match unit {
+            Unit::Namespace(id) => Ok(self.namespace(id).await?.into_iter().collect()),
+            Unit::Config(names) => self.config(names).await,
+            Unit::Service(names) => self.service(names).await,
+        }
+    }
+
+    async fn namespace(&self, id: &str) -> anyhow::Result<Option<Item>> {
+        let Some(mut found) = self.namespace_list().await?.into_iter().find(|it| it["namespace"] == id) else {
+            return Ok(None);
+        };
+        if !self.is_v3 {
+            found = self.get("/v1/console/namespaces", &[("show", "all"), ("namespaceId", id)]).await?;
+        }
+        let fields = ["namespaceShowName", "namespaceDesc"].map(|name| (name, text(&found, &[name])));
+        Ok(Some(Item::new(Kind::Namespace, vec![("namespace", id.to_owned())], fields.into())))
+    }
+
+    async fn config(&self, [namespace, group, data_id]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
+        let key: Params = vec![("tenant", namespace.clone()), ("group", group.clone()), ("dataId", data_id.clone())];
+        let read = async |v3_path, selector| match self.is_v3 {
+            true => {
+                self.get(v3_path, &[("namespaceId", named(namespace)), ("groupName", group), ("dataId", data_id)]).await
+            }
+            false => {
+                self.get("/v1/cs/configs", &[("tenant", namespace), ("group", group), ("dataId", data_id), selector])
+                    .await
+            }
+        };
+        let formal = read("/v3/admin/cs/config", ("show", "all")).await?;
+        let beta = read("/v3/admin/cs/config/beta", ("beta", "true")).await?;
+        let mut tags: Vec<_> = text(&formal, &["configTags"]).split(',').map(str::to_owned).collect();
+        tags.sort();
+        let kind = Some(text(&formal, &["type"])).filter(|it| !it.is_empty()).unwrap_or(file_type::DEFAULT.to_owned());
+        let mut notes: Params = vec![("type", kind), ("config_tags", tags.join(","))];
+        notes.extend(["desc", "use", "effect", "schema"].map(|name| (name, text(&formal, &[name]))));
+        let addresses =
+            GrayRule::parse(&text(&beta, &["grayRule"])).map_or(text(&beta, &["betaIps"]), |rule| rule.clients);
+        let releases = [(Kind::Config, formal, notes), (Kind::Beta, beta, vec![("betaIps", addresses)])];
+        let item = |(kind, found, mut fields): (Kind, Value, Params)| {
+            let [content, data_key, sum] = ["content", "encryptedDataKey", "md5"].map(|name| text(&found, &[name]));
+            // A plugin at the server has replaced the stored content, of which the sum is.
+            let is_decrypted = !data_key.is_empty() && !sum.is_empty() && md5(content.as_bytes()) != sum;
+            fields.extend([
+                ("content", content),
+                ("encryptedDataKey", data_key),
+                ("appName", text(&found, &["appName"])),
+            ]);
+            Item { obstacle: is_decrypted.then_some(DECRYPTED), ..Item::new(kind, key.clone(), fields) }
+        };
+        Ok(releases.into_iter().filter(|(_, found, _)| !found.is_null()).map(item).collect())
+    }
+
+    async fn service(&self, [namespace, group, name]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
+        let (namespace, grouped) = (named(namespace), format!("{group}@@{name}"));
+        let key: Params = vec![("namespaceId", namespace.to_owned()), ("serviceName", grouped.clone())];
+        let names = [
+            ("namespaceId", namespace),
+            ("groupName", group),
+            ("serviceName", if self.is_v3 { name } else { &grouped }),
+        ];
+        let found = self.get(self.path("/v1/ns/catalog/service", "/v3/admin/ns/service"), &names).await?;
+        if found.is_null() {
+            return Ok(Vec::new());
+        }
+        let service = if self.is_v3 { &found } else { &found["service"] };
+        let is_labelled = service["selector"]["type"] == "label";
+        let fields = vec![
+            ("protectThreshold", (service["protectThreshold"].as_f64().unwrap_or_default() as f32).to_string()),
+            ("metadata", sorted(&service["metadata"], |_| true)),
+            (
+                "selector",
+                if is_labelled {
+                    sorted(&service["selector"], |it| ["type", "expression"].contains(&it))
+                } else {
+                    String::new()
+                },
+            ),
+        ];
+        let mut items = vec![Item::new(Kind::Service, key.clone(), fields)];
+        let of_map = found["clusterMap"].as_object().into_iter().flat_map(|map| map.values());
+        for cluster in of_map.chain(found["clusters"].as_array().into_iter().flatten()) {
+            let cluster_name = text(cluster, &["clusterName", "name"]);
+            let params = [&names[..], &[("clusterName", &cluster_name)]].concat();
+            let key = [key.clone(), vec![("clusterName", cluster_name.clone())]].concat();
+            items.push(of_cluster(cluster, key.clone()));
+            let instances = self.instances(&params).await?;
+            items.extend(instances.iter().filter(|it| it["ephemeral"] == false).map(|it| of_instance(it, &key)));
+        }
+        Ok(items)
+    }
+
+    async fn instances(&self, params: &[(&str, &str)]) -> anyhow::Result<Vec<Value>> {
+        // One page, because the order of instances changes with every registration.
+        let all = [params, &[("pageNo", "1"), ("pageSize", "10000000")]].concat();
+        let mut found = self.get(self.path("/v1/ns/catalog/instances", "/v3/admin/ns/instance/list"), &all).await?;
+        let list = if found.is_object() { found["list"].take() } else { found };
+        Ok(if let Value::Array(instances) = list { instances } else { Vec::new() })
+    }
+}
+
+fn of_cluster(cluster: &Value, key: Params) -> Item {
+    let fields = vec![
+        ("healthChecker", sorted(&cluster["healthChecker"], |_| true)),
+        ("checkPort", text(cluster, &["defCkport", "defaultCheckPort", "healthyCheckPort"])),
+        ("useInstancePort4Check", text(cluster, &["useIPPort4Check", "useInstancePortForCheck"])),
+        ("metadata", sorted(&cluster["metadata"], |_| true)),
+    ];
+    Item::new(Kind::Cluster, key, fields)
+}
+
+fn of_instance(instance: &Value, of_cluster: &Params) -> Item {
+    let key = of_cluster.iter().cloned().chain(["ip", "port"].map(|name| (name, text(instance, &[name])))).collect();
+    let fields = vec![
+        ("weight", instance["weight"].as_f64().unwrap_or(1.0).to_string()),
+        ("enabled", text(instance, &["enabled"])),
+        ("metadata", sorted(&instance["metadata"], |_| true)),
+    ];
+    let unchecked = vec![("ephemeral", "false".to_owned()), ("healthy", text(instance, &["healthy"]))];
+    Item { unchecked, ..Item::new(Kind::Instance, key, fields) }
+}
+
+/// Drops the services and clusters that clients create again when they register: those without persistent instances
+/// and without settings.
+pub(super) fn lasting(mut items: Vec<Item>) -> Vec<Item> {
+    let has_settings = |item: &Item| match item.kind {
+        Kind::Service => item.fields.iter().any(|(_, value)| !matches!(&**value, "" | "0" | "{}")),
+        Kind::Cluster => item.field("metadata") != Some("{}"),
+        _ => true,
+    };
+    let kept: Vec<_> = items.iter().filter(|item| has_settings(item)).map(|item| item.key.clone()).collect();
+    items.retain(|item| has_settings(item) || kept.iter().any(|key| key.starts_with(&item.key)));
+    items
+}

@@ -1,0 +1,69 @@
+//! `tandem-server migrate` between two Tandem nodes. The harness' tests run it with real Nacos.
+
+use super::node::{KEY, Node, standalone, text, tool};
+
+fn url(node: &Node) -> String {
+    format!("http://127.0.0.1:{}", node.port)
+}
+
+#[test]
+fn a_migration_can_be_rehearsed_and_repeated() {
+    let (mut source, target) = (standalone(), standalone());
+    source.fill(0);
+    source.write(
+        "POST /v1/cs/configs",
+        "dataId=a.toml&group=E&tenant=ns0&content=%0D%0A+x+&type=toml&encryptedDataKey=k",
+    );
+    source.write("POST /v1/ns/instance", "serviceName=passing&ip=127.0.0.9&port=9");
+    let key = format!("-Dnacos.core.auth.default.token.secret.key={KEY}");
+    source.flags = ["-Dnacos.core.auth.enabled=true", "-Dnacos.core.auth.default.token.expire.seconds=2", &key]
+        .map(str::to_owned)
+        .into();
+    source.start().until_ready();
+    let migrate = |more: &[&str], password| {
+        let (from, home) = (url(&source), text(target.home.path()));
+        tool(&[&["migrate", "--from", &from, "--home", home], more].concat(), &[("NACOS_PASSWORD", password)])
+    };
+    let says = |(code, said): (i32, String), expected: i32, part: &str| {
+        assert!(code == expected && said.contains(part), "{said}")
+    };
+    says(migrate(&[], ""), 2, "name an administrator with --user");
+    says(migrate(&["--user", "nacos"], "wrong"), 2, "login is refused");
+    says(migrate(&["--user", "nacos", "--dry-run"], "nacos"), 0, "Dry run");
+    assert_eq!(target.read("app0").0, 404);
+
+    says(migrate(&["--user", "nacos"], "nacos"), 0, "7 equal, 0 different");
+    assert_eq!(target.read("app0").1, "password=密0");
+    let detail = target.get("/v1/cs/configs?dataId=a.toml&group=E&tenant=ns0&show=all").1;
+    assert!(
+        [r#""content":"\r\n x ""#, r#""type":"toml""#, r#""encryptedDataKey":"k""#]
+            .iter()
+            .all(|it| detail.contains(it)),
+        "{detail}"
+    );
+    assert!(target.get("/v1/ns/catalog/service?serviceName=db0").1.contains(r#""healthChecker":{"type":"NONE"}"#));
+    assert!(target.get("/v1/ns/instance/list?serviceName=db0").1.contains(r#""metadata":{"a":"b"}"#));
+
+    target.publish("app0", "changed");
+    target.publish("own", "stays");
+    let again = migrate(&["--user", "nacos"], "nacos");
+    for part in [r#"replaced: configuration "public/G/app0": type, desc, content"#, "1 further", r#""zoe0""#] {
+        says(again.clone(), 0, part);
+    }
+    assert_eq!([target.read("app0").1, target.read("own").1], ["password=密0", "stays"]);
+}
+
+#[test]
+fn what_the_target_refuses_is_named() {
+    let (source, target) = (standalone(), standalone());
+    source.publish("parts", "x");
+    source.publish("whole", "x");
+    target.write("POST /v1/cs/configs", "dataId=com.alibaba.nacos.metadata.aggrIDs&group=DEFAULT_GROUP&content=parts");
+    let from = url(&source).replace("//", "//nacos:nacos@");
+    let (code, said) = tool(&["migrate", "--from", &from, "--to", &url(&target)], &[]);
+    assert!(
+        code == 1 && said.contains(r#"not copied: configuration "public/G/parts""#) && !said.contains("nacos@"),
+        "{said}"
+    );
+    assert_eq!(target.read("whole").0, 200);
+}
