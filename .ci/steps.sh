@@ -78,7 +78,7 @@ no_unlinted_language() {
 }
 
 # What every check needs.
-tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server'
+tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server pg_createcluster:postgresql'
 
 # Fails when a process of this run is still there.
 nothing_left() {

@@ -49,6 +49,7 @@ pub use launch::{check_versions, launch, obtain};
 pub(crate) use log_mark::LogMark;
 pub use options::{LaunchOptions, Mode, Network, ReferenceChoice};
 pub use progress::{Progress, Silent, stderr_progress};
+pub use reference::cache_dir;
 pub use spec::TargetSpec;
 
 use crate::client::NacosClient;

@@ -287,7 +287,7 @@ fn compile_launcher(name: &str, source: &str, dir: &Path, guard: &Guard) -> anyh
 }
 
 /// Where fetched artifacts are kept: `$TANDEM_CACHE`, else the user's cache directory.
-pub(crate) fn cache_dir() -> anyhow::Result<PathBuf> {
+pub fn cache_dir() -> anyhow::Result<PathBuf> {
     let from = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     from("TANDEM_CACHE")
         .or_else(|| Some(from("XDG_CACHE_HOME")?.join("tandem")))

@@ -19,8 +19,15 @@ mod fault;
 mod generated;
 mod give_back;
 mod layers;
+#[allow(dead_code, reason = "the server's tests use the rest")]
+#[path = "../../../server/tests/integration/mariadb.rs"]
+mod mariadb;
+mod moving_in;
 mod nemesis;
 mod official_clients;
+#[allow(dead_code, reason = "the server's tests use the rest")]
+#[path = "../../../server/tests/integration/process.rs"]
+mod process;
 mod released;
 mod selftest;
 mod tandem_cluster;
