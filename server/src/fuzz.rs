@@ -156,6 +156,8 @@ fn text(bytes: &[u8]) {
     let _ = link::read_answer(bytes).now_or_never();
     let _ = Command::read(bytes);
     let _ = archive::unpack(Cursor::new(bytes));
+    let _ = tandem_config::archive::read(bytes);
+    let _ = tandem_common::settings::text::decode(bytes);
     let _ = Key::of(bytes);
     let _ = record::meta(bytes);
     let _ = record::list(bytes);
@@ -170,6 +172,7 @@ fn text(bytes: &[u8]) {
     let _ = selector::parse(text);
     let _ = health_checker::parse(text);
     let _ = conf_syntax::parse(text);
+    let _ = tandem_common::yaml::flatten(text, &mut |_| Ok(()));
     let _ = Tokens::new(SigningKey::random(), 1).user(text, 0);
     let (pattern, name) = text.split_once(' ').unwrap_or((text, text));
     resource::is_match(pattern, name);
@@ -186,6 +189,7 @@ fn text_seeds() -> Vec<Vec<u8>> {
         "# members\n10.0.0.1:8848\n[::1]:8848,host\r\n",
         "HTTP/1.1 200 \r\nTransfer-Encoding: chunked\r\nContent-Length: 2\r\n\r\n2\r\n[]\r\n0\r\n\r\n",
         "a=b,c=d",
+        "metadata:\n- &a {dataId: \"a\", group: G}\n- <<: *a\n  desc: |\n    text\n---\n",
         "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuYWNvcyIsImV4cCI6MTc5NzU2MDg1OX0.vNTAVG3j92st5LDijCgvjyJflU4zzRcqPfq58zLgu5w",
         "dev:*:config/* dev:G:config/a",
         "serviceName=s&a=%20&a=+&a",
