@@ -33,7 +33,12 @@ pub fn settle(settings: &mut Settings) -> anyhow::Result<()> {
     }
     let data = settings.home.join("data");
     for (name, what) in OFFICIAL {
-        let is_needed = name != "derby-data" || settings.storage == StorageSettings::Embedded;
+        let is_needed = match name {
+            "derby-data" => settings.storage == StorageSettings::Embedded,
+            // A member of a 1.4 cluster gets them from its leader.
+            "naming/data" => settings.standalone,
+            _ => true,
+        };
         if is_needed && fs::read_dir(data.join(name)).is_ok_and(|mut files| files.next().is_some()) {
             settings.notes.push(Note::Warning(format!(
                 "{} has {what} of an official node, which this node does not read and leaves as it is. Copy its data from \

@@ -18,7 +18,7 @@ fn released(kind: &str) -> Vec<&'static str> {
 #[test]
 fn released_settings_are_honoured() {
     for key in released("key") {
-        assert!(matches!(keys::usage(key), Some(keys::Use::Honoured(_))), "{key}");
+        assert!(matches!(keys::usage(&key.replace('*', "1")), Some(keys::Use::Honoured(_))), "{key}");
     }
     let help = environment::help();
     for variable in released("variable") {

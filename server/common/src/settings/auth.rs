@@ -202,10 +202,14 @@ fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
     Ok(layers.switch(ADMIN_ENABLED[0], default)? | layers.switch(ADMIN_ENABLED[1], default)?)
 }
 
-/// A remark on a key that is in use, and is no secret.
+/// A remark on a key that is in use and is no secret, or that is not in use.
 pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
     if !layers.switch(ENABLED, false)? && !is_admin_enabled(layers)? {
-        return Ok(None);
+        // The variables of a container of 3.x do not tell its version.
+        let is_unclear = layers.environment("NACOS_AUTH_TOKEN").is_some() && !layers.has(ADMIN_ENABLED[0]);
+        let said = "NACOS_AUTH_TOKEN is set, but authentication is off. Nacos 3 would require it of operators: set \
+                    NACOS_AUTH_ADMIN_ENABLE to true for that, or to false";
+        return Ok(is_unclear.then(|| Note::Warning(said.to_owned())));
     }
     let what = match key(layers)? {
         Err(wrong) => format!("{wrong}, so tokens are valid only at this node and until it restarts"),

@@ -97,7 +97,7 @@ pub fn apply(layers: &mut Layers) -> Result<(), SettingsError> {
         let Some(value) = layers.environment(name).map(|value| value.trim().to_owned()) else { continue };
         let origin = Origin::Environment((*name).to_owned());
         match effect {
-            Key(key) => layers.set(key, value, origin),
+            Key(key) => replace(layers, key, value, origin),
             Words(key, words) => match words.iter().find(|(word, _)| word.eq_ignore_ascii_case(&value)) {
                 Some((_, meaning)) => layers.set(key, *meaning, origin),
                 None => {
@@ -132,7 +132,9 @@ pub fn apply(layers: &mut Layers) -> Result<(), SettingsError> {
     let named: Vec<_> =
         layers.environment_set().filter_map(|name| Some((key_of(name, &known)?, name.to_owned()))).collect();
     for (key, name) in named {
-        if let Some(value) = layers.environment(&name).map(str::to_owned) {
+        // Many other programs have a variable `DB_URL`.
+        let value = layers.environment(&name).filter(|value| key != "db.url" || value.starts_with("jdbc:"));
+        if let Some(value) = value.map(str::to_owned) {
             layers.set(&key, value, Origin::Environment(name));
         }
     }
@@ -171,7 +173,28 @@ fn set_mysql_url(layers: &mut Layers, host: &str, origin: &Origin) {
     if !layers.has("db.url.1") {
         layers.set("db.url.1", &url, origin.clone());
     }
-    layers.set("db.url.0", url, origin.clone());
+    replace(layers, "db.url.0", url, origin.clone());
+}
+
+/// Sets a key for a variable of the image. Most of them reach an official node only through placeholders, so there a
+/// file with a value of its own wins.
+fn replace(layers: &mut Layers, key: &str, value: String, origin: Origin) {
+    let of_file =
+        layers.get(key).ok().flatten().filter(|it| matches!(it.origin, Origin::File(..)) && it.value != value);
+    // The start script passes the switches on as flags.
+    if let Some(found) = of_file.filter(|_| keys::is_critical(key) && !key.ends_with("enabled")) {
+        layers
+            .warnings
+            .push(format!("{key} is taken from {origin}, while an official node would use {}", found.origin));
+    }
+    layers.set(key, value, origin);
+}
+
+/// Unknown variables that look as if they were about storage or authentication. Official nodes ignore them, too.
+pub(super) fn lookalikes(layers: &Layers) -> impl Iterator<Item = &str> {
+    let is_known = |name: &str| VARIABLES.iter().any(|(known, ..)| *known == name) || layers.is_placeholder(name);
+    let looks_so = |name: &&str| ["NACOS_AUTH_", "SPRING_DATASOURCE_"].iter().any(|it| name.starts_with(it));
+    layers.environment_set().filter(looks_so).filter(move |name| !is_known(name))
 }
 
 /// Whether a known variable is about storage, authentication or TLS.

@@ -89,12 +89,14 @@ const PLACEHOLDER_DEPTH_MAX: usize = 32;
 pub struct Layers {
     values: IndexMap<String, (String, Found)>,
     environment: BTreeMap<String, String>,
+    /// Sentences about values that have replaced others.
+    pub(super) warnings: Vec<String>,
 }
 
 impl Layers {
     /// Starts without values. Placeholders may name variables of `environment`.
     pub fn new(environment: BTreeMap<String, String>) -> Self {
-        Layers { values: IndexMap::new(), environment }
+        Layers { values: IndexMap::new(), environment, warnings: Vec::new() }
     }
 
     /// Sets a key. The value replaces those of earlier sources.

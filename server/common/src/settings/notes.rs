@@ -45,12 +45,17 @@ pub(super) fn of(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
     notes.extend(environment::ignored(layers).into_iter().map(|(name, why)| Note::Ignored(name.to_owned(), why)));
     for (name, right) in environment::misspelt(layers).into_iter().filter(|(name, _)| !layers.is_placeholder(name)) {
         let is_own = OWN_VARIABLES.iter().any(|prefix| name.starts_with(prefix)) && layers.environment(&name).is_some();
-        if is_own && layers.environment(&right).is_none() && environment::is_critical(&right) {
+        if is_own
+            && keys::slips(&name, &right, 2).is_some()
+            && layers.environment(&right).is_none()
+            && environment::is_critical(&right)
+        {
             return Err(refusal(&format!("the environment variable {name}"), Some(&right)));
         }
         notes.push(Note::Misspelt(name, right));
     }
-    Ok(notes)
+    let unused = environment::lookalikes(layers).map(|name| format!("the environment variable {name} has no effect"));
+    Ok(notes.into_iter().chain(unused.chain(layers.warnings.clone()).map(Note::Warning)).collect())
 }
 
 fn unknown(layers: &Layers, key: &str, origin: &Origin) -> Result<Note, SettingsError> {

@@ -178,7 +178,8 @@ fn a_critical_setting_that_is_not_honoured_prevents_the_start() {
         let error = Home::with(&[(PROPERTIES, line)]).load(&pairs(variable), ALONE).expect_err(said).0;
         assert!(error.contains(said) && !error.contains("hidden"), "{said}: {error}");
     }
-    let foreign = pairs("PG_PASSWORD=x DB_HOST=h DB_PORT=tcp://h:1 NACOS_AUTH_USERNAME=u");
+    let foreign =
+        pairs("PG_PASSWORD=x DB_HOST=h DB_URL=postgres://h TANDEM_PATH=/x DB_PORT=tcp://h:1 NACOS_AUTH_USERNAME=u");
     assert!(
         Home::with(&[(PROPERTIES, "nacos.core.auth.ldap.url=x\nserver.ssl.bundle=")]).load(&foreign, ALONE).is_ok()
     );
@@ -207,4 +208,17 @@ fn a_url_is_never_dropped() {
     assert!(
         settings.storage == StorageSettings::Embedded && settings.notes[0].to_string().contains("db.url has no effect")
     );
+}
+
+#[test]
+fn variables_that_an_official_node_takes_otherwise_are_named() {
+    let file = [(PROPERTIES, "spring.datasource.platform=mysql\ndb.url.0=jdbc:mysql://file/n")];
+    for (variables, said) in [
+        ("MYSQL_SERVICE_HOST=h MYSQL_SERVICE_DB_NAME=n", "an official node would use"),
+        ("SPRING_DATASOURCE_USERNAME=u", "SPRING_DATASOURCE_USERNAME has no effect"),
+        ("NACOS_AUTH_TOKEN=x", "NACOS_AUTH_ADMIN_ENABLE"),
+    ] {
+        let notes = Home::with(&file).load(&pairs(variables), ALONE).unwrap().notes;
+        assert!(notes.iter().any(|note| note.to_string().contains(said)), "{notes:?}");
+    }
 }
