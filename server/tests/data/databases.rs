@@ -61,6 +61,12 @@ fn writes_work_again_after_a_stall_and_after_a_restart() {
     server.restart();
     server.sql("SELECT 1");
     assert_writes_again(&node, "restarted");
+
+    thread::scope(|scope| {
+        let dump = scope.spawn(|| server.sql("LOCK TABLES nacos.config_info READ; DO SLEEP(15)"));
+        node.until("a dump is noticed", |node| !health(node).0);
+        assert!(node.is_ready() && !dump.is_finished());
+    });
 }
 
 #[test]

@@ -48,7 +48,7 @@ pub(crate) struct Servers {
 #[derive(Debug, Clone)]
 pub(crate) struct Trouble {
     pub(crate) why: String,
-    /// Whether the server in use does not answer at all.
+    /// Whether the server in use cannot even be read.
     pub(crate) is_unreachable: bool,
 }
 
@@ -150,7 +150,9 @@ impl Servers {
             };
             why += &format!("; {server}: {failure}");
         }
-        Some(Trouble { why, is_unreachable: matches!(failure, Failure::Broken(_)) })
+        // A dump locks the tables against the probe, and lets them be read.
+        let read = async { self.all[current].connect().await?.run("SELECT 1 FROM config_info LIMIT 1").await };
+        Some(Trouble { why, is_unreachable: connection::within(PROBE_MAX, read).await.is_err() })
     }
 }
 
