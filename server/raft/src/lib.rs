@@ -14,6 +14,7 @@
 
 pub mod core;
 pub mod driver;
+mod folders;
 pub mod format;
 pub mod fuzz;
 pub mod paced;

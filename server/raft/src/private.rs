@@ -5,6 +5,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use crate::folders;
+
 const FILE_MODE: u32 = 0o600;
 const FOLDER_MODE: u32 = 0o700;
 
@@ -16,11 +18,11 @@ pub fn create(path: &Path) -> io::Result<File> {
 /// Creates a folder, or closes an existing one for other users. The folders above it stay as they are.
 pub fn folder(path: &Path) -> io::Result<()> {
     if let Some(above) = path.parent() {
-        fs::create_dir_all(above)?;
+        folders::create(above)?;
     }
     match DirBuilder::new().mode(FOLDER_MODE).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        made => return made,
+        made => return made.and_then(|()| folders::sync_above(path)),
     }
     if fs::metadata(path)?.permissions().mode() & 0o077 != 0
         && let Err(error) = fs::set_permissions(path, Permissions::from_mode(FOLDER_MODE))

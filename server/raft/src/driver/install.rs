@@ -12,8 +12,8 @@ use crate::snapshot::meta::FilesMeta;
 
 /// Bytes per request, as in official members.
 const CHUNK_BYTES: usize = 131_072;
-/// Maximum size of a file. No snapshot of a group comes near it.
-const FILE_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
+/// Maximum size of a file, 1 TiB. Files go to the disk chunk by chunk, so this only ends a transfer without an end.
+const FILE_BYTES_MAX: u64 = 1 << 40;
 const META_BYTES_MAX: u64 = 1024 * 1024;
 const FILES_MAX: usize = 64;
 const ATTEMPTS: usize = 3;

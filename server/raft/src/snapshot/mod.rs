@@ -88,7 +88,7 @@ impl Archive {
     /// If the folder cannot be used.
     pub fn open(folder: impl Into<PathBuf>) -> Result<Self, StoreError> {
         let folder = folder.into();
-        fs::create_dir_all(&folder).map_err(|error| failed("cannot make", &folder, &error))?;
+        crate::folders::create(&folder).map_err(|error| failed("cannot make", &folder, &error))?;
         let archive = Archive::at(folder);
         for name in archive.names()?.iter().filter(|name| name.starts_with(WRITING) || name.starts_with(RECEIVING)) {
             remove(&archive.folder.join(name));

@@ -109,7 +109,7 @@ impl Journal {
     /// If it cannot be used, is of a newer format, or is damaged in a way that cannot be repaired without loss.
     pub fn open(folder: &Path) -> Result<Self, StoreError> {
         let unusable = |error: io::Error| StoreError::Io(format!("{}: {error}", folder.display()));
-        fs::create_dir_all(folder).map_err(unusable)?;
+        crate::folders::create(folder).map_err(unusable)?;
         let lock = lock(File::create(folder.join(LOCK)).map_err(unusable)?, folder)?;
         let mut numbers = segment::numbers(folder).map_err(unusable)?;
         if numbers.is_empty() && Reach::read(folder).is_none() {
