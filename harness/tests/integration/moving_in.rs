@@ -119,7 +119,8 @@ impl Server {
     async fn log_in(&self, user: &str, password: &str) -> String {
         let line = if self.is_v3 { "POST /v3/auth/user/login" } else { "POST /v1/auth/login" };
         let (_, body) = self.ask(line, &format!("username={user}&password={password}")).await;
-        serde_json::from_str::<Value>(&body).expect(&body)["accessToken"].as_str().expect(&body).to_owned()
+        let answer: Value = serde_json::from_str(&body).unwrap_or_default();
+        answer["accessToken"].as_str().unwrap_or_else(|| panic!("{body}")).to_owned()
     }
 
     /// Gives Nacos 3 its first user, which the older versions have from the start.
