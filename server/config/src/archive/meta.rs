@@ -82,7 +82,7 @@ impl Layout {
 }
 
 fn applications(text: &str) -> Result<HashMap<String, String>, String> {
-    let lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
+    let lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
     let pair = |(line, number): (&str, usize)| match line.split_once('=') {
         Some((key, app)) if !app.is_empty() => Ok((key.trim().to_owned(), app.to_owned())),
         _ => Err(format!("line {number}: it is no GROUP.DATA~ID.app=NAME")),

@@ -68,7 +68,7 @@ fn every_way_of_packing_gives_the_same_configuration() {
     type Entries<'a> = &'a [(&'a str, &'a str)];
     let table: [(Entries, &[&str]); 8] = [
         (&[("G\\a.yaml", "a: 1"), ("G\\Desktop.ini", junk)], &["G/Desktop.ini"]),
-        (&[("./G/a.yaml", "a: 1"), ("./.meta.yml", "\u{feff}G.b.app=x\n\nG.c.app=y\r")], &[]),
+        (&[("./G/a.yaml", "a: 1"), ("./.meta.yml", "\u{feff}G.b.app=x\n# note\n\nG.c.app=y\r")], &[]),
         (&[("top/G/a.yaml", "a: 1"), ("top/.DS_Store", junk)], &["top/.DS_Store"]),
         (&[("/tmp/top/G/a.yaml", "a: 1"), ("README", "x")], &["README"]),
         (&[("top/G/a.yaml", "a: 1"), ("top/.metadata.yml", LISTED), ("__MACOSX/top/._G", junk)], &["__MACOSX/top/._G"]),
