@@ -337,3 +337,25 @@ async fn migrate_copies_from_derby_with_authentication() {
         tandem.serves(&[("c0", "beta")]).await;
     }
 }
+
+#[tokio::test]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn migrate_copies_back_to_derby() {
+    let _permit = crate::reference().await.unwrap();
+    let tandem = Server::start("tandem", &[]).await;
+    for n in 0..40 {
+        tandem.namespace(&format!("n{n}")).await;
+    }
+    for n in 0..200 {
+        tandem.publish(&format!("dataId=c{n}&tenant=n{}&content=值{n}&type=yaml&config_tags=x,y", n % 40)).await;
+    }
+    tandem.write("POST /v1/ns/instance", "serviceName=db&ip=127.0.0.9&port=1&ephemeral=false&weight=2").await;
+    for version in ["1.4.1", "2.3.2"] {
+        let real = Server::start(&format!("nacos@{version}"), &[]).await;
+        let mut migrate = Command::new(format!("/proc/{}/exe", tandem.cluster.node(0).unwrap().pid.unwrap()));
+        let output = migrate.args(["migrate", "--from", &tandem.url(), "--to", &real.url()]).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && said.contains("243 equal, 0 different"), "{version}: {said}");
+        assert_eq!(real.detail("n39", "c199").await["content"], "值199");
+    }
+}

@@ -21,8 +21,9 @@ use futures::{StreamExt as _, stream};
 use tandem_common::telemetry::logs::Seldom;
 use tandem_persistent::disk::folder::Folder;
 use tokio::runtime::Handle;
+use tokio::sync::RwLock;
 
-use self::item::Kind;
+use self::item::{Item, Kind};
 use self::read::{Unit, lasting};
 use self::server::{Refused, Server};
 use super::remote::{Login, Remote};
@@ -78,6 +79,8 @@ type Finding = (Kind, State, String);
 struct Migration {
     source: Server,
     target: Server,
+    /// Writes share this; a second attempt has it alone.
+    turn: RwLock<()>,
 }
 
 impl Migrate {
@@ -105,6 +108,7 @@ impl Migrate {
             let migration = Migration {
                 source: Server::connect(source, false).await?,
                 target: Server::connect(target, true).await?,
+                turn: RwLock::default(),
             };
             let is_whole = migration.run(&self.namespace, self.dry_run).await;
             Ok(if is_whole.context("the migration is incomplete, and can be repeated")? {
@@ -212,12 +216,24 @@ impl Migration {
                 (_, Some(fields)) => (State::Changed, format!("{item}: {}", fields.join(", "))),
             };
             let is_due = writes && matches!(state, State::New | State::Changed);
-            findings.push(match if is_due { self.target.write(item, state == State::Changed).await } else { Ok(()) } {
+            findings.push(match if is_due { self.write(item, state == State::Changed).await } else { Ok(()) } {
                 Ok(()) => (item.kind, state, what),
                 Err(error) => (item.kind, State::Failed, format!("{item}: {}", error.downcast::<Refused>()?)),
             });
         }
         Ok(findings)
+    }
+
+    /// Nacos on Derby fails some of the inserts that meet, so a refused write is tried once more, alone.
+    async fn write(&self, item: &Item, is_change: bool) -> anyhow::Result<()> {
+        let shared = self.turn.read().await;
+        let first = self.target.write(item, is_change).await;
+        drop(shared);
+        if !first.as_ref().is_err_and(anyhow::Error::is::<Refused>) {
+            return first;
+        }
+        let _alone = self.turn.write().await;
+        self.target.write(item, is_change).await
     }
 }
 
