@@ -1,4 +1,4 @@
-//! What the home directory holds from earlier runs, and what that means for the storage.
+//! Data of earlier runs in the home directory, and its effect on the choice of storage.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! What TLS has in common on the ports for HTTP and gRPC. The first byte of a connection tells TLS from plain text.
+//! TLS for the HTTP and gRPC ports. The first byte of a connection tells TLS from plain text.
 
 use std::io;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const UNSENT_BYTES_MAX: usize = 16 * 1024;
 /// A connection in plain text or with TLS. The state of TLS is boxed, so that plain connections keep no room for it.
 pub(crate) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
-/// What a port demands of its clients.
+/// The demands of a port on its clients.
 pub(crate) struct Rules<'a> {
     /// The beginning of the keys, for error messages.
     pub(crate) prefix: &'static str,

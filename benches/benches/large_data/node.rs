@@ -31,7 +31,7 @@ impl Drop for Node {
     }
 }
 
-/// What a command took.
+/// The resources that a command used.
 pub(crate) struct Cost {
     pub(crate) time: Duration,
     pub(crate) peak_mib: u64,

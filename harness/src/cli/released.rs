@@ -83,7 +83,7 @@ const CLIENTS: [&str; 4] = ["java", "go", "python", "node"];
 pub(super) struct Translated {
     /// The words, beginning with the name of the program.
     pub(super) words: Vec<OsString>,
-    /// What has another name today, in one line without the user's values. `None` if nothing was translated.
+    /// The renamed commands and flags, in one line without the user's values. `None` if nothing was translated.
     pub(super) hint: Option<String>,
 }
 

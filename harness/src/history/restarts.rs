@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::{Ended, Event, Fault, Header, Look, Op, OpKind, Phase, Try, Us, spans};
 
-/// What `compat/cases/faults/restart-under-load.toml` demands, the scenario that took the command's place.
+/// The limits of `compat/cases/faults/restart-under-load.toml`, the scenario that took the command's place.
 const CHECKS: [&str; 4] = ["agreement", "no-lost-instance", "no-resurrection", "no-emptied-service"];
 const WITHIN_US: Us = 45_000_000;
 

@@ -15,7 +15,7 @@ use crate::mariadb::MariaDb;
 const VERSIONS: [&str; 3] = ["1.4.1", "2.3.2", "3.1.0"];
 /// 64 bytes, so that later versions sign with HS512.
 const KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==";
-/// What official nodes need before authentication comes on.
+/// Settings that official nodes need before authentication comes on.
 const AUTHENTICATION: &[(&str, &str)] = &[
     ("nacos.core.auth.caching.enabled", "false"),
     ("nacos.core.auth.server.identity.key", "k"),

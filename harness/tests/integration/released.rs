@@ -1,4 +1,4 @@
-//! What released versions wrote still opens, and their commands still run. `compat/released` has their files.
+//! Files of released versions still open, and their commands still run. `compat/released` has their files.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};

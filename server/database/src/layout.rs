@@ -1,4 +1,4 @@
-//! What differs between the official schemas. A node uses each of them as it is, so that the operator can go back.
+//! The differences between the official schemas. A node uses each of them as it is, so that the operator can go back.
 //!
 //! | from Nacos | the tables have |
 //! |---|---|
@@ -47,7 +47,7 @@ pub struct Layout {
     pub char_max: char,
     /// Whether it is PostgreSQL, which keeps rows in no order and has no NUL in texts.
     pub is_postgres: bool,
-    /// Which of [`KEYED`] have the column.
+    /// The tables of [`KEYED`] that have the column.
     pub(crate) keyed: [bool; 4],
 }
 
@@ -75,7 +75,7 @@ impl Layout {
         KEYED.iter().zip(self.keyed).any(|(name, has_key)| *name == table && has_key)
     }
 
-    /// What selects the key of an encrypted content from a table.
+    /// The expression that selects the key of an encrypted content from a table.
     pub fn key_of(&self, table: &str) -> &'static str {
         if self.has_key(table) { DATA_KEY } else { "''" }
     }

@@ -1,4 +1,4 @@
-//! What all SQLite files share: how they are opened, and the migrations of their schema.
+//! Opens SQLite files and migrates their schema.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -44,7 +44,7 @@ pub(super) async fn open(options: SqliteConnectOptions) -> anyhow::Result<Sqlite
 /// # Errors
 /// If it is, or cannot be read.
 pub fn check_schema(path: &Path) -> Result<(), StoreError> {
-    /// Where the head of a file has its `user_version`.
+    /// Offset of `user_version` in the file header.
     const AT: u64 = 60;
     let mut version = [0; 4];
     let read = File::open(path).and_then(|file| file.read_exact_at(&mut version, AT));

@@ -170,7 +170,7 @@ impl Tables {
     /// The columns of a table. None if there is no such table.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub fn columns(&mut self, table: &'static str) -> anyhow::Result<Vec<Column>> {
         let text = match self.connection {
             Connection::Sqlite(_) => "SELECT name, type AS kind FROM pragma_table_info(?) ORDER BY cid",
@@ -198,7 +198,7 @@ impl Tables {
     /// Passes on every row of a table, with the values of these of its columns.
     ///
     /// # Errors
-    /// Those of the database and of `take`.
+    /// Errors of the database and of `take`.
     pub fn read(
         &mut self,
         table: &'static str,

@@ -146,7 +146,7 @@ fn a_table_that_ignores_case_keeps_configurations_apart() {
     assert_eq!(server.sql(keyless), "0", "sql_require_primary_key would refuse such a table");
 }
 
-/// What `check` says about a URL, and whether it exits with 0.
+/// The output of `check` for a URL, and whether it exits with 0.
 fn check(url: &str) -> (bool, String) {
     let url = format!("-Ddb.url.0=jdbc:{url}");
     let (code, said) = Node::new().tool(&[

@@ -1,4 +1,4 @@
-//! What a node does about a full disk, silent damage, and a state that differs from the others'.
+//! A node recovers from a full disk, silent damage, and a state that differs from the others'.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
@@ -135,7 +135,7 @@ fn a_member_that_differs_reloads_from_the_leader() {
     nodes[2].until_serves("app", "kept");
     nodes[2].snapshot();
     nodes[2].kill();
-    // What format 1 makes of a snapshot: it is intact, and lacks the database.
+    // A snapshot of format 1 is intact, and lacks the database.
     let archive = Archive::at(nodes[2].folder().join("snapshot"));
     let (meta, folder) = archive.load().unwrap().unwrap();
     let name = "naming_persistent.zip";

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::process::{Process, ports};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
-/// What a busy machine may take for anything.
+/// Timeout of any step, long enough for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 

@@ -88,7 +88,7 @@ fn data_of_a_newer_release_is_refused_and_left_alone() {
     };
     let newer_schema = |path: &Path| {
         let mut bytes = fs::read(path).unwrap();
-        // Where SQLite keeps `user_version`.
+        // Offset of SQLite's `user_version`.
         bytes[60..64].copy_from_slice(&99u32.to_be_bytes());
         fs::write(path, bytes).unwrap();
     };

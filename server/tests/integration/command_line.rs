@@ -1,4 +1,4 @@
-//! What the program prints about itself: version, completions, and colours.
+//! The program's output about itself: version, completions, and colours.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};

@@ -18,7 +18,7 @@ impl FromStr for Setting {
     fn from_str(text: &str) -> Result<Self, String> {
         match text.split_once('=').map(|(key, value)| (key.trim(), value.trim())) {
             Some((key, value)) if !key.is_empty() => {
-                // Whatever is no TOML value is a text, so that a shell user needs no quotes.
+                // Input that is no TOML value is a text, so that a shell user needs no quotes.
                 Ok(Self { key: key.to_owned(), value: value.parse().unwrap_or_else(|_| value.into()) })
             }
             _ => Err(format!("{text:?} is not of the form KEY=VALUE, such as load.rate=50")),

@@ -93,7 +93,7 @@ impl Default for PoolSettings {
     }
 }
 
-/// What a URL says.
+/// The contents of a JDBC URL.
 #[derive(Debug)]
 pub(super) struct Url {
     pub(super) is_postgres: bool,

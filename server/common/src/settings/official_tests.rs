@@ -71,7 +71,7 @@ fn the_official_images_get_their_storage_and_authentication() {
         (format!("{cluster} {mysql} NACOS_AUTH_ENABLE=true NACOS_AUTH_TOKEN={KEY}"), one, true),
         (format!("{cluster} {mysql} EMBEDDED_STORAGE=embedded"), "embedded", false),
         (format!("{cluster} EMBEDDED_STORAGE=embedded MYSQL_SERVICE_USER=u"), "embedded", false),
-        // What Kubernetes sets beside a service with the name `mysql`.
+        // Kubernetes sets these variables for a service with the name `mysql`.
         (format!("{cluster} MYSQL_SERVICE_HOST=10.0.0.9 MYSQL_SERVICE_PORT=3306"), "embedded", false),
     ];
     for version in ["1.4.1", "2.3.2", "3.1.0", "no file"] {

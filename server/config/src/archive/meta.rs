@@ -19,7 +19,7 @@ pub enum Layout {
     V2,
 }
 
-/// What an archive says about its configurations.
+/// The metadata of an archive's configurations.
 pub(super) enum Meta {
     /// Applications, by [`app_key`].
     V1(HashMap<String, String>),

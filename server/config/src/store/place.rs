@@ -9,7 +9,7 @@ use crate::error::ConfigError;
 use crate::key::ConfigKey;
 use crate::validate;
 
-/// Where a formal version is written.
+/// The destination of a formal version.
 pub(super) struct Place {
     /// Its name for clients.
     pub(super) key: ConfigKey,
@@ -112,7 +112,7 @@ impl Store {
         statements
     }
 
-    /// What a statement appends to its columns, to its values and to its assignments for a content without a key. The
+    /// The suffixes of a statement's columns, values and assignments for a content without a key. The
     /// embedded database has defaults and triggers for that.
     pub(super) fn key_column(&self, table: &str) -> (&'static str, &'static str, &'static str) {
         match self.database.is_shared() && self.layout().has_key(table) {
@@ -144,7 +144,7 @@ impl Store {
     /// Checks that the tables can hold a configuration, so that an import does not fail halfway.
     ///
     /// # Errors
-    /// What does not fit.
+    /// The value that does not fit.
     pub fn check_fit(&self, key: &ConfigKey, formal: &Formal) -> Result<(), ConfigError> {
         let ([data_id, group, _], layout) = (key.parts(), self.layout());
         self.check_key("config_info", formal.data_key.as_deref())?;

@@ -34,7 +34,7 @@ impl Store {
     /// All versions of a configuration; an empty item when there are none. A damaged version has no content.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub async fn item(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
         let (layout, key) = (self.layout(), &self.normal(key));
         let select = |table: &str, kind: u8, name: &str, file_type: &str| {
@@ -109,7 +109,7 @@ impl Store {
     /// [`Item::versions`] of every configuration, by the sums that the database holds.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub async fn versions(&self) -> Result<HashMap<ConfigKey, BTreeSet<String>>, DatabaseError> {
         Ok(self.stamps().await?.into_iter().map(|(key, stamps)| (key, stamps.versions())).collect())
     }

@@ -42,7 +42,7 @@ impl Store {
     /// Publishes a version for some clients.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub async fn publish_special(
         &self,
         key: &ConfigKey,
@@ -140,7 +140,7 @@ impl Store {
     /// Removes a version for some clients, if there is one.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub async fn remove_special(&self, key: &ConfigKey, special: &Special) -> Result<(), DatabaseError> {
         let (layout, key) = (self.layout(), self.normal(key));
         let ((table, ..), (row, of_row)) = (special.place(), special.row(&key));

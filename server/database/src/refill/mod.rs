@@ -33,7 +33,7 @@ impl Tables {
     /// The first table with a row that the schema did not bring.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub fn first_with_data(&mut self) -> anyhow::Result<Option<&'static str>> {
         for table in NAMES {
             if !self.columns(table)?.is_empty() && self.number(&own_rows(table))? > 0 {
@@ -48,7 +48,7 @@ impl Refill {
     /// Begins with empty tables.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub fn begin(mut tables: Tables) -> anyhow::Result<Self> {
         tables.run("BEGIN")?;
         for table in NAMES {
@@ -132,7 +132,7 @@ impl Refill {
     /// Makes the new rows count.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Errors of the database.
     pub fn commit(mut self) -> anyhow::Result<()> {
         self.send()?;
         // The history knows deleted configurations by their ids, so none of these may be given again.

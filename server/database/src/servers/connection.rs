@@ -13,7 +13,7 @@ use super::{mysql, postgres};
 use crate::statement::Found;
 use crate::{DatabaseError, Row, Statement, Value, sql};
 
-/// What a statement may take longer for each MiB of its values.
+/// Extra time of a statement for each MiB of its values.
 const TIME_PER_MIB: Duration = Duration::from_secs(1);
 
 /// Why a statement was not executed.

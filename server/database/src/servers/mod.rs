@@ -52,7 +52,7 @@ pub(crate) struct Trouble {
     pub(crate) is_unreachable: bool,
 }
 
-/// What a node would find at a server.
+/// The state of a server, as a starting node would find it.
 #[derive(Debug)]
 pub struct Examined {
     /// Its host and port.

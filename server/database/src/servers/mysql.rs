@@ -11,7 +11,7 @@ use tandem_common::settings::jdbc::{DatabaseTls, SqlServer, TlsMode};
 use super::connection::{Failure, certificates_in_pem, identity_in_pem, within};
 use crate::{DatabaseError, Row, Statement, Value, dialect};
 
-/// What Connector/J sets, too: a value that does not fit is an error, and is not cut off.
+/// Connector/J sets this mode too: a value that does not fit is an error, and is not cut off.
 const SESSION: &str = "SET NAMES utf8mb4, autocommit = 1, \
     sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_TRANS_TABLES')";
 /// Prepared statements that a connection keeps.

@@ -14,7 +14,7 @@ const SERVICES: &str = "services";
 const INSTANCES: &str = "persistent instances";
 const SWITCHES: &str = "sets of changed switches";
 
-/// What is counted, and the table whose rows these are.
+/// The counted kinds, each with its table.
 const SHOWN: [(&str, &str); 11] = [
     ("configurations", "config_info"),
     ("beta releases", "config_info_beta"),

@@ -31,7 +31,7 @@ pub struct Header {
     pub created_ms: i64,
     /// The address of the node, or its folder.
     pub source: String,
-    /// Where the tables were: `embedded` or `mysql`.
+    /// The storage that had the tables: `embedded` or `mysql`.
     pub storage: String,
     /// Why it may lack the latest changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +46,7 @@ pub(super) enum Piece<'a> {
     Row(&'a [Value]),
 }
 
-/// Whoever gets the pieces of a backup.
+/// The consumer of a backup's pieces.
 pub(super) type Take<'a> = &'a mut dyn FnMut(Piece<'_>) -> anyhow::Result<()>;
 
 #[derive(Serialize, Deserialize)]

@@ -53,7 +53,7 @@ impl Folder {
         [Folder::of_home(path), Folder(below_data), Folder(path.to_owned())].into_iter().find(Folder::exists)
     }
 
-    /// Where it is.
+    /// The path of the folder.
     pub fn path(&self) -> &Path {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! What the folder of a stopped node holds, damaged or not: the intact snapshot from which the log leads furthest.
+//! The data in the folder of a stopped node, damaged or not: the intact snapshot from which the log leads furthest.
 //!
 //! The last entries of a member's log may never have been committed. They count, because they may have been.
 
@@ -18,7 +18,7 @@ use super::snapshots;
 /// The usable part of a folder. No node can start in it while this exists.
 #[derive(Debug)]
 pub struct Salvage {
-    /// What is wrong with its files.
+    /// The damage found in its files.
     pub damage: Vec<String>,
     /// The last entry that can be applied.
     pub last: Index,
@@ -29,7 +29,7 @@ pub struct Salvage {
     known: Index,
 }
 
-/// What a folder holds, in short.
+/// A summary of the data in a folder.
 #[derive(Debug)]
 pub struct Outline {
     /// The voters of its cluster.
@@ -80,7 +80,7 @@ impl Salvage {
         self.base.as_ref().map_or(0, |it| it.meta.last_included_index)
     }
 
-    /// What the damage has cost, if anything.
+    /// The data lost to the damage, if any.
     pub fn loss(&self) -> Option<String> {
         match self.known {
             known if known > self.last => Some(format!("the changes {} to {known} are lost", self.last + 1)),

@@ -11,7 +11,7 @@ use tandem_raft::PeerId;
 
 use crate::replica::digest::Digest;
 
-/// What the hashes say about one member.
+/// The result of comparing one member's hashes.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// No other hash differs, or a majority has this one.

@@ -1,4 +1,4 @@
-//! Which data formats the members can apply. A write of a format enters the log only when all of them can.
+//! The data formats that members can apply. A write of a format enters the log only when all of them can.
 //!
 //! A voter that has not reported counts as able only if the format is in force: the log has an entry of it, or this
 //! program founded the group.

@@ -88,7 +88,7 @@ impl Replica {
         })
     }
 
-    /// What the consensus group calls.
+    /// The interface that the Raft group calls.
     pub fn machine(self: &Arc<Self>) -> Box<dyn StateMachine> {
         Box::new(Machine { replica: Arc::clone(self), checks: None })
     }

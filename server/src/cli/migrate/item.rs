@@ -1,4 +1,4 @@
-//! What `migrate` copies, in one form for every version: as the parameters of the request of Nacos 1.x that writes it.
+//! The items that `migrate` copies. In every version, an item is the parameters of the 1.x request that writes it.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -64,7 +64,7 @@ pub struct Migrate {
     place: Place,
 }
 
-/// What a pass found of one item.
+/// The state of one item in a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     New,

@@ -21,7 +21,7 @@ use crate::node::Node;
 /// Maximum bytes of a field beside the file, and of what comes between two pieces of content.
 const FIELD_BYTES_MAX: u64 = 8 * 1024;
 const BETWEEN_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// What the form and the names in an archive may add to its contents.
+/// Allowance for the form and the entry names, on top of an archive's contents.
 const ENVELOPE_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// Returns the file of the form, and adds its fields `policy` and `namespace` to `params`.
