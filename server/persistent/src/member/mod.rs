@@ -70,8 +70,10 @@ use super::writer::consensus::GroupConsensus;
 
 /// The raft port is the HTTP port minus this number (compat/spec/jraft.md §1).
 const PORT_OFFSET: i32 = 1000;
-/// Time between two checks whether this node has caught up with the group.
-const CATCH_UP: Duration = Duration::from_millis(250);
+/// Time between two checks whether this node has caught up with the group. It begins short, because a single node
+/// elects itself within milliseconds.
+const CATCH_UP_MIN: Duration = Duration::from_millis(10);
+const CATCH_UP_MAX: Duration = Duration::from_millis(250);
 /// Time after which a node that has not caught up looks for the reason.
 const CATCH_UP_QUIET: Duration = Duration::from_secs(3);
 /// Longest wait of a client until a write that another member handled is visible here.
@@ -266,7 +268,7 @@ impl GroupMember {
                 tracing::error!("{why}");
                 may_be_stranded = false;
             }
-            tokio::time::sleep(CATCH_UP).await;
+            tokio::time::sleep(begun.elapsed().clamp(CATCH_UP_MIN, CATCH_UP_MAX)).await;
         }
         self.has_caught_up.get_or_init(|| ());
         let at = self.group.applied_index();
