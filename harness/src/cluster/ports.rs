@@ -124,7 +124,12 @@ mod tests {
         let again = Ports::reserve(1, Some(&(port..=port)));
         assert!(again.is_err(), "{again:?}");
         drop(first);
-        assert_eq!(Ports::reserve(1, Some(&(port..=port))).unwrap().http, [port]);
+        // A child that another test has just forked holds the sockets until it executes its program.
+        let back = (0..500).find_map(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            Ports::reserve(1, Some(&(port..=port))).ok()
+        });
+        assert_eq!(back.unwrap().http, [port]);
     }
 
     #[test]
