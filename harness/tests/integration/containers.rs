@@ -43,9 +43,11 @@ fn label(id: &str, name: &str) -> String {
 
 /// Ids of the containers, running or not, that a process launched.
 fn containers_of(pid: u32) -> Vec<String> {
-    let all = docker(&["ps", "--all", "--quiet", "--filter", "label=org.tandem.run"]).unwrap();
-    let of_pid = |id: &&str| label(id, "org.tandem.run").starts_with(&format!("{pid}-"));
-    all.lines().filter(of_pid).map(str::to_owned).collect()
+    // One call, because a container may be removed between two.
+    let format = r#"{{.Label "org.tandem.run"}} {{.ID}}"#;
+    let all = docker(&["ps", "--all", "--format", format, "--filter", "label=org.tandem.run"]).unwrap();
+    let of_pid = all.lines().filter(|line| line.starts_with(&format!("{pid}-")));
+    of_pid.map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
 }
 
 async fn wait_for_containers(pid: u32, count: usize) {
