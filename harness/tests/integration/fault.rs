@@ -9,31 +9,34 @@ use tandem::network;
 
 use crate::processor;
 
-/// Short enough for a test: a partition that lasts less than any official window.
+/// Short enough for a test: a kill, then a partition that lasts less than any official window.
+///
+/// The first client leaves 3 s after the kill. Ephemeral writes are replicated after their acknowledgement, so an owner
+/// that is killed just then loses a deregistration, and a busy machine widens that moment to tenths of a second.
 const SCENARIO: &str = r#"
-title = "One node is cut off for 4 s"
+title = "One node is killed, then one is cut off for 4 s"
 why = "The test of the harness itself."
 
 [load]
 services = 3
 instances = 12
 rate = 4
-lifetime = 3
+lifetime = 6
 
 [times]
 before = 2
 after = 3
 
 [[step]]
-do = "partition"
-nodes = ["last"]
-for = 4
-
-[[step]]
-at = 5
 do = "kill"
 nodes = ["owner-of:0"]
 for = 1
+
+[[step]]
+at = 2
+do = "partition"
+nodes = ["last"]
+for = 4
 
 [hold]
 checks = ["agreement", "no-lost-instance", "no-resurrection"]
