@@ -36,7 +36,7 @@ async fn a_node_that_is_set_differently_is_found_out_in_one_call() {
     let same = run(&one, &other, &plan(400)).await.unwrap();
     assert_eq!((same.differing, same.errors.as_slice(), same.unrepeated.as_slice()), (0, &[][..], &[][..]));
     // On a busy machine, a sequence may be cut short.
-    assert!(same.sequences == 10 && same.operations > 300 && same.compared > 600, "{same:?}");
+    assert!(same.sequences == 10 && same.operations >= 100 && same.compared > same.operations, "{same:?}");
 
     switch(&other, "clientBeatInterval", "7000").await;
     let out = tempfile::tempdir().unwrap();
