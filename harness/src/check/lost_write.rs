@@ -6,7 +6,8 @@
 //! - The write was overwritten later, but no read ever returned it, and between its acknowledgement and the beginning
 //!   of the next write every node was read and showed another value. The node that acknowledged the write had to show
 //!   it by then, unless its process lost its memory. So this rule does not apply to periods in which a process was
-//!   stopped.
+//!   stopped. Official nodes show a write some time after they acknowledge it, so only reads after the [settling
+//!   time](super::lifetimes::settling_time) count against their writes.
 //!
 //! A write that becomes visible late is not lost; it causes [stale reads](super::reads).
 //!
@@ -109,7 +110,8 @@ fn overwritten(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>,
             continue;
         }
         let until = next.call.sent;
-        let between = register.reads().filter(|it| it.call.sent >= done && it.op.done < until);
+        let shown_from = if history.is_tandem(write.op.node) { done } else { done + history.settled };
+        let between = register.reads().filter(|it| it.call.sent >= shown_from && it.op.done < until);
         let seen: BTreeMap<usize, &Entry<'_>> = between.map(|it| (it.op.node, it)).collect();
         if seen.len() < history.nodes.len() || forgot(history, write.call.sent, until) {
             continue;

@@ -82,6 +82,20 @@ fn a_lost_write() {
 }
 
 #[test]
+fn reads_that_lag_at_official_nodes_are_no_lost_write() {
+    let verdict = |read_at| {
+        let mut tale = good();
+        tale.header.nodes = vec!["nacos".into(); 3];
+        tale.persistent.extend([set(1, 60_000, 4), set(1, 66_000, 5)].into_iter().chain(all_read(read_at, 3)));
+        for it in tale.persistent.iter_mut().filter(|it| it.sent >= 70 * S) {
+            it.outcome = Outcome::Value(Some(5));
+        }
+        judged(&tale).finding(Check::NoLostWrite).unwrap().verdict
+    };
+    assert_eq!([verdict(60_100), verdict(65_500)], [Verdict::Pass, Verdict::Fail]);
+}
+
+#[test]
 fn a_lost_write_that_was_overwritten_later() {
     let mut tale = good();
     tale.persistent.push(set(1, 60_000, 4));
