@@ -249,12 +249,17 @@ impl Client {
         };
         let register = |instance| async move { self.turns.start(pin!(self.instances.register(id, instance))).await };
         stream::iter(instances).for_each_concurrent(AT_ONCE, register).await;
-        self.withdraw(replaced).await;
+        self.withdraw(replaced, true).await;
     }
 
-    async fn withdraw(&self, gone: Vec<(ServiceId, Arc<Instance>)>) {
+    /// A failed removal is repeated only if the client `is_asking` for it. A client that lost its connection registers at
+    /// another node, and a late removal would take its instance away there.
+    async fn withdraw(&self, gone: Vec<(ServiceId, Arc<Instance>)>, is_asking: bool) {
         let withdraw = |(id, instance): (ServiceId, Arc<Instance>)| async move {
-            self.turns.start(pin!(self.instances.withdraw(&id, &instance))).await;
+            let is_done = self.turns.start(pin!(self.instances.withdraw(&id, &instance))).await;
+            if is_asking && !is_done {
+                self.instances.withdraw_later(id, instance);
+            }
         };
         stream::iter(gone).for_each_concurrent(AT_ONCE, withdraw).await;
     }
@@ -334,7 +339,7 @@ impl Client {
         if !is_node_stopping {
             let gone = published.into_iter().flat_map(|(id, keys)| keys.into_iter().map(move |key| (id.clone(), key)));
             let gone = gone.filter_map(|(id, key)| self.instances.let_go(&self.id, &id, &key).map(|it| (id, it)));
-            self.withdraw(gone.collect()).await;
+            self.withdraw(gone.collect(), false).await;
         }
     }
 }

@@ -7,6 +7,7 @@
 //! | every 5 s, or sooner if the instance has shorter times | `PUT instance/beat`, and `POST instance` if it is unknown |
 //! | somebody else removes the instance | the same, at once |
 //! | the last client that holds the instance leaves | `DELETE instance` |
+//! | a client deregisters the instance | the same, and again every second while the owner fails |
 //!
 //! A client that reconnects can be known twice for a while, here or at two nodes. The instance stays until the last
 //! connection ends, or is registered again at once.
@@ -27,6 +28,7 @@ use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::write::beat;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -46,12 +48,16 @@ const TICK: Duration = Duration::from_secs(1);
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 /// Usual time between two beats.
 const PERIOD_MAX: Duration = Duration::from_secs(5);
+/// How long a deregistration is repeated, and how many at a time. Further instances expire.
+const RETRIED_FOR: Duration = Duration::from_secs(30);
+const RETRIES_MAX: usize = 10_000;
 
 /// The instances of all connected clients.
 pub(super) struct Instances {
     node: Arc<Node>,
     router: Router,
     held: Mutex<HashMap<ServiceId, HashMap<InstanceKey, Held>>>,
+    retries: Arc<Semaphore>,
 }
 
 /// An instance that clients hold.
@@ -80,7 +86,8 @@ impl fmt::Debug for Instances {
 
 impl Instances {
     pub(super) fn new(node: Arc<Node>) -> Arc<Self> {
-        Arc::new(Instances { node, router: Router::new(routes::all()), held: Mutex::default() })
+        let retries = Arc::new(Semaphore::new(RETRIES_MAX));
+        Arc::new(Instances { node, router: Router::new(routes::all()), held: Mutex::default(), retries })
     }
 
     /// Sends beats, for ever.
@@ -131,17 +138,33 @@ impl Instances {
         }
     }
 
-    /// Deregisters an instance that was given up, unless a connection holds it again.
-    pub(super) async fn withdraw(&self, id: &ServiceId, instance: &Instance) {
+    /// Deregisters an instance that was given up, unless a connection holds it again. Returns false if the owner failed.
+    pub(super) async fn withdraw(&self, id: &ServiceId, instance: &Instance) -> bool {
         let key = instance.key();
         if self.held(id, &key).is_some() {
-            return;
+            return true;
         }
-        self.deregister(id, instance).await;
+        let is_done = self.deregister(id, instance).await;
         if let Some(instance) = self.held(id, &key) {
             // Another connection registered it meanwhile.
             self.register(id, Instance::clone(&instance)).await;
         }
+        is_done
+    }
+
+    /// Repeats a failed withdrawal in the background, until the instance would have expired anyway.
+    pub(super) fn withdraw_later(self: &Arc<Self>, id: ServiceId, instance: Arc<Instance>) {
+        let Ok(permit) = Arc::clone(&self.retries).try_acquire_owned() else { return };
+        let (instances, end) = (Arc::clone(self), Instant::now() + RETRIED_FOR);
+        tasks::spawn(async move {
+            let _permit = permit;
+            while Instant::now() < end {
+                tokio::time::sleep(PERIOD_MIN).await;
+                if instances.withdraw(&id, &instance).await {
+                    return;
+                }
+            }
+        });
     }
 
     /// A connection gives an instance up. Returns it if no other connection holds it: it gets no more beats then.
@@ -164,10 +187,9 @@ impl Instances {
         self.held.lock().get(id)?.get(key).map(|held| Arc::clone(&held.instance))
     }
 
-    async fn deregister(&self, id: &ServiceId, instance: &Instance) {
-        if let Err(error) = self.call(Method::DELETE, INSTANCE, registration(id, instance)).await {
-            debug!(service = %id.name, %error, "an instance cannot be deregistered, and will expire");
-        }
+    async fn deregister(&self, id: &ServiceId, instance: &Instance) -> bool {
+        let answer = self.call(Method::DELETE, INSTANCE, registration(id, instance)).await;
+        answer.inspect_err(|error| debug!(service = %id.name, %error, "an instance cannot be deregistered")).is_ok()
     }
 
     /// Notes a beat if this node owns the service, or may answer in place of its owner. Returns false otherwise.

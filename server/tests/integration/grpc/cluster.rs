@@ -3,18 +3,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use serde_json::json;
 use tandem_common::settings::Settings;
 use tandem_server::node::Node;
 use tandem_server::{grpc, http};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
 
 use super::client::Client;
 use super::life::until;
 use super::{registration, subscription};
 use crate::process::async_listener;
 
+/// A member's folder, a sender whose end closes its HTTP port, and the task that serves the port.
+type Place = (tempfile::TempDir, oneshot::Sender<()>, JoinHandle<()>);
+
 /// Two members with both ports for clients.
-async fn cluster() -> (Vec<Arc<Node>>, Vec<tempfile::TempDir>) {
+async fn cluster() -> (Vec<Arc<Node>>, Vec<Place>) {
     let listeners = [async_listener(), async_listener()];
     let members = listeners.each_ref().map(|listener| listener.local_addr().unwrap().to_string());
     let (mut nodes, mut homes) = (Vec::new(), Vec::new());
@@ -25,10 +31,11 @@ async fn cluster() -> (Vec<Arc<Node>>, Vec<tempfile::TempDir>) {
         settings.raft.election_timeout = Some(Duration::from_millis(500));
         let node = Node::new(settings);
         let for_grpc = tokio::net::TcpListener::bind(("127.0.0.1", node.settings.grpc_port().unwrap())).await.unwrap();
-        tokio::spawn(http::server::serve(listener, Arc::clone(&node), std::future::pending()));
+        let (open, closed) = oneshot::channel::<()>();
+        let served = tokio::spawn(http::server::serve(listener, Arc::clone(&node), closed.map(drop)).map(drop));
         tokio::spawn(grpc::server::serve(for_grpc, None, Arc::clone(&node), std::future::pending()));
         nodes.push(node);
-        homes.push(home);
+        homes.push((home, open, served));
     }
     for started in futures::future::join_all(nodes.iter().map(|node| node.start())).await {
         started.unwrap();
@@ -72,4 +79,24 @@ async fn instances_are_kept_at_the_responsible_member() {
     for node in &nodes {
         node.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
+    let (nodes, mut places) = cluster().await;
+    let [first, second] = [&nodes[0], &nodes[1]];
+    let is_elsewhere = |name: &String| !first.distro.responsible(&format!("DEFAULT_GROUP@@{name}"));
+    let name = (0..).map(|number| format!("far{number}")).find(is_elsewhere).unwrap();
+    let provider = Client::start(first.settings.grpc_port().unwrap()).await;
+    let mut request = registration(&name, 1);
+    provider.done("InstanceRequest", request.clone()).await;
+    until("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
+    let (_home, open, served) = places.pop().unwrap();
+    drop(open);
+    served.await.unwrap();
+    request["type"] = json!("deregisterInstance");
+    provider.done("InstanceRequest", request).await;
+    second.stop().await;
+    until("gone", async || ports(first, &name).is_empty()).await;
+    first.stop().await;
 }
