@@ -15,7 +15,11 @@ static FOLDERS: [(&str, Dir<'_>); 2] = [
     ("recordings", include_dir!("$CARGO_MANIFEST_DIR/compat/recordings")),
 ];
 
-const DIFFERENCES: (&str, &str) = ("DIFFERENCES.md", include_str!("../compat/DIFFERENCES.md"));
+/// The single files that they read.
+const FILES: [(&str, &str); 2] = [
+    ("DIFFERENCES.md", include_str!("../compat/DIFFERENCES.md")),
+    ("expectations.toml", include_str!("../compat/expectations.toml")),
+];
 
 /// The given folder, or `compat` of the checkout in which the program runs, or else the program's own copy.
 ///
@@ -56,7 +60,7 @@ pub(crate) fn toml_files(dir: &Path) -> Result<Vec<PathBuf>> {
 /// Unpacks the copy into the cache, once for each content.
 fn unpacked(cache: &Path) -> Result<PathBuf> {
     let mut hasher = DefaultHasher::new();
-    DIFFERENCES.hash(&mut hasher);
+    FILES.hash(&mut hasher);
     FOLDERS.iter().for_each(|(_, folder)| hash(folder, &mut hasher));
     let place = cache.join(format!("compat-{:016x}", hasher.finish()));
     if place.is_dir() {
@@ -71,7 +75,9 @@ fn unpacked(cache: &Path) -> Result<PathBuf> {
         std::fs::create_dir(&to).with_context(failed)?;
         folder.extract(&to).with_context(failed)?;
     }
-    std::fs::write(fresh.path().join(DIFFERENCES.0), DIFFERENCES.1).with_context(failed)?;
+    for (name, text) in FILES {
+        std::fs::write(fresh.path().join(name), text).with_context(failed)?;
+    }
     match std::fs::rename(fresh.path(), &place) {
         Err(_) if place.is_dir() => {}
         renamed => renamed.with_context(failed)?,
@@ -106,7 +112,7 @@ mod tests {
             let cases = |root: &Path| CaseSet::load(&root.join("cases").join(name)).unwrap().cases.len();
             assert_eq!(cases(&place), cases(&checkout));
         }
-        assert!(place.join("recordings/1.4.1").is_dir() && place.join("DIFFERENCES.md").is_file());
+        assert!(place.join("recordings/1.4.1").is_dir() && FILES.iter().all(|it| place.join(it.0).is_file()));
         assert_eq!(std::fs::read_dir(cache.path()).unwrap().count(), 1, "nothing else is left");
     }
 }
