@@ -1,12 +1,16 @@
-//! A request of the Nacos 1.x naming API, rendered once.
+//! A request, rendered once, and the requests of the Nacos 1.x naming API in the default namespace.
 //!
-//! All parameters are in the query and the body is empty. The server merges both and prefers the query
+//! Their parameters are in the query and the body is empty. The server merges both and prefers the query
 //! (`compat/spec/naming-api.md` §1.1). A rendered target can therefore be sent repeatedly without further work.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use http::{Method, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::error::ClientError;
+use super::grpc::Message;
 
 /// Characters to escape in a query value: all except the unreserved characters of RFC 3986.
 const QUERY_VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -46,19 +50,28 @@ pub enum Expect {
     Hosts,
     /// Status 200 with any body.
     Any,
+    /// Status 200 with the body `true`.
+    True,
+    /// Status 200 with code 0, the success of HTTP v2 and v3.
+    CodeZero,
+    /// Any status: the caller judges the answer, and a 403 does not end the run.
+    Answer,
 }
 
 impl Expect {
     /// Whether `status` and `body` meet the condition.
     pub fn holds(self, status: u16, body: &[u8]) -> bool {
         let contains = |text: &str| std::str::from_utf8(body).is_ok_and(|it| it.contains(text));
-        status == 200
-            && match self {
-                Self::Ok => body == b"ok",
-                Self::BeatKnown => contains(r#""code":10200"#),
-                Self::Hosts => contains(r#""ip":"#),
-                Self::Any => true,
-            }
+        match self {
+            Self::Answer => true,
+            _ if status != 200 => false,
+            Self::Ok => body == b"ok",
+            Self::BeatKnown => contains(r#""code":10200"#),
+            Self::Hosts => contains(r#""ip":"#),
+            Self::Any => true,
+            Self::True => body == b"true",
+            Self::CodeZero => contains(r#""code":0"#),
+        }
     }
 }
 
@@ -71,27 +84,79 @@ pub struct Call {
     pub target: Uri,
     /// Condition for success.
     pub expect: Expect,
+    /// What is sent besides the target.
+    pub body: Body,
+}
+
+/// The body of a request.
+#[derive(Debug, Clone)]
+pub enum Body {
+    /// No body.
+    None,
+    /// Encoded parameters.
+    Form(Bytes),
+    /// Encoded parameters of a request that waits at the server.
+    LongPoll(Bytes),
+    /// A message for the gRPC port.
+    Grpc(Arc<GrpcRequest>),
+}
+
+/// A request for the gRPC port.
+#[derive(Debug)]
+pub struct GrpcRequest {
+    pub(crate) message: Message,
+    /// The instance that the request registers or removes.
+    pub(crate) instance: Option<Arc<Instance>>,
+    pub(crate) is_removal: bool,
+}
+
+/// Encodes parameters for a query or a form.
+pub(crate) fn encoded(params: &[(&str, &str)]) -> String {
+    let pairs = params.iter().map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, QUERY_VALUE)));
+    pairs.collect::<Vec<_>>().join("&")
+}
+
+fn parsed(target: String) -> Result<Uri, ClientError> {
+    target.parse::<Uri>().map_err(|error| ClientError::Unsendable { reason: error.to_string(), what: target })
 }
 
 impl Call {
-    pub(super) fn new(
+    /// An HTTP request to a path below the context path.
+    ///
+    /// # Errors
+    /// When the request is not valid HTTP.
+    pub fn new(
         method: Method,
         context: &str,
         path: &str,
         query: &[(&str, &str)],
         expect: Expect,
     ) -> Result<Self, ClientError> {
-        let mut text = format!("{context}{path}");
-        for (position, (name, value)) in query.iter().enumerate() {
-            text.push(if position == 0 { '?' } else { '&' });
-            text.push_str(name);
-            text.push('=');
-            text.extend(utf8_percent_encode(value, QUERY_VALUE));
+        Self { method, target: parsed(format!("{context}{path}"))?, expect, body: Body::None }.with(query)
+    }
+
+    /// Adds parameters to the query.
+    pub(crate) fn with(self, query: &[(&str, &str)]) -> Result<Self, ClientError> {
+        if query.is_empty() {
+            return Ok(self);
         }
-        let target = text
-            .parse::<Uri>()
-            .map_err(|error| ClientError::Unsendable { what: text.clone(), reason: error.to_string() })?;
-        Ok(Self { method, target, expect })
+        let separator = if self.target.query().is_some() { '&' } else { '?' };
+        Ok(Self { target: parsed(format!("{}{separator}{}", self.target, encoded(query)))?, ..self })
+    }
+
+    /// Sends parameters as the body, which no access log and no error message shows.
+    #[must_use]
+    pub fn with_form(self, form: &[(&str, &str)]) -> Self {
+        Self { body: Body::Form(encoded(form).into()), ..self }
+    }
+
+    /// The request in a message: path and query, or the type of a gRPC request.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match &self.body {
+            Body::Grpc(request) => request.message.kind.clone(),
+            _ => self.target.to_string(),
+        }
     }
 
     /// `POST /v1/ns/instance`. A repeated registration replaces the whole record, so a new `weight` is a real change.
@@ -194,9 +259,9 @@ impl Call {
         Self::new(Method::GET, context, path, query, Expect::Any)
     }
 
-    /// `GET /v1/ns/operator/metrics`.
+    /// `GET /v1/ns/operator/metrics`, with the counts that Nacos 2.x and 3.x leave out by default.
     pub fn metrics(context: &str) -> Result<Self, ClientError> {
-        Self::new(Method::GET, context, "/v1/ns/operator/metrics", &[], Expect::Any)
+        Self::new(Method::GET, context, "/v1/ns/operator/metrics", &[("onlyStatus", "false")], Expect::Any)
     }
 }
 

@@ -1,71 +1,82 @@
-//! An HTTP/1.1 keep-alive connection to a node.
-//!
-//! A connection carries one request at a time and is opened on first use. It is discarded whenever its state is
-//! uncertain (timeout, broken answer, `Connection: close`), so an answer is never assigned to another request.
+//! Sends calls of any protocol to a node, one at a time: waits for the rate limit, adds the token, and judges the answer.
 
-use std::net::{IpAddr, SocketAddr};
-use std::os::fd::{AsFd as _, OwnedFd};
+use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use http::header::{HOST, USER_AGENT};
-use http::{HeaderValue, Request};
-use http_body_util::{BodyExt, Empty};
-use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
-use rustix::net::sockopt::set_socket_linger;
-use tokio::net::{TcpSocket, TcpStream};
+use bytes::Bytes;
 
-use super::call::Call;
+use super::access::Access;
+use super::api::Protocol;
+use super::call::{Body, Call, Expect};
 use super::error::ClientError;
+use super::grpc::{GrpcClient, Stream};
+use super::holders::Lane;
+use super::http::Http;
+use super::login::Token;
 use crate::Exchange;
 
-/// User agent of the official Java client of this version. The agent decides which names a list answer contains and
-/// whether a subscriber receives pushes (`compat/spec/naming-api.md` §7).
-const AGENT: HeaderValue = HeaderValue::from_static("Nacos-Java-Client:v1.4.1");
-
-/// Maximum size of a body in bytes. A larger body is an error. The list of a service with 10,000 instances has about 5
-/// MB.
-const BODY_BYTES_MAX: usize = 32 << 20;
-
-/// Maximum length of a body excerpt in errors, in characters.
-const BODY_EXCERPT_CHARS: usize = 200;
+/// Status of a request without permission.
+const FORBIDDEN: u16 = 403;
 
 /// An answer.
 #[derive(Debug, Clone)]
 pub struct Reply {
-    /// Status code.
+    /// Status code. The answer to a gRPC request has the status that means the same.
     pub status: u16,
     /// The whole body.
     pub body: Bytes,
 }
 
-/// A keep-alive connection.
+/// A connection to a node, which is opened on first use.
 #[derive(Debug)]
 pub struct Connection {
-    address: String,
-    host: HeaderValue,
-    /// Local address; `None` for the system's choice.
-    from: Option<IpAddr>,
-    /// `None` before the first use, during a request, and after any failure.
-    sender: Option<SendRequest<Empty<Bytes>>>,
-    /// The underlying socket, needed to abort a request.
-    socket: Option<OwnedFd>,
+    access: Arc<Access>,
+    http: Http,
+    grpc: Grpc,
+}
+
+/// The gRPC connection that a [`Connection`] sends over.
+#[derive(Debug)]
+enum Grpc {
+    /// One of the cluster, which stays open after this value is dropped.
+    Shared(Arc<Lane>),
+    /// One that ends with this value and its [`Stream`].
+    Own(GrpcClient),
 }
 
 impl Connection {
-    /// Prepares a connection to `host:port` without opening it.
+    /// Prepares a plain connection to `host:port`, without credentials.
     pub fn new(address: &str) -> Result<Self, ClientError> {
-        let host = HeaderValue::from_str(address)
-            .map_err(|error| ClientError::Unsendable { what: address.to_owned(), reason: error.to_string() })?;
-        Ok(Self { address: address.to_owned(), host, from: None, sender: None, socket: None })
+        Self::to(address, &Arc::default(), 0)
+    }
+
+    /// Prepares a connection to the node at `host:port`. Connections to a node with the same `number` send gRPC requests
+    /// over the same socket.
+    ///
+    /// # Errors
+    /// When the address cannot stand in a request.
+    pub fn to(address: &str, access: &Arc<Access>, number: usize) -> Result<Self, ClientError> {
+        let grpc = Grpc::Shared(access.holders.lane(address, number));
+        Ok(Self { access: access.clone(), http: Http::new(address, access.tls.clone())?, grpc })
+    }
+
+    /// Opens a gRPC connection of its own, like one official client. The stream has the server's pushes, and must be read.
+    ///
+    /// # Errors
+    /// When the connection fails.
+    pub fn with_stream<'a>(address: &'a str, access: &'a Arc<Access>) -> Exchange<'a, (Self, Stream)> {
+        Box::pin(async move {
+            let (client, stream) = GrpcClient::connect_client(address, access.tls.as_ref()).await?;
+            Ok((Self { grpc: Grpc::Own(client), ..Self::to(address, access, 0)? }, stream))
+        })
     }
 
     /// Sets the local IPv4 address of the connection. To the node, the client is then another host.
     #[must_use]
-    pub fn coming_from(self, address: IpAddr) -> Self {
-        Self { from: Some(address), ..self }
+    pub fn coming_from(mut self, address: IpAddr) -> Self {
+        self.http.from = Some(address);
+        self
     }
 
     /// Opens the connection now, so that the first request is not delayed.
@@ -73,36 +84,20 @@ impl Connection {
     /// # Errors
     /// When the connection fails.
     pub fn open(&mut self) -> Exchange<'_, ()> {
-        Box::pin(self.connect())
+        Box::pin(async move {
+            match (&self.grpc, self.access.api.protocol) {
+                (Grpc::Shared(lane), Protocol::Grpc) => lane.client(self.access.tls.as_ref()).await.map(drop),
+                _ => self.http.connect().await,
+            }
+        })
     }
 
-    async fn connect(&mut self) -> Result<(), ClientError> {
-        let refused = |reason: String| ClientError::Connect { address: self.address.clone(), reason };
-        let stream = match self.from {
-            None => TcpStream::connect(&self.address).await,
-            Some(from) => connect_from(from, &self.address).await,
-        };
-        let stream = stream.map_err(|error| refused(error.to_string()))?;
-        stream.set_nodelay(true).map_err(|error| refused(error.to_string()))?;
-        let socket = stream.as_fd().try_clone_to_owned().map_err(|error| refused(error.to_string()))?;
-        let (sender, driver) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|error| refused(error.to_string()))?;
-        // The task ends when the sender is dropped or the peer closes the connection. Its errors are returned by the
-        // sender.
-        tokio::spawn(driver);
-        (self.sender, self.socket) = (Some(sender), Some(socket));
-        Ok(())
-    }
-
-    /// Aborts the current request with a reset. A late answer must not be read as the answer to another request. The
-    /// server must also not receive the rest of the request later: after a normal close, the kernel goes on sending for
-    /// minutes, and a late request would undo newer changes of the client.
-    fn abort(&mut self) {
-        self.sender = None;
-        if let Some(socket) = self.socket.take() {
-            // Setting the option fails only on a broken socket, which needs no abort.
-            let _ = set_socket_linger(&socket, Some(Duration::ZERO));
-        }
+    /// Opens the HTTP connection now, whatever the protocol.
+    ///
+    /// # Errors
+    /// When the connection fails.
+    pub fn open_http(&mut self) -> Exchange<'_, ()> {
+        Box::pin(self.http.connect())
     }
 
     /// Sends `call` and reads the whole answer.
@@ -114,104 +109,35 @@ impl Connection {
     }
 
     async fn send_within(&mut self, call: &Call, limit: Duration) -> Result<Reply, ClientError> {
-        let reply = match tokio::time::timeout(limit, self.exchange(call)).await {
-            Ok(result) => result?,
-            Err(_) => {
-                self.abort();
-                return Err(ClientError::Timeout {
-                    address: self.address.clone(),
-                    target: call.target.to_string(),
-                    waited: limit,
-                });
-            }
-        };
+        self.access.await_turn().await;
+        let mut token = self.access.token(&self.http.address).await?;
+        let mut reply = self.attempt(call, token.as_deref(), limit).await?;
+        if reply.status == FORBIDDEN
+            && let Some(rejected) = &token
+            // Optional requests may be forbidden again and again, and each login costs the server a slow hash.
+            && (call.expect != Expect::Answer || rejected.is_due())
+            && let Some(new) = Box::pin(self.access.replace(&self.http.address, rejected)).await?
+        {
+            reply = self.attempt(call, Some(&new), limit).await?;
+            token = Some(new);
+        }
         if call.expect.holds(reply.status, &reply.body) {
             return Ok(reply);
         }
-        let body = String::from_utf8_lossy(&reply.body).chars().take(BODY_EXCERPT_CHARS).collect();
-        Err(ClientError::Refused {
-            address: self.address.clone(),
-            target: call.target.to_string(),
-            status: reply.status,
-            body,
-        })
+        let (address, body) = (self.http.address.clone(), Token::excerpt(token.as_deref(), &reply.body));
+        if reply.status == FORBIDDEN {
+            self.access.deny(&address, call);
+        }
+        Err(ClientError::Refused { address, target: call.name(), status: reply.status, body })
     }
 
-    async fn exchange(&mut self, call: &Call) -> Result<Reply, ClientError> {
-        // The server may have closed a kept connection. Hyper reports `is_canceled` when it had not sent anything yet,
-        // and only then is a retry safe.
-        let kept = self.sender.is_some();
-        match self.exchange_once(call).await {
-            Err(Failure::NotSent(_)) if kept => self.exchange_once(call).await.map_err(|it| self.name(it, call)),
-            other => other.map_err(|it| self.name(it, call)),
+    async fn attempt(&mut self, call: &Call, token: Option<&Token>, limit: Duration) -> Result<Reply, ClientError> {
+        let Body::Grpc(request) = &call.body else { return self.http.send(call, token, limit).await };
+        let (access, token) = (&self.access, token.map(|it| it.value.as_str()));
+        // Boxed, so that HTTP requests need no room for it.
+        match &self.grpc {
+            Grpc::Own(client) => Box::pin(client.send(&self.http.address, &request.message, token, limit)).await,
+            Grpc::Shared(lane) => Box::pin(access.holders.send(lane, access.tls.as_ref(), request, token, limit)).await,
         }
     }
-
-    async fn exchange_once(&mut self, call: &Call) -> Result<Reply, Failure> {
-        if self.sender.as_ref().is_none_or(SendRequest::is_closed) {
-            (self.sender, self.socket) = (None, None);
-            self.connect().await.map_err(Failure::Open)?;
-        }
-        let Some(mut sender) = self.sender.take() else {
-            return Err(Failure::NotSent("no connection".into()));
-        };
-        let mut request = Request::new(Empty::new());
-        *request.method_mut() = call.method.clone();
-        *request.uri_mut() = call.target.clone();
-        request.headers_mut().insert(HOST, self.host.clone());
-        request.headers_mut().insert(USER_AGENT, AGENT);
-        sender.ready().await.map_err(|error| Failure::NotSent(error.to_string()))?;
-        let response = sender.send_request(request).await.map_err(|error| {
-            if error.is_canceled() { Failure::NotSent(error.to_string()) } else { Failure::Broken(error.to_string()) }
-        })?;
-        let status = response.status().as_u16();
-        let body = read(response.into_body()).await?;
-        self.sender = Some(sender);
-        Ok(Reply { status, body })
-    }
-
-    fn name(&self, problem: Failure, call: &Call) -> ClientError {
-        let (address, target) = (self.address.clone(), call.target.to_string());
-        match problem {
-            Failure::Open(error) => error,
-            Failure::NotSent(reason) => ClientError::Connect { address, reason },
-            Failure::Broken(reason) => ClientError::Broken { address, target, reason },
-        }
-    }
-}
-
-async fn connect_from(from: IpAddr, to: &str) -> std::io::Result<TcpStream> {
-    let socket = TcpSocket::new_v4()?;
-    socket.bind(SocketAddr::new(from, 0))?;
-    socket.connect(to.parse().map_err(std::io::Error::other)?).await
-}
-
-/// Reason of a failed exchange.
-enum Failure {
-    Open(ClientError),
-    NotSent(String),
-    Broken(String),
-}
-
-/// Reads a whole body. A body with a single frame, the usual case, is not copied.
-async fn read(mut body: Incoming) -> Result<Bytes, Failure> {
-    let mut first: Option<Bytes> = None;
-    let mut rest = BytesMut::new();
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Failure::Broken(error.to_string()))?;
-        let Ok(data) = frame.into_data() else { continue };
-        match &first {
-            None => first = Some(data),
-            Some(start) => {
-                if rest.is_empty() {
-                    rest.extend_from_slice(start);
-                }
-                rest.extend_from_slice(&data);
-            }
-        }
-        if rest.len() > BODY_BYTES_MAX {
-            return Err(Failure::Broken(format!("a body of more than {BODY_BYTES_MAX} bytes")));
-        }
-    }
-    Ok(if rest.is_empty() { first.unwrap_or_default() } else { rest.freeze() })
 }

@@ -47,7 +47,15 @@ pub enum ClientError {
         /// The start of the body.
         body: String,
     },
-    /// The call is not valid HTTP.
+    /// The login failed, so the request was not sent.
+    #[error("{address} {reason}")]
+    Denied {
+        /// `host:port`.
+        address: String,
+        /// What the server did, and what the user can check.
+        reason: String,
+    },
+    /// The call is not valid HTTP, or the protocol has no such request.
     #[error("{what} cannot be sent: {reason}")]
     Unsendable {
         /// The invalid part.
@@ -65,7 +73,7 @@ impl ClientError {
         match self {
             Self::Timeout { .. } | Self::Broken { .. } => true,
             Self::Refused { status, .. } => *status >= 500,
-            Self::Connect { .. } | Self::Unsendable { .. } => false,
+            Self::Connect { .. } | Self::Denied { .. } | Self::Unsendable { .. } => false,
         }
     }
 }

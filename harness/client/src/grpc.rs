@@ -3,19 +3,26 @@
 //! Both gRPC methods of a client use one connection, and the server identifies the client by it.
 
 use std::collections::HashMap;
+use std::io;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::uri::PathAndQuery;
+use http::uri::{PathAndQuery, Uri};
+use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
+use tokio_rustls::client::TlsStream;
 use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::{Exchange, Instance};
+use crate::text::excerpt;
+use crate::tls::Tls;
+use crate::{ClientError, Exchange, Instance, Reply};
 
 /// Difference between the HTTP port and the port for gRPC clients.
 pub const PORT_OFFSET: u16 = 1000;
@@ -31,6 +38,9 @@ pub const ASK_LIMIT: Duration = Duration::from_secs(3);
 
 /// How long official clients wait until the server has set up their connection.
 pub const SET_UP_LIMIT: Duration = Duration::from_secs(5);
+
+/// How long they wait at a server that does not confirm the set-up, as those before Nacos 2.3.
+const UNCONFIRMED_WAIT: Duration = Duration::from_millis(100);
 
 /// Maximum size of a message in bytes. The list of a service with 10,000 instances has about 5 MB.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
@@ -69,6 +79,17 @@ pub fn address_of(address: &str) -> Option<String> {
     Some(format!("{host}:{}", port.parse::<u16>().ok()?.checked_add(PORT_OFFSET)?))
 }
 
+impl Instance {
+    /// The instance in a gRPC request.
+    pub(crate) fn as_json(&self, weight: u32) -> serde_json::Value {
+        let metadata: serde_json::Value = serde_json::from_str(&self.metadata).unwrap_or_else(|_| json!({}));
+        json!({
+            "ip": self.ip, "port": self.port, "weight": f64::from(weight), "healthy": true, "enabled": true,
+            "ephemeral": true, "clusterName": "DEFAULT", "metadata": metadata,
+        })
+    }
+}
+
 /// A message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
@@ -87,14 +108,9 @@ impl Message {
     /// Registers an ephemeral instance, which lives as long as the connection.
     #[must_use]
     pub fn register(instance: &Instance) -> Self {
-        let metadata: serde_json::Value = serde_json::from_str(&instance.metadata).unwrap_or_else(|_| json!({}));
-        let described = json!({
-            "ip": instance.ip, "port": instance.port, "weight": 1.0, "healthy": true, "enabled": true,
-            "ephemeral": true, "clusterName": "DEFAULT", "metadata": metadata,
-        });
         let request = json!({
             "namespace": "public", "groupName": "DEFAULT_GROUP", "serviceName": instance.service,
-            "type": "registerInstance", "instance": described,
+            "type": "registerInstance", "instance": instance.as_json(1),
         });
         Self::new("InstanceRequest", request.to_string())
     }
@@ -112,19 +128,35 @@ impl Message {
     /// Whether the server refused the request.
     #[must_use]
     pub fn is_refusal(&self) -> bool {
+        self.status().is_some_and(|it| it != 200)
+    }
+
+    /// The HTTP status that means the same as this answer; `None` for an answer that is not JSON.
+    fn status(&self) -> Option<u16> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
-        struct Code {
+        struct Codes {
             #[serde(default)]
             result_code: i64,
+            #[serde(default)]
+            error_code: i64,
         }
-        serde_json::from_slice::<Code>(&self.json).is_ok_and(|it| it.result_code != 200)
+        let Codes { result_code, error_code } = serde_json::from_slice(&self.json).ok()?;
+        Some(match (result_code, error_code) {
+            (200, _) => 200,
+            (_, 300) if self.kind == "ConfigQueryResponse" => 404,
+            // The server did nothing: it still starts, or does not know the connection.
+            (_, 300 | 301) => 503,
+            (_, 400) => 400,
+            (_, 401 | 403) => 403,
+            _ => 500,
+        })
     }
 
     /// The message as Protocol Buffers, without the prefix of gRPC.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        prost::Message::encode_to_vec(&self.payload())
+        prost::Message::encode_to_vec(&self.payload(None))
     }
 
     fn of(payload: Payload) -> Self {
@@ -132,8 +164,9 @@ impl Message {
         Self { kind, json: payload.body.map(|it| it.value).unwrap_or_default() }
     }
 
-    fn payload(&self) -> Payload {
-        let metadata = Metadata { kind: self.kind.clone(), ..Metadata::default() };
+    fn payload(&self, token: Option<&str>) -> Payload {
+        let headers = token.map(|token| ("accessToken".to_owned(), token.to_owned())).into_iter().collect();
+        let metadata = Metadata { kind: self.kind.clone(), headers, ..Metadata::default() };
         Payload { metadata: Some(metadata), body: Some(Any { value: self.json.clone() }) }
     }
 
@@ -170,51 +203,94 @@ pub struct Stream {
 impl GrpcClient {
     /// Opens a connection to the node with this HTTP address (`host:port`), without setting it up.
     pub fn open(address: &str) -> Exchange<'_, Self, Status> {
-        Box::pin(async move {
-            let unusable = || Status::new(Code::InvalidArgument, format!("{address} is no address of a node"));
-            let peer = address_of(address).ok_or_else(unusable)?;
-            let endpoint = Endpoint::from_shared(format!("http://{peer}")).map_err(|_| unusable())?;
-            let connecting = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true).connect().await;
-            let channel = connecting.map_err(|error| Status::unavailable(format!("{peer}: {error}")))?;
-            Ok(Self { channel })
-        })
+        Box::pin(Self::dial(address, None))
+    }
+
+    async fn dial(address: &str, tls: Option<&Tls>) -> Result<Self, Status> {
+        let unusable = || Status::new(Code::InvalidArgument, format!("{address} is no address of a node"));
+        let peer = address_of(address).ok_or_else(unusable)?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        let endpoint = Endpoint::from_shared(format!("{scheme}://{peer}")).map_err(|_| unusable())?;
+        let endpoint = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true);
+        let connected = match tls {
+            None => endpoint.connect().await,
+            Some(tls) => endpoint.connect_with_connector(Encrypted { peer: peer.clone(), tls: tls.clone() }).await,
+        };
+        let unavailable = |error| Status::unavailable(format!("{peer}: {}", anyhow::Error::new(error).root_cause()));
+        Ok(Self { channel: connected.map_err(unavailable)? })
     }
 
     /// Connects like an official client: the server knows the connection when this returns. `answers` says whether the
     /// client acknowledges what it receives.
     pub fn connect(address: &str, answers: bool) -> Exchange<'_, (Self, Stream), Status> {
-        Box::pin(async move {
-            let client = Self::open(address).await?;
-            client.ask(&Message::new("ServerCheckRequest", "{}")).await?;
-            let mut stream = client.set_up(ABOUT, answers);
-            let ready = async {
-                while let Some(told) = stream.next().await {
-                    if told.kind == "SetupAckRequest" {
-                        return Ok(());
-                    }
+        Box::pin(async move { Self::dial(address, None).await?.greet(answers).await })
+    }
+
+    /// Like [`Self::connect`], for a client that acknowledges what it receives.
+    pub(crate) async fn connect_client(address: &str, tls: Option<&Tls>) -> Result<(Self, Stream), ClientError> {
+        let connected = async { Self::dial(address, tls).await?.greet(true).await };
+        let reason = |status: Status| format!("gRPC: {}", excerpt(status.message()));
+        connected.await.map_err(|status| ClientError::Connect { address: address.to_owned(), reason: reason(status) })
+    }
+
+    async fn greet(self, answers: bool) -> Result<(Self, Stream), Status> {
+        let server = self.ask(&Message::new("ServerCheckRequest", "{}")).await?;
+        if server.is_refusal() {
+            return Err(Status::unavailable("the server still starts"));
+        }
+        let server: serde_json::Value = serde_json::from_slice(&server.json).unwrap_or_default();
+        let confirms = server["supportAbilityNegotiation"] == true;
+        let mut stream = self.set_up(ABOUT, answers);
+        let ready = async {
+            while let Some(told) = stream.next().await {
+                if told.kind == "SetupAckRequest" {
+                    return Ok(());
                 }
-                Err(Status::unavailable("the server closed the connection"))
-            };
-            let late = |_| Status::new(Code::DeadlineExceeded, "the server did not set up the connection");
-            tokio::time::timeout(SET_UP_LIMIT, ready).await.map_err(late)??;
-            Ok((client, stream))
-        })
+            }
+            Err(Status::unavailable("the server closed the connection"))
+        };
+        match tokio::time::timeout(if confirms { SET_UP_LIMIT } else { UNCONFIRMED_WAIT }, ready).await {
+            Ok(ready) => ready?,
+            Err(_) if confirms => return Err(Status::deadline_exceeded("the server did not set up the connection")),
+            Err(_) => {}
+        }
+        Ok((self, stream))
     }
 
     /// Sends a request and waits for the answer, at most for [`ASK_LIMIT`].
     pub fn ask<'a>(&'a self, question: &'a Message) -> Exchange<'a, Message, Status> {
-        Box::pin(async move {
-            let answer = async {
-                let mut grpc = Grpc::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
-                grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-                let path = PathAndQuery::from_static(REQUEST_PATH);
-                let codec = ProstCodec::<Payload, Payload>::default();
-                grpc.unary(Request::new(question.payload()), path, codec).await
-            };
-            let late = |_| Status::new(Code::DeadlineExceeded, format!("no answer to {}", question.kind));
-            let answer = tokio::time::timeout(ASK_LIMIT, answer).await.map_err(late)??;
-            Ok(Message::of(answer.into_inner()))
+        Box::pin(self.ask_within(question, None, ASK_LIMIT))
+    }
+
+    /// Sends a request to the node with this HTTP address, and gives the answer the form of an HTTP response.
+    pub(crate) async fn send(
+        &self,
+        address: &str,
+        question: &Message,
+        token: Option<&str>,
+        limit: Duration,
+    ) -> Result<Reply, ClientError> {
+        let status = match self.ask_within(question, token, limit).await {
+            Ok(answer) => return Ok(Reply { status: answer.status().unwrap_or(500), body: answer.json }),
+            Err(status) => status,
+        };
+        let (address, target) = (address.to_owned(), question.kind.clone());
+        Err(match status.code() {
+            Code::DeadlineExceeded => ClientError::Timeout { address, target, waited: limit },
+            _ => ClientError::Broken { address, target, reason: excerpt(status.message()) },
         })
+    }
+
+    async fn ask_within(&self, question: &Message, token: Option<&str>, limit: Duration) -> Result<Message, Status> {
+        let answer = async {
+            let mut grpc = Grpc::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+            grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
+            let path = PathAndQuery::from_static(REQUEST_PATH);
+            let codec = ProstCodec::<Payload, Payload>::default();
+            grpc.unary(Request::new(question.payload(token)), path, codec).await
+        };
+        let late = |_| Status::new(Code::DeadlineExceeded, format!("no answer to {}", question.kind));
+        Ok(Message::of(tokio::time::timeout(limit, answer).await.map_err(late)??.into_inner()))
     }
 
     /// Prepares the stream, which begins with a `ConnectionSetupRequest` of this JSON. It is sent when the first message of
@@ -222,7 +298,7 @@ impl GrpcClient {
     #[must_use]
     pub fn set_up(&self, about: &str, answers: bool) -> Stream {
         let (outgoing, queue) = mpsc::unbounded_channel();
-        let _ = outgoing.send(Message::new("ConnectionSetupRequest", about.to_owned()).payload());
+        let _ = outgoing.send(Message::new("ConnectionSetupRequest", about.to_owned()).payload(None));
         let channel = self.channel.clone();
         let beginning: Exchange<'static, _, _> = Box::pin(async move {
             let queue = futures::stream::unfold(queue, |mut queue| async { Some((queue.recv().await?, queue)) });
@@ -236,6 +312,31 @@ impl GrpcClient {
     }
 }
 
+/// Opens TLS connections for a channel.
+struct Encrypted {
+    peer: String,
+    tls: Tls,
+}
+
+impl tower_service::Service<Uri> for Encrypted {
+    type Response = TokioIo<TlsStream<TcpStream>>;
+    type Error = io::Error;
+    type Future = Exchange<'static, Self::Response, io::Error>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Uri) -> Self::Future {
+        let (peer, tls) = (self.peer.clone(), self.tls.clone());
+        Box::pin(async move {
+            let stream = TcpStream::connect(&peer).await?;
+            stream.set_nodelay(true)?;
+            tls.for_grpc(&peer, stream).await.map(TokioIo::new)
+        })
+    }
+}
+
 impl Stream {
     /// Receives the next request of the server and acknowledges it. `None` at the end of the connection.
     pub async fn next(&mut self) -> Option<Message> {
@@ -246,7 +347,7 @@ impl Stream {
         }
         let told = Message::of(self.incoming.as_mut()?.message().await.ok()??);
         if self.answers && told.kind != "SetupAckRequest" {
-            let _ = self.outgoing.send(told.acknowledgement().payload());
+            let _ = self.outgoing.send(told.acknowledgement().payload(None));
         }
         Some(told)
     }

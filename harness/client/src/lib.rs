@@ -4,32 +4,44 @@
 //! the harness is not. The compiler generates the code of an `async fn` in the crate that awaits it, so functions on
 //! the hot path return a boxed future ([`Exchange`]).
 //!
+//! - [`api`]: the requests of each protocol: HTTP v1, v2, v3 and gRPC
 //! - [`call`]: a request that is rendered once and sent many times, with its condition for success
 //! - [`persistent`]: requests for persistent instances and services
-//! - [`connection`]: a keep-alive connection; load generators use many of them
+//! - [`access`]: what all clients of a cluster share: protocol, namespace, rate limit, [`tls`] and `login`
+//! - [`connection`]: sends calls to a node, by `http` or over the gRPC connections of `holders`
 //! - [`nacos`]: a convenient client with named calls and a small connection pool
 //! - [`fleet`]: many instances that send heartbeats, at the lowest cost
 //! - [`grpc`]: a client of Nacos 2.x and 3.x, message by message
 //! - [`wire`]: raw requests and answers, exact to the byte, for conformance cases
 //! - [`raft`]: requests to the Raft port, as another member sends them
-//! - [`error`]: errors, and whether the server may have processed the request
+//! - [`error`]: errors, and whether the server may have processed the request; [`text`]: foreign text for terminals
 
 use std::future::Future;
 use std::pin::Pin;
 
+pub mod access;
+pub mod api;
 pub mod call;
 pub mod connection;
 pub mod error;
 pub mod fleet;
 pub mod grpc;
+mod holders;
+mod http;
+mod login;
 pub mod nacos;
 pub mod persistent;
 pub mod raft;
+pub mod text;
+pub mod tls;
 pub mod wire;
 
+pub use access::Access;
+pub use api::{Api, Protocol};
 pub use call::{Call, Instance};
 pub use connection::{Connection, Reply};
 pub use error::ClientError;
+pub use login::Credentials;
 pub use nacos::NacosClient;
 
 /// The future of a call.

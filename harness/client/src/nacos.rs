@@ -1,5 +1,6 @@
 //! A convenient client of one node, with named calls, typed answers and a small connection pool.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -7,9 +8,13 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use super::access::Access;
+use super::api::{Api, GROUP};
 use super::call::{Call, Expect, Instance};
 use super::connection::{Connection, Reply};
 use super::error::ClientError;
+use super::grpc::Stream;
+use super::text::excerpt;
 use crate::Exchange;
 
 /// Maximum number of idle connections. More connections may be open during parallel calls.
@@ -22,11 +27,10 @@ pub const CALL_LIMIT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct NacosClient {
     address: String,
-    context: String,
-    limit: Duration,
+    access: Arc<Access>,
     /// Idle connections. The lock is short and never held over an await.
     idle: Mutex<Vec<Connection>>,
-    /// Whether the server answered 404 to `instance/statuses`.
+    /// Whether the server has no `instance/statuses`.
     lacks_statuses: AtomicBool,
 }
 
@@ -83,13 +87,26 @@ impl NacosClient {
     /// yet.
     #[must_use]
     pub fn new(address: &str, context: &str) -> Self {
-        Self {
-            address: address.to_owned(),
-            context: context.to_owned(),
-            limit: CALL_LIMIT,
-            idle: Mutex::new(Vec::new()),
-            lacks_statuses: AtomicBool::new(false),
-        }
+        Self::with(address, Arc::new(Access::new(Api { context: context.to_owned(), ..Api::default() })))
+    }
+
+    /// Prepares a client for a node of a cluster. No connection is opened yet.
+    #[must_use]
+    pub fn with(address: &str, access: Arc<Access>) -> Self {
+        Self { address: address.to_owned(), access, idle: Mutex::default(), lacks_statuses: AtomicBool::new(false) }
+    }
+
+    /// The requests of this client's protocol.
+    pub fn api(&self) -> &Api {
+        self.access.api()
+    }
+
+    /// Opens a gRPC connection as one official client does: see [`Connection::with_stream`].
+    ///
+    /// # Errors
+    /// When the connection fails.
+    pub fn connect(&self) -> Exchange<'_, (Connection, Stream)> {
+        Connection::with_stream(&self.address, &self.access)
     }
 
     /// Address of the node: `host:port`.
@@ -99,7 +116,7 @@ impl NacosClient {
 
     /// Context path, normally `/nacos`.
     pub fn context(&self) -> &str {
-        &self.context
+        &self.api().context
     }
 
     /// Sends a call over a pooled connection.
@@ -107,13 +124,21 @@ impl NacosClient {
     /// # Errors
     /// Like [`Connection::send`].
     pub fn send<'a>(&'a self, call: &'a Call) -> Exchange<'a, Reply> {
+        self.send_within(call, CALL_LIMIT)
+    }
+
+    /// Like [`Self::send`], with another timeout.
+    ///
+    /// # Errors
+    /// Like [`Connection::send`].
+    pub fn send_within<'a>(&'a self, call: &'a Call, limit: Duration) -> Exchange<'a, Reply> {
         Box::pin(async move {
             let kept = self.idle.lock().pop();
             let mut connection = match kept {
                 Some(connection) => connection,
-                None => Connection::new(&self.address)?,
+                None => Connection::to(&self.address, &self.access, 0)?,
             };
-            let result = connection.send(call, self.limit).await;
+            let result = connection.send(call, limit).await;
             let mut idle = self.idle.lock();
             if idle.len() < IDLE_CONNECTIONS_MAX {
                 idle.push(connection);
@@ -123,33 +148,36 @@ impl NacosClient {
     }
 
     async fn read<T: DeserializeOwned>(&self, call: &Call) -> Result<T, ClientError> {
-        let reply = self.send(call).await?;
-        serde_json::from_slice(&reply.body).map_err(|error| ClientError::Refused {
-            address: self.address.clone(),
-            target: call.target.to_string(),
-            status: reply.status,
-            body: format!("unreadable: {error}"),
-        })
+        self.read_by(call, |body| serde_json::from_slice(body)).await
+    }
+
+    async fn read_by<T>(&self, call: &Call, parse: impl Fn(&[u8]) -> serde_json::Result<T>) -> Result<T, ClientError> {
+        let Reply { status, body } = self.send(call).await?;
+        let refused = |body| ClientError::Refused { address: self.address.clone(), target: call.name(), status, body };
+        if status != 200 {
+            return Err(refused(String::new()));
+        }
+        parse(&body).map_err(|error| refused(excerpt(&format!("unreadable: {error}"))))
     }
 
     /// Registers an ephemeral instance.
     pub async fn register(&self, instance: &Instance) -> Result<(), ClientError> {
-        self.send(&Call::register(&self.context, instance, 1)?).await.map(drop)
+        self.send(&self.api().register(instance, 1)?).await.map(drop)
     }
 
     /// Deregisters an ephemeral instance.
     pub async fn deregister(&self, instance: &Instance) -> Result<(), ClientError> {
-        self.send(&Call::deregister(&self.context, instance)?).await.map(drop)
+        self.send(&self.api().deregister(instance)?).await.map(drop)
     }
 
     /// Sends the light heartbeat. Fails when the server does not know the instance.
     pub async fn beat_light(&self, instance: &Instance) -> Result<(), ClientError> {
-        self.send(&Call::beat_light(&self.context, instance)?).await.map(drop)
+        self.send(&self.api().heartbeat(instance)?).await.map(drop)
     }
 
     /// Sends the full heartbeat, which registers an unknown instance.
     pub async fn beat_full(&self, instance: &Instance) -> Result<(), ClientError> {
-        self.send(&Call::beat_full(&self.context, instance)?).await.map(drop)
+        self.send(&self.api().scoped(Call::beat_full(self.context(), instance)?)?).await.map(drop)
     }
 
     /// The instances of a service on this node.
@@ -157,26 +185,42 @@ impl NacosClient {
     /// # Errors
     /// Like [`Connection::send`], and when the answer cannot be parsed.
     pub fn list<'a>(&'a self, service: &'a str) -> Exchange<'a, Listing> {
-        Box::pin(async move { self.read(&Call::list(&self.context, service, Expect::Any)?).await })
+        Box::pin(
+            async move { self.read_by(&self.api().list(service, Expect::Any)?, |body| self.api().listing(body)).await },
+        )
     }
 
     /// Health of a service's instances on this node. Real Nacos fails when the node does not know the service. Servers
     /// without `instance/statuses` are asked for the list of all instances instead.
     pub async fn statuses(&self, service: &str) -> Result<Statuses, ClientError> {
+        let api = self.api();
         if !self.lacks_statuses.load(Ordering::Relaxed) {
-            match self.read(&Call::statuses(&self.context, service)?).await {
-                Err(ClientError::Refused { status: 404, .. }) => self.lacks_statuses.store(true, Ordering::Relaxed),
+            let namespace = if api.namespace.is_empty() { String::new() } else { format!("{}##", api.namespace) };
+            let key = format!("{namespace}{GROUP}@@{service}");
+            match self.read(&Call::get(&api.context, "/v1/ns/instance/statuses", &[("key", &key)])?).await {
+                Err(ClientError::Refused { status: 404 | 410, .. }) => {
+                    self.lacks_statuses.store(true, Ordering::Relaxed);
+                }
                 answer => return answer,
             }
         }
         let query = [("serviceName", service), ("healthyOnly", "false")];
-        let listing: Listing = self.read(&Call::get(&self.context, "/v1/ns/instance/list", &query)?).await?;
+        let listing: Listing =
+            self.read(&api.scoped(Call::get(&api.context, "/v1/ns/instance/list", &query)?)?).await?;
         let status = |it: &ListedHost| format!("{}:{}_{}", it.ip, it.port, it.healthy);
         Ok(Statuses { ips: listing.hosts.iter().map(status).collect() })
     }
 
-    /// Metrics of this node.
+    /// Metrics of this node. They are optional, so a 403 does not end the run.
     pub async fn metrics(&self) -> Result<Metrics, ClientError> {
-        self.read(&Call::metrics(&self.context)?).await
+        self.read(&Call { expect: Expect::Answer, ..Call::metrics(self.context())? }).await
+    }
+
+    /// The content of a configuration on this node.
+    ///
+    /// # Errors
+    /// Like [`Connection::send`], also when the configuration does not exist.
+    pub async fn config(&self, data_id: &str) -> Result<Option<String>, ClientError> {
+        Ok(self.api().content(&self.send(&self.api().read(data_id)?).await?.body))
     }
 }

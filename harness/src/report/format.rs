@@ -1,5 +1,6 @@
 //! Formats numbers and foreign text for human readers.
 
+pub(super) use crate::client::text::visible;
 use crate::results::Host;
 
 /// Placeholder for a missing figure.
@@ -157,21 +158,6 @@ pub(super) fn cut(text: &str, limit: usize) -> String {
             format!("{}… ({} more characters)", text.get(..at).unwrap_or_default(), count(missing as u64))
         }
     }
-}
-
-/// Replaces control characters by visible signs (`␀`, `␛`), and characters that reorder or hide text by U+FFFD. Line
-/// breaks and tabs stay.
-pub(super) fn visible(text: &str) -> String {
-    text.chars()
-        .map(|c| match c {
-            '\n' | '\t' => c,
-            '\u{0}'..='\u{1f}' => char::from_u32(0x2400 + c as u32).unwrap_or('\u{fffd}'),
-            '\u{7f}' => '\u{2421}',
-            '\u{80}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => '\u{fffd}',
-            '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}' => '\u{fffd}',
-            _ => c,
-        })
-        .collect()
 }
 
 /// Escapes text for HTML, SVG and XML. Control characters are illegal in XML even when escaped, so visible signs replace

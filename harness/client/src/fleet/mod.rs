@@ -489,10 +489,7 @@ impl Outcome {
             (200, Kind::Beat) if has(r#""code":20404"#) => Self::Unknown,
             // A node that does not know the service shows none of its instances.
             (200 | 404, Kind::Look) => Self::Shown { healthy: count(healthy), unhealthy: count(unhealthy) },
-            _ => Self::Failed(format!(
-                "{status}: {}",
-                String::from_utf8_lossy(body).chars().take(200).collect::<String>()
-            )),
+            _ => Self::Failed(format!("{status}: {}", crate::text::excerpt(&String::from_utf8_lossy(body)))),
         }
     }
 }
