@@ -1,6 +1,13 @@
 //! Every subcommand and flag. Each subcommand has one function in a file of its own.
 
+/// Prints a line that may hold the text of a server or a file.
+macro_rules! say {
+    ($($argument:tt)*) => { println!("{}", $crate::client::text::visible(&format!($($argument)*))) };
+}
+
+mod access_args;
 mod bench;
+mod clean;
 mod compare;
 mod conform;
 mod doctor;
@@ -24,6 +31,8 @@ use tandem_cli::Parsed;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
+use crate::client::text::visible;
+use crate::cluster::secrets;
 use crate::{guard, network};
 
 pub use launch_args::LaunchArgs;
@@ -35,11 +44,12 @@ const EXAMPLES: &str = "\
 Examples:
   tandem compare                          Tandem beside real Nacos, with a report
   tandem bench latency 3xtandem 3xnacos   one measurement
-  tandem conform http://127.0.0.1:8848    API compatibility of a server without data of value
+  tandem bench push URL --user me         a running cluster; the password is in NACOS_PASSWORD
+  tandem conform http://127.0.0.1:8848    API compatibility of a running server
   tandem fault kill-and-restart 3xtandem  a fault under load
 
 Targets: [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into
-one cluster; or a running cluster, http://HOST:PORT[/CONTEXT],...
+one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT],...
 
 Exit codes: 0 passed, 1 a check failed, 2 could not run.";
 
@@ -64,6 +74,8 @@ enum Command {
     Conform(conform::Conform),
     /// Break clusters the same way under load, and check what each of them guarantees
     Fault(fault::FaultArgs),
+    /// Remove what a killed run left at a running cluster
+    Clean(clean::CleanArgs),
     /// Judge the recorded histories of a run again
     Judge(judge::JudgeArgs),
     /// Render a recorded run again; with a baseline, list what changed
@@ -91,7 +103,9 @@ impl Command {
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     end_with_the_reader();
-    let line = released::translate(std::env::args_os());
+    let (words, users) = secrets::take_out(std::env::args_os());
+    access_args::URL_USERS.get_or_init(|| users);
+    let line = released::translate(words);
     if let Some(hint) = &line.hint {
         eprintln!("tandem: note: {hint}");
     }
@@ -119,7 +133,7 @@ pub fn main() -> ExitCode {
 /// # Errors
 /// When the program would reject the command line.
 pub fn validate(line: impl IntoIterator<Item = OsString>) -> anyhow::Result<()> {
-    match tandem_cli::parse::<Cli>(released::translate(line).words) {
+    match tandem_cli::parse::<Cli>(released::translate(secrets::take_out(line).0).words) {
         Ok(Parsed::Run(Cli { command: Command::Fault(args) })) => args.chosen().map(drop),
         Err(error) if error.use_stderr() => Err(anyhow::Error::msg(tandem_cli::sentence(&error))),
         _ => Ok(()),
@@ -156,6 +170,7 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Bench(bench) => bench::run(bench).await,
         Command::Conform(args) => conform::run(args).await,
         Command::Fault(args) => fault::run(args).await,
+        Command::Clean(args) => clean::run(args).await,
         Command::Judge(args) => judge::run(&args),
         Command::Report(args) => report::run(&args),
         Command::Record(args) => record::run(args).await,
@@ -166,7 +181,7 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
 
 fn exit_code(result: anyhow::Result<ExitCode>) -> ExitCode {
     result.unwrap_or_else(|error| {
-        eprintln!("tandem: {error:#}");
+        eprintln!("tandem: {}", visible(&format!("{error:#}")));
         ExitCode::from(COULD_NOT_RUN)
     })
 }

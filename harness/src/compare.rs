@@ -19,12 +19,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail, ensure};
 use futures::future::join_all;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::client::NacosClient;
+use crate::cluster::guest::sweep_runs;
 use crate::cluster::{Cluster, Progress, TargetSpec};
 use crate::experiment::expiry::{Seen, verdicts};
 use crate::experiment::fixture::Fixture;
@@ -69,17 +70,25 @@ pub enum Ending {
 /// Runs the plan. Cancelling `stop` ends it in good order.
 ///
 /// # Errors
-/// When no target could be started, when one could not and all are required, or when the results cannot be written.
+/// When no target could be started, when one could not and all are required, when a server forbids a request, or when
+/// the results cannot be written.
 pub async fn run(
     plan: &Plan,
     parts: &Parts,
     stop: &CancellationToken,
     progress: &dyn Progress,
 ) -> Result<(Results, Ending)> {
-    let (began, record) = (Instant::now(), Record::begin(&plan.id, &plan.profile.name, plan.seed));
-    let mut run = Runner { plan, parts, stop, progress, began, record, clusters: Vec::new(), health: Vec::new() };
+    let record = Record::begin_settled(&plan.id, &plan.profile.name, plan.seed).await;
+    let began = Instant::now();
+    // A 403 also stops the stages.
+    let (stages_stop, clusters, health) = (&stop.child_token(), Vec::new(), Vec::new());
+    let mut run = Runner { plan, parts, stop: stages_stop, progress, began, record, clusters, health, denial: None };
     let mut outcome = run.stages().await;
     run.give_back().await;
+    if let Some(denial) = run.denial.take() {
+        run.record.skip("the rest of the run", &denial);
+        outcome = Err(anyhow!(denial));
+    }
     if outcome.is_ok() && !plan.scenarios.is_empty() {
         outcome = scenarios::play(plan, parts, &mut run.record, stop, progress, |_| {}).await.map(drop);
     }
@@ -107,6 +116,8 @@ struct Runner<'a> {
     clusters: Vec<Running>,
     /// The times of changes of health at each target so far.
     health: Vec<Seen>,
+    /// The first request that a server forbade, in words.
+    denial: Option<String>,
 }
 
 impl Runner<'_> {
@@ -222,6 +233,11 @@ impl Runner<'_> {
         for row in startup::observe(&cluster) {
             self.record.rows.add(&cluster.target, round, row);
         }
+        let (denied, stop) = (cluster.access().denied(), self.stop.clone());
+        tokio::spawn(async move {
+            stop.run_until_cancelled(denied.cancelled()).await;
+            stop.cancel();
+        });
         let clients = cluster.nodes.iter().map(|it| Arc::new(it.client())).collect();
         self.clusters.push(Running { cluster, clients, fixture: None, resident: None });
     }
@@ -318,18 +334,30 @@ impl Runner<'_> {
         self.record.save(&self.plan.out)
     }
 
+    /// Removes all that has the name of this run: empty services, and whatever an interrupted experiment left.
+    async fn sweep(&self, cluster: &Cluster) -> Result<()> {
+        self.progress.status(&format!("removing the data of this run from {}", cluster.target));
+        let (namespace, tag) = (&cluster.access().api().namespace, format!("t{}-", self.record.stamp()));
+        let swept = sweep_runs(&cluster.nodes, namespace, |name| name.starts_with(&tag)).await?;
+        ensure!(swept.left.is_empty(), "{} services or configurations named {tag}… remain", swept.left.len());
+        Ok(())
+    }
+
     /// Removes what was placed where the servers live on, and stops what was started.
     async fn give_back(&mut self) {
         for running in std::mem::take(&mut self.clusters) {
             let target = running.cluster.target.clone();
+            self.denial = self.denial.take().or(running.cluster.access().denial().map(str::to_owned));
             // Nodes that die now need no cleaning.
             if let Some(fixture) = running.fixture.as_ref().filter(|_| outlives_the_run(&running.cluster)) {
                 let session = self.session(&running, 0, "f", Instant::now());
-                let removed = bulk::deregister(&session, &fixture.instances).await;
-                drop(session);
-                if !removed.is_ok_and(|it| it.failed == 0) {
-                    self.record.skip(&format!("clean-up of {target}"), "instances of the fixture were left behind");
-                }
+                // What remains is found below.
+                let _ = bulk::deregister(&session, &fixture.instances).await;
+            }
+            if outlives_the_run(&running.cluster)
+                && let Err(error) = self.sweep(&running.cluster).await
+            {
+                self.record.skip(&format!("clean-up of {target}"), &format!("{error:#}; tandem clean tries again"));
             }
             let logs = self.record.went_wrong(&target).then(|| self.plan.out.join("logs"));
             if let Err(error) = self.parts.shut_down(running.cluster, logs.as_deref()).await {

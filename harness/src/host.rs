@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use crate::results::{Host, MachineLoad};
 
@@ -21,6 +22,28 @@ pub fn describe() -> Host {
         kernel: std::fs::read_to_string("/proc/sys/kernel/osrelease")
             .map_or_else(|_| "unknown".to_owned(), |it| it.trim().to_owned()),
     }
+}
+
+/// A machine is busy when more than this share of its CPU time is in use.
+pub const BUSY_SHARE_MAX: f64 = 0.25;
+
+/// Length of a look at the machine, and the most looks before a run.
+const LOOK: Duration = Duration::from_millis(250);
+const LOOKS_MAX: usize = 8;
+
+/// Waits a moment for the machine to be idle: the processes of a build or of the last run may still end. Returns the
+/// share of its CPU time that is in use then.
+pub async fn settle() -> Option<f64> {
+    let mut share = None;
+    for _ in 0..LOOKS_MAX {
+        let before = Ticks::read()?;
+        tokio::time::sleep(LOOK).await;
+        share = Some(Ticks::read()?.shares_since(before).0);
+        if share <= Some(BUSY_SHARE_MAX) {
+            break;
+        }
+    }
+    share
 }
 
 /// Watches the whole machine from its creation on.
@@ -44,6 +67,7 @@ impl LoadWatch {
         };
         MachineLoad {
             load_average_before: self.load_average_before,
+            cpu_busy_share_before: None,
             load_average_after: load_average(),
             cpu_busy_share: busy,
             cpu_steal_share: steal,

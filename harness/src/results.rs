@@ -107,6 +107,10 @@ pub struct Host {
 pub struct MachineLoad {
     /// One-minute load average when the run began.
     pub load_average_before: f64,
+    /// Share of all processor time that was in use just before the run, 0 to 1. Unlike the load average, it does not
+    /// remember the harness' own build.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu_busy_share_before: Option<f64>,
     /// One-minute load average when it ended.
     pub load_average_after: f64,
     /// Share of all processor time used by the whole machine during the run, 0 to 1.
@@ -132,6 +136,12 @@ pub struct Target {
     pub rss_bytes: Vec<u64>,
     /// Processor seconds each node used from its start until it was ready.
     pub cpu_seconds: Vec<f64>,
+    /// Protocol of the clients: `HTTP v1`, `HTTP v2`, `HTTP v3` or `gRPC`. Empty in old results, which used HTTP v1.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub protocol: String,
+    /// Whether the clients logged in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub authenticated: bool,
 }
 
 impl Target {
@@ -535,6 +545,9 @@ pub struct Measurement {
     /// Anything the reader must know, e.g. that the generator fell behind.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// Load only: the target had not reached a steady rate, so the row has no ratio.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_warm: bool,
 }
 
 /// One round's share of a measurement.
@@ -682,10 +695,13 @@ pub struct Ratio {
     pub denominator: String,
     /// The ratio.
     pub value: f64,
-    /// Lower end of the 95 % bootstrap interval.
+    /// Lower end of the 95 % bootstrap interval, or of the range.
     pub low: f64,
-    /// Upper end of the 95 % bootstrap interval.
+    /// Upper end of the 95 % bootstrap interval, or of the range.
     pub high: f64,
+    /// Whether the ends are the extreme ratios of single rounds: a confidence interval needs five rounds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_range: bool,
 }
 
 /// Something asked for and not done.

@@ -25,6 +25,9 @@ const ENCODED_BYTES_MAX: usize = 4 << 20;
 /// Fewest rounds on either side that a ratio is computed from: with fewer there is nothing to resample.
 pub const RATIO_ROUNDS_MIN: usize = 3;
 
+/// Fewest rounds for a confidence interval. Resampling fewer claims a certainty that they do not have.
+const CONFIDENCE_ROUNDS_MIN: usize = 5;
+
 /// Fewest values on either side for a ratio of 99th percentiles; below that it is the ratio of two single values.
 pub const RATIO_P99_SAMPLES_MIN: u64 = 100;
 
@@ -228,6 +231,7 @@ impl Distribution {
             rounds: self.rounds.iter().map(Round::stats).collect(),
             histogram: whole.encode(),
             notes: self.notes.clone(),
+            not_warm: false,
         })
     }
 }
@@ -267,16 +271,26 @@ impl Stat {
 pub struct Interval {
     /// The ratio of the two figures.
     pub value: f64,
-    /// Lower end of the 95 % interval.
+    /// Lower end of the interval.
     pub low: f64,
-    /// Upper end of the 95 % interval.
+    /// Upper end of the interval.
     pub high: f64,
 }
 
-/// Figure of `above` over figure of `below` with a 95 % percentile-bootstrap interval, or nothing when either side
-/// has fewer than [`RATIO_ROUNDS_MIN`] rounds with values, too few values for the figure, or a figure of zero below.
+/// Whether the [`ratio`] of two rows has a confidence interval, and not the range of their rounds.
+pub fn has_confidence(above: &Distribution, below: &Distribution) -> bool {
+    [above, below].iter().all(|it| it.rounds.iter().filter(|it| !it.is_empty()).count() >= CONFIDENCE_ROUNDS_MIN)
+}
+
+/// Figure of `above` over figure of `below`, or nothing when either side has fewer than [`RATIO_ROUNDS_MIN`] rounds with
+/// values, too few values for the figure, or a figure of zero below. The interval is a 95 % percentile bootstrap
+/// [with enough rounds](has_confidence), and otherwise reaches from the lowest to the highest ratio of any two rounds.
 pub fn ratio(above: &Distribution, below: &Distribution, stat: Stat, seed: u64) -> Option<Interval> {
     let (numerator, denominator) = (sampled(above, stat)?, sampled(below, stat)?);
+    if !has_confidence(above, below) {
+        let ([upper, lowest, highest], [lower, least, most]) = (spread(&numerator, stat), spread(&denominator, stat));
+        return (least > 0.0).then(|| Interval { value: upper / lower, low: lowest / most, high: highest / least });
+    }
     let mut random = StdRng::seed_from_u64(seed);
     let mut draws: Vec<f64> = Vec::with_capacity(BOOTSTRAP_DRAWS);
     let mut pool = Vec::new();
@@ -296,6 +310,13 @@ pub fn ratio(above: &Distribution, below: &Distribution, stat: Stat, seed: u64) 
     draws.sort_unstable_by(f64::total_cmp);
     let at = |q: f64| draws.get(((draws.len() - 1) as f64 * q).round() as usize).copied().unwrap_or(value);
     Some(Interval { value, low: at(0.025).min(value), high: at(0.975).max(value) })
+}
+
+/// The figure of all rounds together, and the lowest and the highest figure of a round.
+fn spread(rounds: &[Vec<f64>], stat: Stat) -> [f64; 3] {
+    let whole = stat.of(&mut rounds.concat());
+    let figures = rounds.iter().map(|it| stat.of(&mut it.clone()));
+    figures.fold([whole; 3], |[whole, low, high], it| [whole, low.min(it), high.max(it)])
 }
 
 /// The rounds a figure may be resampled from, or nothing when there are too few.
@@ -392,7 +413,7 @@ mod tests {
 
     #[test]
     fn a_ratio_of_known_distributions_lies_in_a_sensible_interval() {
-        let (above, below) = (even(1000, 1200, 4), even(100, 120, 4));
+        let (above, below) = (even(1000, 1200, 5), even(100, 120, 5));
         let found = ratio(&above, &below, Stat::P50, 7).unwrap();
         assert!((found.value - 10.0).abs() < 0.2, "{found:?}");
         assert!(found.low <= found.value && found.value <= found.high);
@@ -416,6 +437,15 @@ mod tests {
         let narrow = ratio(&even(100, 200, 4), &steady, Stat::Mean, 1).unwrap();
         let wide = ratio(&split, &steady, Stat::Mean, 1).unwrap();
         assert!(width(wide) > 3.0 * width(narrow), "{wide:?} {narrow:?}");
+    }
+
+    #[test]
+    fn three_rounds_give_their_range() {
+        let of =
+            |values: [f64; 3]| Distribution { rounds: values.map(|it| Round::of([it])).into(), ..Default::default() };
+        let (above, below) = (of([1.0, 1.5, 2.0]), of([0.25, 0.5, 1.0]));
+        assert!(!has_confidence(&above, &below));
+        assert_eq!(ratio(&above, &below, Stat::P50, 1), Some(Interval { value: 3.0, low: 1.0, high: 8.0 }));
     }
 
     #[test]

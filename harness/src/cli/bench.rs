@@ -37,7 +37,7 @@ pub(super) enum Bench {
     Expiry(expiry::ExpiryArgs),
     /// Time until all nodes hold the same after random operations, and whether they stay equal
     Agreement(agreement::AgreementArgs),
-    /// Time until listeners at every node have a published configuration, in clusters with a MariaDB
+    /// Time until listeners at every node have a published configuration
     Config(config::ConfigArgs),
 }
 

@@ -2,6 +2,7 @@
 
 mod clients;
 mod grpc;
+pub(super) mod guest;
 mod hostile;
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 
+use self::guest::AtUsed;
 use super::LaunchArgs;
 use super::measure::run_id;
 use super::random;
@@ -34,6 +36,9 @@ use crate::spelling;
 ///
 /// Exits with 1 when an answer differs and the difference is not listed as intended. Real Nacos of another version than
 /// `--as` is shown beside the other targets to reveal changes between versions; it does not affect the exit code.
+///
+/// A running server gets its switches back, and the data of the cases is removed. If it holds other data, it gets only the
+/// cases that concern their own services and configurations.
 #[derive(Debug, Args)]
 pub(super) struct Conform {
     /// Servers to judge, without a count. For example tandem, nacos@1.3.0, http://host:8848
@@ -76,6 +81,10 @@ pub(super) struct Conform {
     /// build on each other
     #[arg(long = "case", value_name = "ID", value_delimiter = ',', conflicts_with_all = ["areas", "clients"])]
     cases: Vec<String>,
+    /// Send every case to a running server that holds data. Cases then overwrite data of the same names, change
+    /// switches for minutes, and may copy configurations into the report
+    #[arg(long)]
+    all_cases: bool,
     /// Print every case that did not pass
     #[arg(long, short)]
     verbose: bool,
@@ -128,6 +137,18 @@ impl Conform {
 }
 
 pub(super) async fn run(args: Conform) -> Result<ExitCode> {
+    let is_special = args.areas.iter().any(|it| it == GRPC || it == hostile::AREA);
+    let at_used = match () {
+        // The official clients use names of their own and change no switch.
+        () if args.all_cases || !args.clients.is_empty() => AtUsed::All,
+        () if is_special || args.random.random.is_some() => AtUsed::Nothing,
+        () => AtUsed::Confined,
+    };
+    let (targets, compat, options) = (args.targets.clone(), args.compat()?, args.launch.options());
+    guest::guarded((&targets, &compat, &options), at_used, async |withheld| judge(args, withheld).await).await
+}
+
+async fn judge(args: Conform, withheld: runner::Withheld) -> Result<ExitCode> {
     if !args.clients.is_empty() {
         return clients::run(&args, &args.clients).await;
     }
@@ -166,7 +187,7 @@ pub(super) async fn run(args: Conform) -> Result<ExitCode> {
     };
     let record = record();
     let mut verdicts = tokio::select! {
-        done = session.run() => done?,
+        done = session.run_without(withheld) => done?,
         signal = interrupted() => bail!("{signal}: stopped before the verdicts were in"),
     };
     if is_filtered {
@@ -249,7 +270,7 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
         }
     }
     if let Some(out) = args.out.as_ref().filter(|_| !args.json) {
-        println!("results and report: {}", out.display());
+        say!("results and report: {}", out.display());
     }
     if let Some(reason) = nothing_judged(verdicts) {
         bail!("nothing was judged: {reason}");
@@ -258,7 +279,8 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
     if let Some(case) = differs.filter(|_| !args.json && args.clients.is_empty() && args.topology == Shape::Standalone)
     {
         let id = case.id.split('@').next().unwrap_or_default();
-        println!("repeat the first difference: tandem conform {} --case {id}", case.target);
+        let flags = if args.recordings_only { " --recordings-only" } else { "" };
+        say!("repeat the first difference: tandem conform {} --case {id}{flags}", case.target);
     }
     Ok(ExitCode::from(u8::from(differs.is_some())))
 }
@@ -341,39 +363,39 @@ fn subjects(targets: &[TargetSpec]) -> Result<Vec<Kind>> {
 }
 
 fn print(verdicts: &Verdicts, verbose: bool) {
-    println!("compared with {}", verdicts.conformance.reference);
+    say!("compared with {}", verdicts.conformance.reference);
     for (target, areas) in &verdicts.conformance.summary {
         let is_informative = verdicts.conformance.informative.contains(target);
-        println!("{target}{}", if is_informative { " (another version: shown, not held to anything)" } else { "" });
+        say!("{target}{}", if is_informative { " (another version: shown, not held to anything)" } else { "" });
         areas.iter().for_each(|(area, counts)| line(area, counts));
-        println!("{}", summary(target, &verdicts.conformance));
+        say!("{}", summary(target, &verdicts.conformance));
         let holes = hole::told(target, &verdicts.conformance.cases);
-        holes.iter().for_each(|it| println!("  known security holes: {it}"));
+        holes.iter().for_each(|it| say!("  known security holes: {it}"));
         let Some(levels) = report::levels_of(target, &verdicts.conformance) else { continue };
-        levels.text().iter().for_each(|it| println!("  {it}"));
-        levels.reasons.iter().take(REASONS_MAX).for_each(|it| println!("    {}", it.text()));
+        levels.text().iter().for_each(|it| say!("  {it}"));
+        levels.reasons.iter().take(REASONS_MAX).for_each(|it| say!("    {}", it.text()));
     }
-    report::clients_text(&verdicts.clients).iter().for_each(|it| println!("{it}"));
+    report::clients_text(&verdicts.clients).iter().for_each(|it| say!("{it}"));
     for case in &verdicts.conformance.cases {
         if verbose && case.outcome != Outcome::Pass {
-            println!("{:?} {} {} {}: {}", case.outcome, case.target, case.id, case.request, case.reason);
+            say!("{:?} {} {} {}: {}", case.outcome, case.target, case.id, case.request, case.reason);
         }
     }
     for skipped in &verdicts.skipped {
-        println!("skipped: {}: {}", skipped.what, skipped.reason);
+        say!("skipped: {}: {}", skipped.what, skipped.reason);
     }
 }
 
 /// Prints the request and both responses of each case.
 fn print_answers(conformance: &Conformance) {
     for case in &conformance.cases {
-        println!("\n{} {}", case.id, case.request);
+        say!("\n{} {}", case.id, case.request);
         // The expectation of the reference itself is its recording.
         let reference = if case.target == conformance.reference { "recorded" } else { conformance.reference.as_str() };
         for (who, answer) in [(reference, &case.expected), (case.target.as_str(), &case.observed)] {
             match answer {
-                Some(answer) => println!("  {who}: {} {}", answer.status, answer.body),
-                None => println!("  {who}: no response"),
+                Some(answer) => say!("  {who}: {} {}", answer.status, answer.body),
+                None => say!("  {who}: no response"),
             }
         }
     }
@@ -382,7 +404,7 @@ fn print_answers(conformance: &Conformance) {
 fn line(area: &str, counts: &Counts) {
     let judged = counts.pass + counts.kept + counts.fail + counts.error;
     let (pass, kept, skip) = (counts.pass, counts.kept, counts.skip);
-    println!("  {area:<22} {pass:>5} of {judged:>5}, {kept} kept, {skip} skipped");
+    say!("  {area:<22} {pass:>5} of {judged:>5}, {kept} kept, {skip} skipped");
 }
 
 /// `  1,190 of 1,213 recorded requests; 21 of 23 field cases; …; 23 kept differences, 0 unexplained`.

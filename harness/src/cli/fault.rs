@@ -7,8 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 
+use super::access_args::ProtocolName;
 use super::measure::{self, RunArgs, default_targets};
 use super::time::duration;
+use crate::cluster::spec::Kind;
 use crate::cluster::{Network, TargetSpec, check_versions};
 use crate::compare::scenarios::{self, Done};
 use crate::compat;
@@ -23,7 +25,8 @@ use crate::spelling;
 ///
 /// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
 /// target with a Tandem node does not hold what a scenario demands, or could not be judged. Targets of official nodes
-/// alone are shown beside it. Exits with 2 when nothing could be run here.
+/// alone are shown beside it. Exits with 2 when nothing could be run here. Clients speak gRPC by default only beside real
+/// Nacos 2.x or 3.x.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
     /// Scenarios and targets in any order. For example kill-and-restart mine.toml 3xtandem 2xnacos+tandem
@@ -145,7 +148,17 @@ async fn measured(
     targets: Vec<TargetSpec>,
     network: Network,
 ) -> Result<ExitCode> {
+    let asked = args.run.protocol;
+    ensure!(matches!(asked, None | Some(ProtocolName::Grpc | ProtocolName::V1)), "scenarios speak gRPC or HTTP v1");
+    // The bounds in the scenario files are those of HTTP clients, so Tandem alone keeps that protocol.
+    let has_nacos = targets.iter().flat_map(TargetSpec::node_kinds).any(|it| matches!(it, Kind::Nacos(_)));
     let mut begun = measure::begin(targets, args.run, Profile::none("fault"))?;
+    let access = &begun.parts.options.access;
+    ensure!(
+        access.namespace.is_none() && access.rate_max.is_none(),
+        "scenarios take neither --namespace nor --max-rate"
+    );
+    begun.choose_protocol(asked, has_nacos).await?;
     begun.parts.options.network = network;
     begun.plan.one_by_one = args.one_by_one;
     begun.plan.scenarios = scenarios;

@@ -63,29 +63,29 @@ fn histories(of: &Path) -> Result<Vec<PathBuf>> {
 
 fn say(judgement: &Judgement) {
     let header = &judgement.header;
-    println!("{} at {} (seed {}): {}", header.scenario, header.target, header.seed, word(judgement.verdict));
-    judgement.unready.iter().for_each(|it| println!("  unknown: {it}"));
+    say!("{} at {} (seed {}): {}", header.scenario, header.target, header.seed, word(judgement.verdict));
+    judgement.unready.iter().for_each(|it| say!("  unknown: {it}"));
     for finding in &judgement.findings {
         say_check(finding);
     }
     if let Some(us) = judgement.recovery_us() {
-        println!("  all nodes agreed {:.3} s after the heal", us as f64 / 1e6);
+        say!("  all nodes agreed {:.3} s after the heal", us as f64 / 1e6);
     }
     if let Some(us) = judgement.unrecovered_us() {
-        println!("  no agreement within {:.0} s of the heal", us as f64 / 1e6);
+        say!("  no agreement within {:.0} s of the heal", us as f64 / 1e6);
     }
 }
 
 fn say_check(finding: &Finding) {
     let demanded = if finding.is_demanded { "" } else { " (not demanded)" };
-    println!("  {}: {}{demanded}", finding.check.name(), word(finding.verdict));
+    say!("  {}: {}{demanded}", finding.check.name(), word(finding.verdict));
     if finding.verdict == Verdict::Fail {
-        println!("    {}", finding.says().unwrap_or_default());
+        say!("    {}", finding.says().unwrap_or_default());
         for it in finding.violations.first().into_iter().flat_map(|it| &it.evidence) {
-            println!("      line {}, {:.3} s: {}", it.line, it.at as f64 / 1e6, it.what);
+            say!("      line {}, {:.3} s: {}", it.line, it.at as f64 / 1e6, it.what);
         }
     }
-    finding.unknown.iter().for_each(|it| println!("    unknown: {it}"));
+    finding.unknown.iter().for_each(|it| say!("    unknown: {it}"));
 }
 
 fn word(verdict: Verdict) -> &'static str {

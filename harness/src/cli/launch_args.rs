@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::time::duration;
+use crate::cluster::access::{AUTHENTICATION_PROPERTY, AccessOptions};
 use crate::cluster::options::READY_TIMEOUT;
 use crate::cluster::{LaunchOptions, Mode, ReferenceChoice, stderr_progress};
 
@@ -61,6 +62,15 @@ pub enum SingleMode {
 }
 
 impl LaunchArgs {
+    /// Like [`Self::options`], for clients that log in where `--auth` or a property turns authentication on.
+    pub(super) fn options_with(&self, auth: bool, access: AccessOptions) -> LaunchOptions {
+        let mut options = LaunchOptions { access, ..self.options() };
+        if auth || options.properties.get(AUTHENTICATION_PROPERTY).is_some_and(|it| it.trim() == "true") {
+            options.authenticate();
+        }
+        options
+    }
+
     /// The options these flags stand for, with progress on standard error.
     pub fn options(&self) -> LaunchOptions {
         LaunchOptions {

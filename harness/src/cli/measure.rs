@@ -5,14 +5,18 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 use time::OffsetDateTime;
 use time::macros::format_description;
 use tokio_util::sync::CancellationToken;
 
+use super::access_args::{AccessArgs, ProtocolName};
 use super::{COULD_NOT_RUN, LaunchArgs};
-use crate::cluster::{Progress, TargetSpec, check_versions, interrupted};
+use crate::client::Protocol;
+use crate::client::text::visible;
+use crate::cluster::spec::Kind;
+use crate::cluster::{Progress, TargetSpec, check_versions, interrupted, remote};
 use crate::compare::{self, Ending, Parts, Plan};
 use crate::compat;
 use crate::doctor::is_reference_required;
@@ -54,8 +58,16 @@ pub(super) struct RunArgs {
     /// Print results.json on standard output
     #[arg(long)]
     json: bool,
+    /// Protocol of the clients [default: grpc where every target serves it, else v1]
+    #[arg(long, value_enum)]
+    pub(super) protocol: Option<ProtocolName>,
+    /// Start the servers with authentication; the user is nacos, with the password nacos
+    #[arg(long)]
+    auth: bool,
     #[command(flatten)]
     pub(super) launch: LaunchArgs,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 /// Number of samples of a latency.
@@ -116,7 +128,9 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
         names => Scenario::named(&Scenario::all(&compat.join("cases/faults"))?, names)?,
     };
     let stop = CancellationToken::new();
-    let mut options = args.launch.options();
+    let has_own = targets.iter().any(|it| it.urls().is_none());
+    ensure!(!args.auth || has_own, "--auth is for servers that the harness starts; --user is for a running cluster");
+    let mut options = args.launch.options_with(args.auth, args.access.options(&targets)?);
     let progress = options.progress.clone();
     let (told, cancel) = (progress.clone(), stop.clone());
     tokio::spawn(async move {
@@ -145,12 +159,39 @@ pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun
         // Checked first: an unknown version must not end the run halfway.
         check_versions(target, &args.run.launch.options()).await?;
     }
+    let asked = args.run.protocol;
     let mut begun = begin(args.targets, args.run, profile)?;
     begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);
+    let Profile { uniform, mixed, scenarios, .. } = &begun.plan.profile;
+    let is_portable = scenarios.is_empty() && uniform.iter().chain(mixed).all(|it| it.experiment.is_portable());
+    begun.parts.options.access.is_guest = is_portable;
+    begun.choose_protocol(asked, is_portable).await?;
     Ok(begun)
 }
 
 impl Begun {
+    /// Sets the protocol that the user asked for. Without one, it is gRPC if `prefers_grpc` and every target serves it:
+    /// all targets of a run get the same requests.
+    pub(super) async fn choose_protocol(&mut self, asked: Option<ProtocolName>, prefers_grpc: bool) -> Result<()> {
+        let mut protocol = asked.map_or(if prefers_grpc { Protocol::Grpc } else { Protocol::V1 }, Protocol::from);
+        for target in &self.plan.targets {
+            if protocol != Protocol::Grpc || remote::serves_grpc(target, &self.parts.options).await {
+                continue;
+            }
+            let is_old =
+                |kind: &Kind| matches!(kind, Kind::Nacos(it) if it.as_ref().is_none_or(|it| it.starts_with("1.")));
+            ensure!(
+                asked.is_none() || !target.node_kinds().any(is_old),
+                "{target} has Nacos 1.x, which serves no gRPC"
+            );
+            if asked.is_none() {
+                protocol = Protocol::V1;
+            }
+        }
+        self.parts.options.access.protocol = protocol;
+        Ok(())
+    }
+
     /// Runs the plan, and prints the results. `held` is the command's own verdict on them.
     pub(super) async fn run(self, held: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
         // Builds and downloads do not count against the time budget of the run.
@@ -166,7 +207,7 @@ impl Begun {
     /// Prints a text, unless standard output is for JSON.
     pub(super) fn say(&self, text: impl FnOnce() -> String) {
         if !matches!(self.output, Output::Json(_)) {
-            println!("{}", text());
+            say!("{}", text());
         }
     }
 
@@ -230,5 +271,5 @@ fn summary(results: &Results) -> String {
     }
     lines.extend(left_out.iter().map(|(reason, what)| format!("not measured, {reason}: {}", what.join(", "))));
     lines.push(format!("it took {:.0} s", results.run.duration_s));
-    lines.join("\n")
+    visible(&lines.join("\n"))
 }

@@ -92,7 +92,7 @@ pub(super) async fn run(args: &RandomArgs, operations: u64, context: Around<'_>)
         println!("{}", serde_json::to_string_pretty(&results.random)?);
     } else {
         results.random.iter().for_each(|it| print(it, context.out));
-        results.skipped.iter().for_each(|it| println!("skipped: {}: {}", it.what, it.reason));
+        results.skipped.iter().for_each(|it| say!("skipped: {}: {}", it.what, it.reason));
     }
     if results.random.is_empty() {
         bail!("nothing was judged: {}", record.reasons());
@@ -109,7 +109,7 @@ pub(super) async fn keep(file: &Path, compat: &Path, version: &str, launch: &Lau
         signal = interrupted() => bail!("{signal}: nothing was kept"),
     };
     reference.shutdown().await?;
-    println!("{} cases of {} kept", kept?, file.display());
+    say!("{} cases of {} kept", kept?, file.display());
     Ok(ExitCode::SUCCESS)
 }
 
@@ -120,24 +120,24 @@ async fn start(kind: &Kind, options: &LaunchOptions) -> Result<Cluster> {
 
 fn print(random: &Random, out: Option<&Path>) {
     for (number, difference) in random.differences.iter().enumerate() {
-        println!("difference {} (sequence {}): {}", number + 1, difference.sequence, difference.reason);
+        say!("difference {} (sequence {}): {}", number + 1, difference.sequence, difference.reason);
         for step in &difference.steps {
-            println!("    {step}");
+            say!("    {step}");
         }
         let body = |text: &str| report::one_line(text, BODY_CHARS);
-        println!("  {}: {} {}", random.reference, difference.expected.status, body(&difference.expected.body));
+        say!("  {}: {} {}", random.reference, difference.expected.status, body(&difference.expected.body));
         if let Some(observed) = &difference.observed {
-            println!("  {}: {} {}", random.target, observed.status, body(&observed.body));
+            say!("  {}: {} {}", random.target, observed.status, body(&observed.body));
         }
         if let Some(file) = &difference.case_file {
-            println!("  keep it: tandem conform --keep {file}");
+            say!("  keep it: tandem conform --keep {file}");
         }
     }
     for line in random.unrepeated.iter().map(|it| format!("seen once, not again: {it}")).chain(random.errors.clone()) {
-        println!("{line}");
+        say!("{line}");
     }
-    println!("{}", report::random_text(random));
+    say!("{}", report::random_text(random));
     if let Some(out) = out {
-        println!("results and report: {}", out.display());
+        say!("results and report: {}", out.display());
     }
 }

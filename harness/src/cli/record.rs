@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 
 use super::LaunchArgs;
+use super::conform::guest::{AtUsed, guarded};
 use crate::cluster::{TargetSpec, interrupted, launch};
 use crate::conformance::case::{CaseSet, SEQUENCES};
 use crate::conformance::record::{Recording, record};
@@ -30,6 +31,9 @@ pub(super) struct RecordArgs {
     /// Folder with the conformance cases, which also takes the recordings
     #[arg(long, value_name = "DIR", default_value = "compat")]
     compat: PathBuf,
+    /// Send the cases also to a running server that holds data
+    #[arg(long)]
+    all_cases: bool,
     #[command(flatten)]
     launch: LaunchArgs,
 }
@@ -48,10 +52,14 @@ pub(super) async fn run(args: RecordArgs) -> Result<ExitCode> {
         cluster.shutdown().await?;
         answers
     };
-    let answers = tokio::select! {
-        answers = work => answers?,
-        signal = interrupted() => bail!("{signal}: nothing was recorded"),
+    let work = async |_| {
+        tokio::select! {
+            answers = work => answers,
+            signal = interrupted() => bail!("{signal}: nothing was recorded"),
+        }
     };
+    let place = (std::slice::from_ref(&args.target), args.compat.as_path(), &args.launch.options());
+    let answers = guarded(place, if args.all_cases { AtUsed::All } else { AtUsed::Nothing }, work).await?;
     println!("{answers} responses of {} recorded in {}", args.target, out.display());
     Ok(ExitCode::SUCCESS)
 }

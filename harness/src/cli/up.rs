@@ -6,6 +6,7 @@ use anyhow::anyhow;
 use clap::Args;
 
 use super::{LaunchArgs, live};
+use crate::cluster::access::AccessOptions;
 use crate::cluster::{Cluster, LaunchOptions, Network, TargetSpec, interrupted, launch};
 use crate::nemesis::Clocks;
 use crate::network;
@@ -24,6 +25,9 @@ pub(super) struct Up {
     /// Give each node its own network namespace, which only the harness can reach
     #[arg(long)]
     pub(super) own_network: bool,
+    /// Start the servers with authentication; the user is nacos, with the password nacos
+    #[arg(long)]
+    auth: bool,
     #[command(flatten)]
     launch: LaunchArgs,
 }
@@ -40,7 +44,7 @@ pub(super) async fn run(args: Up) -> anyhow::Result<ExitCode> {
 /// Starts the cluster, prints its addresses, and shows its state until interrupted.
 async fn keep(args: Up, network: Network) -> anyhow::Result<ExitCode> {
     // The launch options own the progress line. They are dropped first, so that it does not disturb the view.
-    let options = LaunchOptions { network, ..args.launch.options() };
+    let options = LaunchOptions { network, ..args.launch.options_with(args.auth, AccessOptions::default()) };
     let launched = tokio::select! {
         launched = launch(&args.target, &options) => Some(launched),
         signal = interrupted() => {
@@ -70,6 +74,10 @@ fn print(cluster: &Cluster) {
     let addresses: Vec<String> = cluster.nodes.iter().map(|it| it.base_url()).collect();
     // A sync latency needs a second node.
     let measure = if addresses.len() > 1 { "latency" } else { "push" };
-    println!("measure it: tandem bench {measure} {}", addresses.join(","));
+    let command = format!("tandem bench {measure} {}", addresses.join(","));
+    match cluster.access().user() {
+        Some(user) => println!("measure it: NACOS_PASSWORD={user} {command} --user {user}"),
+        None => println!("measure it: {command}"),
+    }
     println!("Ctrl-C ends it");
 }

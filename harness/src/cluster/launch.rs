@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, anyhow, bail};
-use http::Uri;
-use tokio::net::TcpStream;
 
 use super::docker::{self, Container, Contents};
 use super::former::Source;
+use super::mariadb::MariaDb;
 use super::nacos::{self, Nacos};
 use super::options::{LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::Ports;
@@ -20,24 +19,18 @@ use super::rnacos::Rnacos;
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat};
 use super::spec::{Kind, TargetSpec};
 use super::tandem::Tandem;
-use super::{Cluster, Node, NodeKind, Slot, is_of_jraft};
+use super::{Cluster, Node, NodeKind, Slot, is_of_jraft, remote};
 use crate::guard::Guard;
 use crate::nemesis::{self, Clocks};
 use crate::network::{Endpoint, Fabric};
 use crate::recorder::{Recorder, Wire};
 
 /// Context path of everything this harness starts.
-const CONTEXT_PATH: &str = "/nacos";
+pub(super) const CONTEXT_PATH: &str = "/nacos";
 
 /// Address by which other members know a recorded node, and the address on which it listens.
 const KNOWN_IP: &str = "127.0.0.2";
 const LISTEN_IP: &str = "127.0.0.3";
-
-/// How long a running server may take to accept a connection.
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-
-/// Port of a URL that names none.
-const HTTP_PORT: u16 = 80;
 
 /// A kind of node that can be started on this machine.
 pub(super) enum Launcher {
@@ -50,10 +43,15 @@ pub(super) enum Launcher {
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
 /// [`LaunchOptions::keep_logs`] names a folder.
 pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
-    if let [group] = spec.groups.as_slice()
-        && let Kind::Url(urls) = &group.kind
-    {
-        return join_running(spec, urls, options).await;
+    if let Some(urls) = spec.urls() {
+        return remote::join(spec, urls, options).await;
+    }
+    if options.with_mariadb {
+        let mut options = LaunchOptions { with_mariadb: false, ..options.clone() };
+        let database = Box::pin(MariaDb::start_for(&mut options)).await?;
+        let mut cluster = Box::pin(launch(spec, &options)).await?;
+        cluster._database = Some(database);
+        return Ok(cluster);
     }
     let guard = Arc::new(Guard::start(options.guard_program.as_deref())?);
     let launchers = find_launchers(spec, options, &guard).await?;
@@ -75,40 +73,6 @@ pub async fn obtain(spec: &TargetSpec, options: &LaunchOptions) {
     if let Err(error) = find_launchers(spec, options, &Arc::new(guard)).await {
         tracing::debug!(%spec, error = format!("{error:#}"), "cannot be obtained");
     }
-}
-
-// === running servers ===
-
-async fn join_running(spec: &TargetSpec, urls: &[String], options: &LaunchOptions) -> anyhow::Result<Cluster> {
-    let nodes = urls.iter().map(|url| remote_node(url)).collect::<anyhow::Result<Vec<_>>>()?;
-    for node in &nodes {
-        let connected = tokio::time::timeout(CONNECT_LIMIT, TcpStream::connect(&node.address)).await;
-        connected
-            .map_err(anyhow::Error::from)
-            .and_then(|it| Ok(it?))
-            .with_context(|| format!("nothing answers at {}", node.address))?;
-    }
-    let mut cluster = Cluster::of_running(&spec.to_string(), nodes)?;
-    cluster.wait_ready(options.ready_timeout, options.progress.as_ref()).await?;
-    Ok(cluster)
-}
-
-/// A server that runs already.
-pub(crate) fn remote_node(url: &str) -> anyhow::Result<Node> {
-    let uri: Uri = url.parse().with_context(|| format!("{url:?} is no URL"))?;
-    let host = uri.host().with_context(|| format!("{url:?} names no host"))?;
-    let path = uri.path().trim_end_matches('/');
-    Ok(Node {
-        kind: NodeKind::Url,
-        version: "unknown".to_owned(),
-        launch: "already running".to_owned(),
-        artifact: url.to_owned(),
-        is_former: false,
-        address: format!("{host}:{}", uri.port_u16().unwrap_or(HTTP_PORT)),
-        context_path: if path.is_empty() { CONTEXT_PATH.to_owned() } else { path.to_owned() },
-        pid: None,
-        logs: None,
-    })
 }
 
 // === launchers ===
@@ -242,6 +206,7 @@ fn prepare(spec: &TargetSpec, options: &LaunchOptions, guard: Arc<Guard>) -> any
         }
     };
     let mut cluster = Cluster::of_running(&spec.to_string(), Vec::new())?;
+    cluster.access = options.access.of_started(CONTEXT_PATH);
     (cluster.dir, cluster._ports, cluster.guard, cluster.fabric) = (Some(dir), Some(ports), Some(guard), fabric);
     Ok(cluster)
 }
@@ -346,7 +311,8 @@ fn seats(cluster: &Cluster, launchers: &[Arc<Launcher>], options: &LaunchOptions
     for (index, (&port, launcher)) in ports.iter().zip(launchers).enumerate() {
         let home = home(dir, index);
         let (heap_mb, ip) = (options.heap_mb, ip_of(index));
-        let seat = Seat { index, ip, port, listen_ip, home, standalone, members: members.clone(), heap_mb };
+        let (members, access) = (members.clone(), cluster.access.clone());
+        let seat = Seat { index, ip, port, listen_ip, home, standalone, members, heap_mb, access };
         seat.write(launcher.base_properties(), options)?;
         seats.push(seat);
     }
@@ -469,6 +435,7 @@ impl Launcher {
             is_former: matches!(self, Self::Tandem(tandem) if tandem.is_former()),
             address: seat.address(),
             context_path: CONTEXT_PATH.to_owned(),
+            access: seat.access.clone(),
             pid: None,
             logs: Some(seat.logs()),
         }

@@ -4,9 +4,11 @@
 //! when it is shut down or dropped. If the harness is killed, its guard process does it.
 //!
 //! - [`spec`]: the grammar; [`options`]: launch options; [`launch()`]: starts a cluster from both
+//! - [`remote`]: clusters that run already; [`access`]: protocol and credentials; [`guest`]: finds and removes the
+//!   harness' data at a cluster that lives on; [`secrets`]: keeps passwords of a command line out of all output
 //! - `tandem`, `nacos`, `rnacos`, `docker`: one launcher each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
-//! - `seat`, `ports`, `process`, `ready`: shared by all launchers; `reconfigure`: changes to a node after its first
+//! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
 
 use std::collections::BTreeSet;
@@ -18,9 +20,11 @@ use anyhow::{Context, bail};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
+pub mod access;
 mod control;
 pub(crate) mod docker;
 mod former;
+pub mod guest;
 mod hang;
 mod interrupt;
 pub(crate) mod java;
@@ -36,23 +40,26 @@ pub mod progress;
 mod ready;
 mod reconfigure;
 pub(crate) mod reference;
+pub mod remote;
 mod rnacos;
 mod seat;
+pub mod secrets;
 pub mod spec;
 mod tandem;
+mod wait;
 
 pub(crate) use hang::HangWatch;
 pub use interrupt::interrupted;
-#[cfg(test)]
-pub(crate) use launch::remote_node;
 pub use launch::{check_versions, launch, obtain};
 pub(crate) use log_mark::LogMark;
 pub use options::{LaunchOptions, Mode, Network, ReferenceChoice};
 pub use progress::{Progress, Silent, stderr_progress};
 pub use reference::cache_dir;
+#[cfg(test)]
+pub(crate) use remote::remote_node;
 pub use spec::TargetSpec;
 
-use crate::client::NacosClient;
+use crate::client::{Access, NacosClient};
 use crate::guard::Guard;
 use crate::network::Fabric;
 use crate::recorder::Recorder;
@@ -90,6 +97,9 @@ pub struct Cluster {
     fabric: Option<Fabric>,
     /// The server that upgraded nodes run, once [`Self::prepare_upgrade`] has found it.
     upgrade: Option<tandem::Tandem>,
+    access: Arc<Access>,
+    /// The database of the nodes, which ends after them.
+    _database: Option<mariadb::MariaDb>,
 }
 
 /// A member of a running cluster.
@@ -109,6 +119,8 @@ pub struct Node {
     pub address: String,
     /// Context path, normally `/nacos`.
     pub context_path: String,
+    /// Protocol, namespace and credentials of its clients.
+    pub access: Arc<Access>,
     /// Process id of the server, if it is a process of this machine.
     pub pid: Option<u32>,
     /// Folder of its logs, if the harness started it.
@@ -118,7 +130,7 @@ pub struct Node {
 impl Node {
     /// Creates a client of this node, without opening a connection.
     pub fn client(&self) -> NacosClient {
-        NacosClient::new(&self.address, &self.context_path)
+        NacosClient::with(&self.address, self.access.clone())
     }
 
     /// Whether the node serves clients that speak gRPC. Official servers do so from 2.0 on.
@@ -161,23 +173,15 @@ enum Slot {
 impl Node {
     /// `http://host:port/nacos`, without a trailing slash.
     pub fn base_url(&self) -> String {
-        format!("http://{}{}", self.address, self.context_path)
+        format!("{}://{}{}", self.access.scheme(), self.address, self.context_path)
     }
 }
 
 /// Time limit until all threads of a process have stopped after SIGSTOP.
 const FREEZE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Time limit for the switch of official nodes to JRaft. They switch within 5 s of knowing every member's version.
-const SWITCH_LIMIT: Duration = Duration::from_secs(60);
-
 /// Error of every operation that needs control over a node.
 const NOT_OURS: &str = "was not started by this harness, so it cannot be stopped, started or paused";
-
-/// Whether a node is real Nacos of the JRaft generation.
-fn has_jraft(node: &Node) -> bool {
-    node.kind == NodeKind::Nacos && is_of_jraft(&node.version)
-}
 
 fn is_of_jraft(version: &str) -> bool {
     !matches!(version, "1.1.4" | "1.3.0")
@@ -200,7 +204,14 @@ impl Cluster {
             ready_ms: if ready > 0.0 { vec![ready] } else { Vec::new() },
             rss_bytes: Vec::new(),
             cpu_seconds: self.cpu_seconds.clone(),
+            protocol: self.access.api().protocol.name().to_owned(),
+            authenticated: self.access.user().is_some(),
         }
+    }
+
+    /// Protocol, namespace and credentials of the cluster's clients.
+    pub fn access(&self) -> &Access {
+        &self.access
     }
 
     /// A cluster of servers that the harness did not start. It neither starts, checks nor stops them.
@@ -209,6 +220,7 @@ impl Cluster {
             target: target.to_owned(),
             members: nodes.iter().map(|node| node.address.clone()).collect(),
             slots: nodes.iter().map(|_| Slot::Remote).collect(),
+            access: nodes.first().map(|node| node.access.clone()).unwrap_or_default(),
             nodes,
             ready: Duration::ZERO,
             cpu_seconds: Vec::new(),
@@ -219,6 +231,7 @@ impl Cluster {
             guard: None,
             fabric: None,
             upgrade: None,
+            _database: None,
         })
     }
 
@@ -266,144 +279,11 @@ impl Cluster {
         self.nodes.iter().map(|node| node.pid.and_then(&read).unwrap_or_default()).collect()
     }
 
-    /// Waits until every node is usable, as after the start, and returns how long this took. Fails when a process ends,
-    /// or at the time limit. The error names what was missing.
-    pub async fn wait_ready(&mut self, limit: Duration, progress: &dyn Progress) -> anyhow::Result<Duration> {
-        self.wait_members(&self.members.clone(), limit, progress).await
-    }
-
-    /// Waits until the nodes at these addresses are usable as a cluster of their own.
-    async fn wait_members(
-        &mut self,
-        group: &BTreeSet<String>,
-        limit: Duration,
-        progress: &dyn Progress,
-    ) -> anyhow::Result<Duration> {
-        let begun = Instant::now();
-        let mut hung = HangWatch::default();
-        let interval = self.poll_interval();
-        let is_whole = *group == self.members;
-        let what = if is_whole { self.target.clone() } else { format!("a part of {}", self.target) };
-        loop {
-            let has_storage = !is_whole || self.has_official_majority();
-            let nodes: Vec<&Node> =
-                self.nodes.iter().filter(|node| is_whole || group.contains(&node.address)).collect();
-            let checks = nodes.iter().map(|node| self.prober.check(node, group, has_storage));
-            let mut missing: Vec<String> = futures::future::join_all(checks)
-                .await
-                .into_iter()
-                .zip(&nodes)
-                .filter_map(|(check, node)| Some(format!("{}: {}", node.address, check.err()?)))
-                .collect();
-            if missing.is_empty()
-                && let Some(node) = nodes.first().filter(|_| is_whole && self.needs_persistent_probe())
-                && let Err(error) = self.prober.persistent_write(node).await
-            {
-                missing.push(format!("{}: {error}", node.address));
-            }
-            let Some(first) = missing.first() else { return Ok(begun.elapsed()) };
-            let up = nodes.len().saturating_sub(missing.len());
-            progress.status(&format!("{what}: {up} of {} nodes usable ({first})", nodes.len()));
-            self.check_alive().await?;
-            if begun.elapsed() > limit {
-                bail!("{what} was not usable within {} s ({})", limit.as_secs(), missing.join("; "));
-            }
-            if hung.is_due(begun.elapsed()) {
-                let all: Vec<usize> = (0..self.nodes.len()).collect();
-                self.start_hung_again(&all, &mut hung, progress).await?;
-            }
-            tokio::time::sleep(interval).await;
-        }
-    }
-
-    /// Checks real nodes that run but do not listen, and restarts the ones that hang.
-    pub(crate) async fn start_hung_again(
-        &mut self,
-        among: &[usize],
-        watch: &mut HangWatch,
-        progress: &dyn Progress,
-    ) -> anyhow::Result<()> {
-        for i in among.iter().copied() {
-            let Some(node) = self.nodes.get(i).filter(|node| has_jraft(node)) else { continue };
-            let output = match self.slots.get(i) {
-                Some(Slot::Process { command, running: Some(running) }) => Some((running.pid(), &command.output)),
-                Some(Slot::Container(Some(_))) => None,
-                _ => continue,
-            };
-            let start = match output {
-                _ if self.prober.answers(node).await => hang::Start::GoesOn,
-                Some((pid, output)) => hang::look_at(pid, output).await,
-                None => hang::Start::Unknown,
-            };
-            if watch.hangs(i, start) {
-                progress.line(&format!("{} hangs in its start; it is killed and started again", node.address));
-                self.kill_node(i).await?;
-                self.start_node(i).await?;
-            }
-        }
-        Ok(())
-    }
-
     /// Sorts the nodes by the order of these addresses.
     fn sort(&mut self, addresses: &[String]) {
         let mut rows: Vec<_> = self.nodes.drain(..).zip(self.slots.drain(..)).collect();
         rows.sort_by_key(|(node, _)| addresses.iter().position(|address| *address == node.address));
         (self.nodes, self.slots) = rows.into_iter().unzip();
-    }
-
-    /// Waits until all real nodes with JRaft have left the protocol before it. They switch some seconds after they are
-    /// usable, each on its own schedule, and answer some persistent calls differently until then
-    /// (`compat/spec/membership.md` §8). Other nodes need no waiting.
-    pub async fn wait_consensus_switch(&self) -> anyhow::Result<()> {
-        let begun = Instant::now();
-        let has_both = |node: &&Node| has_jraft(node) && node.version.starts_with("1.");
-        for node in self.nodes.iter().filter(has_both) {
-            while let Err(missing) = self.prober.left_old_raft(node).await {
-                if begun.elapsed() > SWITCH_LIMIT {
-                    bail!("{}: {missing} after {} s", node.address, SWITCH_LIMIT.as_secs());
-                }
-                tokio::time::sleep(Duration::from_millis(200)).await;
-            }
-        }
-        Ok(())
-    }
-
-    /// Pause between two checks. It is short for servers that start within milliseconds. Frequent requests would slow
-    /// down the start of a JVM.
-    fn poll_interval(&self) -> Duration {
-        let all_tandem = self.nodes.iter().all(|node| node.kind == NodeKind::Tandem);
-        Duration::from_millis(if all_tandem { 20 } else { 100 })
-    }
-
-    /// Whether the config group of official nodes can have a leader. Only official nodes take part in it, but it needs
-    /// a majority of all members.
-    fn has_official_majority(&self) -> bool {
-        self.nodes.iter().filter(|node| has_jraft(node)).count() * 2 > self.members.len()
-    }
-
-    /// Checks that persistent writes work. Real Nacos with JRaft has no leader for a while after all nodes are up.
-    fn needs_persistent_probe(&self) -> bool {
-        self.nodes.iter().all(|node| has_jraft(node) && node.version.starts_with("1."))
-    }
-
-    /// Fails when a node that should run has ended, with the end of its log.
-    async fn check_alive(&mut self) -> anyhow::Result<()> {
-        for (slot, node) in self.slots.iter_mut().zip(&self.nodes) {
-            match slot {
-                Slot::Process { command, running: Some(running) } => {
-                    if let Some(status) = running.ended() {
-                        let said = process::tail(&command.output, 15);
-                        bail!("{} at {} ended by itself ({status}):\n{said}", self.target, node.address);
-                    }
-                }
-                Slot::Container(Some(container)) if container.ended_by_itself().await => {
-                    let said = String::from_utf8_lossy(&container.output().await).into_owned();
-                    bail!("the container at {} ended by itself:\n{said}", node.address);
-                }
-                _ => {}
-            }
-        }
-        Ok(())
     }
 
     // === faults ===

@@ -48,12 +48,19 @@ const WITHOUT_SECURITY: &str = "--spring.autoconfigure.exclude=\
     org.springframework.boot.actuate.autoconfigure.security.servlet.ManagementWebSecurityAutoConfiguration";
 
 /// Three nodes that start together on two cores need more than the default of 3 s to open their database.
-const PATIENT_DATABASE: [(&str, &str); 1] = [("db.pool.config.connectionTimeout", "30000")];
+const PATIENT_DATABASE: (&str, &str) = ("db.pool.config.connectionTimeout", "30000");
+
+/// Nodes that start together find no peer to load ephemeral data from. By default they try again 30 s later, when the
+/// snapshot of a peer can undo changes of a running benchmark (`compat/spec/reference-targets.md` §11).
+const EARLY_LOAD: (&str, &str) = ("nacos.core.protocol.distro.data.load.retryDelayMs", "500");
+
+const PROPERTIES_2: [(&str, &str); 2] = [PATIENT_DATABASE, EARLY_LOAD];
 
 /// The settings in `conf/application.properties` of the official 3.1.0 distribution for a server without console
 /// (`compat/spec/reference-targets.md` §11).
-const PROPERTIES_3: [(&str, &str); 15] = [
-    PATIENT_DATABASE[0],
+const PROPERTIES_3: [(&str, &str); 16] = [
+    PATIENT_DATABASE,
+    EARLY_LOAD,
     ("nacos.server.contextPath", "/nacos"),
     ("nacos.config.push.maxRetryTime", "50"),
     ("nacos.naming.empty-service.auto-clean", "true"),
@@ -130,7 +137,7 @@ impl Nacos {
     pub(crate) fn base_properties(&self) -> &'static [(&'static str, &'static str)] {
         match self.version.as_str() {
             version if is_naming_only(version) => &[],
-            version if version.starts_with("2.") => &PATIENT_DATABASE,
+            version if version.starts_with("2.") => &PROPERTIES_2,
             "3.1.0" => &PROPERTIES_3,
             _ => &DISTRIBUTION_PROPERTIES,
         }

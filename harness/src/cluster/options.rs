@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::nemesis::Clocks;
 use crate::network::ClientSide;
 
+use super::access::AccessOptions;
 use super::progress::{Progress, Silent};
 
 /// Default time limit for a start. The slowest observed start took 110 s, on a machine with load 40
@@ -95,6 +96,10 @@ pub struct LaunchOptions {
     /// The `tandem` executable for the guard process; by default the running program, or the one next to a test
     /// program.
     pub guard_program: Option<PathBuf>,
+    /// Whether each cluster keeps its configurations in a MariaDB of its own.
+    pub with_mariadb: bool,
+    /// Protocol, namespace and credentials of the clients.
+    pub access: AccessOptions,
 }
 
 impl Default for LaunchOptions {
@@ -116,6 +121,8 @@ impl Default for LaunchOptions {
             record: false,
             network: Network::default(),
             guard_program: None,
+            with_mariadb: false,
+            access: AccessOptions::default(),
         }
     }
 }

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 
+use crate::client::text::visible;
+
 /// Receiver of progress messages.
 pub trait Progress: Send + Sync {
     /// Shows an event that stays on the screen.
@@ -49,12 +51,12 @@ impl Spinner {
 
 impl Progress for Spinner {
     fn line(&self, text: &str) {
-        self.bar.println(text);
+        self.bar.println(visible(text));
     }
 
     fn status(&self, text: &str) {
         self.bar.reset_elapsed();
-        self.bar.set_message(text.to_owned());
+        self.bar.set_message(visible(text));
     }
 }
 
@@ -75,14 +77,14 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Progress for PlainLines {
     fn line(&self, text: &str) {
-        eprintln!("{text}");
+        eprintln!("{}", visible(text));
     }
 
     fn status(&self, text: &str) {
         let mut last = self.last.lock();
         let due = last.as_ref().is_none_or(|(at, said)| at.elapsed() >= STATUS_INTERVAL && said != text);
         if due {
-            eprintln!("{text}");
+            eprintln!("{}", visible(text));
             *last = Some((Instant::now(), text.to_owned()));
         }
     }

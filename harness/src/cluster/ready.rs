@@ -8,10 +8,17 @@ use anyhow::Context;
 use reqwest::Client;
 use serde_json::Value;
 
+use super::access::FIRST_USER;
 use super::{Node, NodeKind};
+use crate::client::call::Expect;
+use crate::client::text::excerpt;
+use crate::client::{Call, ClientError};
 
 /// The member list of 1.4 and 2.x. 3.x has its own.
 const MEMBERS_PATH: &str = "/v1/core/cluster/nodes";
+
+/// The state of the naming module in every version.
+const METRICS_PATH: &str = "/v1/ns/operator/metrics";
 
 /// Timeout of a request to a starting node.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -73,19 +80,36 @@ impl Prober {
 
     /// Whether a node listens at all.
     pub(crate) async fn answers(&self, node: &Node) -> bool {
-        self.get(node, "/v1/ns/operator/metrics").await.is_ok()
+        matches!(send(node, METRICS_PATH).await, Ok(_) | Err(ClientError::Denied { .. }))
     }
 
     async fn get(&self, node: &Node, path: &str) -> Result<(u16, String), String> {
-        let answer = self.client.get(format!("{}{path}", node.base_url())).send().await.map_err(|_| "no answer")?;
-        let status = answer.status().as_u16();
-        let body = answer.text().await.map_err(|_| "answer cut short")?;
-        Ok((status, body))
+        match send(node, path).await {
+            Ok(answer) => Ok(answer),
+            Err(ClientError::Denied { reason, .. }) => {
+                self.create_administrator(node).await;
+                Err(reason)
+            }
+            Err(_) => Err("no answer".to_owned()),
+        }
+    }
+
+    /// Gives a new server of Nacos 3 the first user that earlier versions have from the start. Running servers are left
+    /// alone.
+    async fn create_administrator(&self, node: &Node) {
+        if node.kind == NodeKind::Nacos && node.version.trim_start_matches('v').starts_with("3.") {
+            let url = format!("{}/v3/auth/user/admin?password={FIRST_USER}", node.base_url());
+            // The next login shows whether it worked.
+            let _ = self.client.post(url).timeout(PROBE_TIMEOUT).send().await;
+        }
     }
 
     pub(crate) async fn get_json(&self, node: &Node, path: &str) -> Result<Value, String> {
         match self.get(node, path).await? {
             (200, body) => serde_json::from_str(&body).map_err(|_| format!("{path} answers no JSON")),
+            (404, _) if node.kind == NodeKind::Url => {
+                Err(format!("{}{path} answers 404; a URL may end in another context path", node.context_path))
+            }
             (status, _) => Err(format!("{path} answers {status}")),
         }
     }
@@ -114,10 +138,14 @@ impl Prober {
     }
 
     async fn metrics_up(&self, node: &Node) -> Result<(), String> {
-        let metrics = self.get_json(node, "/v1/ns/operator/metrics").await?;
+        let metrics = match self.get_json(node, METRICS_PATH).await {
+            // A running server may keep this from the user. The first real request tells what the user lacks.
+            Err(error) if node.kind == NodeKind::Url && error.ends_with(" 403") => return Ok(()),
+            metrics => metrics?,
+        };
         match metrics["status"].as_str() {
             Some("UP") => Ok(()),
-            status => Err(format!("status {}", status.unwrap_or("unknown"))),
+            status => Err(format!("status {}", excerpt(status.unwrap_or("unknown")))),
         }
     }
 
@@ -200,6 +228,13 @@ impl Prober {
         let body = answer.text().await.unwrap_or_default();
         status == 200 || body.contains("specified service not exist")
     }
+}
+
+/// Status and body of the answer to a `GET`, with the node's credentials. `path` may have a query.
+async fn send(node: &Node, path: &str) -> Result<(u16, String), ClientError> {
+    let call = Call { expect: Expect::Answer, ..Call::get(&node.context_path, path, &[])? };
+    let reply = node.client().send_within(&call, REQUEST_TIMEOUT).await?;
+    Ok((reply.status, String::from_utf8_lossy(&reply.body).into_owned()))
 }
 
 /// Checks that the list contains every member as up.

@@ -13,7 +13,8 @@ use super::options::LaunchOptions;
 use super::ports::Ports;
 use super::seat::{Seat, lines, write_lines};
 use super::spec::{Kind, TargetSpec};
-use super::{Cluster, NOT_OURS, Slot, has_jraft};
+use super::wait::has_jraft;
+use super::{Cluster, NOT_OURS, Slot};
 use crate::guard::Guard;
 use crate::nemesis::{self, Action};
 
@@ -55,7 +56,7 @@ impl Cluster {
         let dir = self.dir.as_ref().context("a cluster without a directory")?;
         let index = self.nodes.len();
         let (ip, home, heap_mb) = (ip.to_owned(), home(dir.path(), index), options.heap_mb);
-        let mut seat = Seat { index, ip, port, home, heap_mb, ..Seat::default() };
+        let mut seat = Seat { index, ip, port, home, heap_mb, access: self.access.clone(), ..Seat::default() };
         let members: BTreeSet<String> = self.members.iter().cloned().chain([seat.address()]).collect();
         seat.members = members.iter().cloned().collect();
         seat.write(launcher.base_properties(), options)?;
@@ -147,6 +148,7 @@ impl Cluster {
             standalone: self.nodes.len() == 1 && options.single_mode == super::Mode::Standalone,
             members: self.nodes.iter().map(|it| it.address.clone()).collect(),
             heap_mb: options.heap_mb,
+            access: self.access.clone(),
         })
     }
 

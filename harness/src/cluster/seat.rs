@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::Context;
 
 use super::options::LaunchOptions;
+use crate::client::Access;
 
 /// The data of a node that every launcher needs.
 #[derive(Debug, Clone, Default)]
@@ -24,6 +26,8 @@ pub(crate) struct Seat {
     /// `ip:port` of all members, including this node, in node order.
     pub(crate) members: Vec<String>,
     pub(crate) heap_mb: Option<u32>,
+    /// The access that the nodes of the cluster share.
+    pub(crate) access: Arc<Access>,
 }
 
 /// The properties in `conf/application.properties` of the official 1.4.1 distribution, without the port and the default

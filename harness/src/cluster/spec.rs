@@ -83,8 +83,8 @@ pub enum SpecError {
     /// `docker:` without an image, or one with characters that no image reference has.
     #[error("{0:?} names no usable image; write for example docker:nacos/nacos-server:1.4.1")]
     Image(String),
-    /// Not an `http://host[:port][/path]`.
-    #[error("{0:?} is not a URL of the form http://host:port")]
+    /// Not an `http[s]://host[:port][/path]`.
+    #[error("{0:?} is not a URL of the form http://host:port or https://host:port")]
     Url(String),
 }
 
@@ -117,6 +117,14 @@ impl TargetSpec {
     /// The kind of each node, in node order; the kind of every node of a `url:` group is that group's.
     pub fn node_kinds(&self) -> impl Iterator<Item = &Kind> {
         self.groups.iter().flat_map(|group| std::iter::repeat_n(&group.kind, group.nodes()))
+    }
+
+    /// The URLs of a cluster that runs already.
+    pub fn urls(&self) -> Option<&[String]> {
+        match self.groups.as_slice() {
+            [Group { kind: Kind::Url(urls), .. }] => Some(urls),
+            _ => None,
+        }
     }
 
     /// Whether every node is this project's own.
@@ -261,12 +269,11 @@ fn is_word(text: &str, marks: &[u8]) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || marks.contains(&byte))
 }
 
-/// Plain HTTP only: Nacos 1.x speaks nothing else.
 fn parse_url(text: &str) -> Result<String, SpecError> {
     let wrong = || SpecError::Url(text.to_owned());
     let uri: Uri = text.parse().map_err(|_| wrong())?;
     let host = uri.host().unwrap_or_default();
-    if uri.scheme_str() != Some("http") || host.is_empty() || uri.query().is_some() {
+    if !matches!(uri.scheme_str(), Some("http" | "https")) || host.is_empty() || uri.query().is_some() {
         return Err(wrong());
     }
     // `http::Uri` takes any digits for a port and remembers none when they do not fit.
@@ -390,7 +397,7 @@ mod tests {
             ("docker:", SpecError::Image("docker:".into())),
             ("docker:a b", SpecError::Image("docker:a b".into())),
             ("url:", SpecError::Url(String::new())),
-            ("url:https://a:1", SpecError::Url("https://a:1".into())),
+            ("url:ftp://a:1", SpecError::Url("ftp://a:1".into())),
             ("url:http://a:99999", SpecError::Url("http://a:99999".into())),
             ("2xurl:http://a:1", SpecError::CountedUrl("2xurl:http://a:1".into())),
         ] {

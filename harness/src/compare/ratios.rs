@@ -2,7 +2,7 @@
 
 use super::rows::{RowKey, Rows};
 use crate::results::{Ratio, Target};
-use crate::stats::{Distribution, Round, Stat, derived_seed, ratio};
+use crate::stats::{Distribution, Round, Stat, derived_seed, has_confidence, ratio};
 
 /// Kind of a node that is the reference.
 const REFERENCE_KIND: &str = "nacos";
@@ -20,12 +20,14 @@ pub fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
     pairs
 }
 
-/// All ratios that the rows allow; a row with too few rounds or values gives none.
+/// All ratios that the rows allow; a row with too few rounds or values gives none, and neither does load at a target
+/// that is not warm.
 pub fn ratios(rows: &Rows, targets: &[Target], seed: u64) -> Vec<Ratio> {
     let mut all = Vec::new();
     for (above, below) in pairs(targets) {
         for (key, numerator) in rows.comparable().filter(|(key, _)| key.target == above) {
-            let Some(denominator) = rows.at(below, key) else { continue };
+            let is_warm = rows.is_warm(&RowKey { target: below.to_owned(), ..key.clone() });
+            let Some(denominator) = rows.at(below, key).filter(|_| is_warm) else { continue };
             all.extend(of_row(key, numerator, below, denominator, seed));
         }
     }
@@ -61,6 +63,7 @@ fn of_row<'a>(
             value: found.value,
             low: found.low,
             high: found.high,
+            is_range: !has_confidence(numerator, denominator),
         })
     })
 }
@@ -80,7 +83,7 @@ mod tests {
             artifact: String::new(),
         };
         let nodes = kinds.iter().map(node).collect();
-        Target { target: name.into(), nodes, ready_ms: vec![], rss_bytes: vec![], cpu_seconds: vec![] }
+        Target { target: name.into(), nodes, ..Target::default() }
     }
 
     #[test]
@@ -99,6 +102,26 @@ mod tests {
         let row = |errors| Distribution { rounds: vec![Round::of([1.0; 990])], errors, ..Distribution::default() };
         assert!(is_known(&row(0), Stat::P99) && is_known(&row(9), Stat::P99) && !is_known(&row(10), Stat::P99));
         assert!(is_known(&row(900), Stat::P50) && !is_known(&row(990), Stat::P50));
+    }
+
+    #[test]
+    fn load_has_a_ratio_only_when_both_sides_are_warm() {
+        let targets = [target("t", &["tandem"]), target("n", &["nacos"])];
+        let found = |rates: [f64; 3], is_cold: bool| {
+            let mut rows = Rows::default();
+            for (round, rate) in rates.into_iter().enumerate() {
+                for (unit, value) in [("1/s", rate), ("ms", 5.0)] {
+                    let row = Observation::new("load-register", unit, Round::of([value]));
+                    rows.add("t", round, Observation { values: Round::of([1.0]), ..row.clone() });
+                    rows.add("n", round, Observation { is_cold: is_cold && round == 0, ..row });
+                }
+            }
+            let cold: Vec<_> = rows.measurements().into_iter().filter(|it| it.not_warm).map(|it| it.target).collect();
+            (ratios(&rows, &targets, 1).len(), cold.concat())
+        };
+        assert_eq!(found([500.0, 480.0, 520.0], false), (2, String::new()));
+        assert_eq!(found([500.0, 480.0, 520.0], true), (0, "nn".to_owned()));
+        assert_eq!(found([204.0, 304.0, 577.0], false), (0, "nn".to_owned()));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::Ending;
 use super::ratios;
 use super::rows::{GENERATOR_LAG_P99_MS_MAX, Rows};
 use super::scenarios::Done;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, secrets};
 use crate::history;
 use crate::host::{self, LoadWatch};
 use crate::report;
@@ -45,7 +45,7 @@ impl Record {
             started_at: now.format(&Rfc3339).unwrap_or_else(|_| stamp.clone()),
             profile: profile.to_owned(),
             seed,
-            command: std::env::args().collect::<Vec<_>>().join(" "),
+            command: secrets::shown(std::env::args_os()),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             git_commit: host::git_commit(),
             host: host::describe(),
@@ -53,6 +53,14 @@ impl Record {
         };
         let found = Results { schema: SCHEMA.to_owned(), run, ..Results::default() };
         Self { rows: Rows::default(), found, began: Instant::now(), watch: LoadWatch::begin(), stamp }
+    }
+
+    /// Like [`Self::begin`], for a run that measures times: waits for the machine to settle first.
+    pub async fn begin_settled(id: &str, profile: &str, seed: u64) -> Self {
+        let share = host::settle().await;
+        let mut record = Self::begin(id, profile, seed);
+        record.found.run.load.cpu_busy_share_before = share;
+        record
     }
 
     /// Digits that are unique to the run; part of every service name.
@@ -187,6 +195,7 @@ impl Record {
         let lag = self.rows.generator_lag_p99_ms();
         results.run.duration_s = self.began.elapsed().as_secs_f64();
         results.run.load = MachineLoad {
+            cpu_busy_share_before: self.found.run.load.cpu_busy_share_before,
             generator_lag_p99_ms: lag,
             generator_kept_up: lag.is_none_or(|it| it <= GENERATOR_LAG_P99_MS_MAX),
             ..self.watch.so_far()

@@ -1,6 +1,6 @@
 //! All observations of a run, by row.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use indexmap::IndexMap;
 
@@ -29,7 +29,12 @@ pub struct Rows {
     rows: IndexMap<RowKey, Distribution>,
     /// Generator lag of every open-loop experiment, by target and experiment.
     lag: BTreeMap<(String, &'static str), Round>,
+    /// The experiments whose target had not reached a steady rate, by target and experiment.
+    cold: BTreeSet<(String, &'static str)>,
 }
+
+/// A target whose rate in the last round exceeds that in the first by this factor was still warming up.
+const GROWTH_MAX: f64 = 1.25;
 
 /// A generator later than this at the 99th percentile did not keep its schedule.
 pub const GENERATOR_LAG_P99_MS_MAX: f64 = 10.0;
@@ -37,7 +42,10 @@ pub const GENERATOR_LAG_P99_MS_MAX: f64 = 10.0;
 impl Rows {
     /// Takes what one experiment observed at `target` in `round`, counted from 0.
     pub fn add(&mut self, target: &str, round: usize, observation: Observation) {
-        let Observation { experiment, variant, unit, values, errors, notes, generator_lag } = observation;
+        let Observation { experiment, variant, unit, values, errors, notes, generator_lag, is_cold } = observation;
+        if is_cold {
+            self.cold.insert((target.to_owned(), experiment));
+        }
         if let Some(lag) = generator_lag {
             self.lag.entry((target.to_owned(), experiment)).or_default().merge(&lag);
         }
@@ -65,7 +73,8 @@ impl Rows {
             if let Some(lag) = lag.filter(|it| open_loop && is_large(it)) {
                 keep_first(&mut row.notes, format!("the generator was {lag:.1} ms late at its 99th percentile"));
             }
-            row.measurement(&key.target, key.experiment, &key.variant, key.unit)
+            let not_warm = !key.variant.contains_key(MEASURE) && !self.is_warm(key);
+            Some(Measurement { not_warm, ..row.measurement(&key.target, key.experiment, &key.variant, key.unit)? })
         };
         self.rows.iter().filter_map(row).collect()
     }
@@ -83,9 +92,20 @@ impl Rows {
             .collect()
     }
 
+    /// Whether the target had reached a steady rate in the experiment of a row. Only load can be cold.
+    pub fn is_warm(&self, key: &RowKey) -> bool {
+        let is_its_rate = |it: &RowKey| it.target == key.target && it.experiment == key.experiment && it.unit == "1/s";
+        let grows = |row: &Distribution| {
+            let mut medians = row.rounds.iter().filter(|it| !it.is_empty()).map(|it| it.quantile(0.5));
+            medians.next().zip(medians.next_back()).is_some_and(|(first, last)| last > first * GROWTH_MAX)
+        };
+        !self.cold.contains(&(key.target.clone(), key.experiment))
+            && !self.rows.iter().any(|(other, row)| is_its_rate(other) && grows(row))
+    }
+
     /// The rows that two targets can be compared by.
     pub fn comparable(&self) -> impl Iterator<Item = (&RowKey, &Distribution)> {
-        self.rows.iter().filter(|(key, _)| !key.variant.contains_key(MEASURE))
+        self.rows.iter().filter(|(key, _)| !key.variant.contains_key(MEASURE) && self.is_warm(key))
     }
 
     /// Operations that failed at a target.

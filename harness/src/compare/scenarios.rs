@@ -65,7 +65,7 @@ pub async fn run(
     progress: &dyn Progress,
     told: impl Fn(&Done),
 ) -> Result<(Results, Ending, Vec<Done>)> {
-    let mut record = Record::begin(&plan.id, &plan.profile.name, plan.seed);
+    let mut record = Record::begin_settled(&plan.id, &plan.profile.name, plan.seed).await;
     let all = play(plan, parts, &mut record, stop, progress, told).await?;
     let (results, ending) = record.end(&plan.out, stop)?;
     Ok((results, ending, all))

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use super::allowance::{Limits, RoundTime};
 use crate::experiment::expiry::Seen;
-use crate::experiment::{Observation, Session, memory};
+use crate::experiment::{NEEDS_PLAIN_ACCESS, Observation, Session, memory};
 use crate::profile::Planned;
 use crate::results::{Agreement, Skipped};
 
@@ -50,6 +50,10 @@ pub(super) async fn run(
         }
         if let Some(reason) = keeps_all.filter(|_| part.experiment.needs_expiry()) {
             visit.skipped.push(skipped(part.name(), reason));
+            continue;
+        }
+        if !part.experiment.is_portable() && !session.cluster.access().is_plain() {
+            visit.skipped.push(skipped(part.name(), NEEDS_PLAIN_ACCESS));
             continue;
         }
         session.progress.status(&format!("{} at {}, round {}", part.name(), session.cluster.target, session.round + 1));

@@ -16,6 +16,7 @@
 //! - [`runner`]: runs reference and subjects side by side
 //! - `verdict`: the expected answer of a case and the verdict
 //! - [`session`]: the whole run, including the start and end of servers
+//! - [`visit`]: puts a running server back as it was; `confined`: the cases that a server with data gets
 //! - [`record`]: new recordings
 //! - [`clients`]: conformance as official SDKs see it
 //! - [`random`]: random sequences on a reference and a subject; differences are shrunk to cases
@@ -30,6 +31,7 @@ pub mod case;
 pub mod client_calls;
 pub mod clients;
 pub mod compare;
+mod confined;
 #[cfg(test)]
 mod data_tests;
 pub mod difference;
@@ -54,3 +56,4 @@ mod runner_tests;
 pub mod session;
 mod taken;
 mod verdict;
+pub mod visit;

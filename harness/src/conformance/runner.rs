@@ -28,6 +28,9 @@ const DESTRUCTIVE: [&str; 2] = ["destroys-cluster", "destroyed-cluster"];
 /// Callback after each case, with the target, the number of finished cases and the total number.
 pub type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
 
+/// The cases that are not sent, by target and id, with the reasons.
+pub type Withheld = BTreeMap<String, BTreeMap<String, &'static str>>;
+
 /// Options of a run.
 #[derive(Clone)]
 pub struct Options {
@@ -37,6 +40,8 @@ pub struct Options {
     pub differences: Differences,
     /// Whether to run cases that stop a real cluster permanently. The cluster is unusable afterwards.
     pub destructive: bool,
+    /// Cases that a target must not get. They count as skipped.
+    pub withheld: Withheld,
     /// Targets that are reported but not judged.
     pub informative: BTreeSet<String>,
     /// Ids of cases whose results have both answers even if they pass.
@@ -53,6 +58,7 @@ impl Default for Options {
             version: "1.4.1".to_owned(),
             differences: Differences::default(),
             destructive: false,
+            withheld: Withheld::new(),
             informative: BTreeSet::new(),
             shown: Vec::new(),
             pace: None,
@@ -228,6 +234,10 @@ impl<'a> Sequence<'a> {
                 Some(feed) => Some(feed.recv().await),
                 None => None,
             };
+            if let Some(reason) = options.withheld.get(target).and_then(|it| it.get(&case.id)) {
+                out.extend(verdict.result(Outcome::Skip, reason));
+                continue;
+            }
             let expected = Expected::of(case, topology, recordings, live);
             let hopeless = known.is_some_and(|known| known.known(&case.result_id(topology)).is_some());
             let settled = |answer: &Answer| verdict.is_settled(&expected, answer, &place);

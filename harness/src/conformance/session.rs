@@ -62,6 +62,14 @@ impl Session {
     /// # Errors
     /// When cases or recordings cannot be read. A server that cannot start is skipped, with the reason.
     pub async fn run(&self) -> Result<Outcome> {
+        self.run_without(runner::Withheld::new()).await
+    }
+
+    /// Runs the session, and skips the withheld cases.
+    ///
+    /// # Errors
+    /// As for [`Self::run`].
+    pub async fn run_without(&self, withheld: runner::Withheld) -> Result<Outcome> {
         let folder = self.compat.join("cases");
         let sequences = self.sequences.iter().map(|name| Ok((*name, CaseSet::load(&folder.join(name))?)));
         let sequences = sequences.collect::<Result<Vec<_>>>()?;
@@ -75,6 +83,7 @@ impl Session {
             differences: Differences::load(&self.compat.join("DIFFERENCES.md"))?,
             // Clusters of this session are discarded afterwards. A cluster behind a URL must survive.
             destructive: !self.subjects.iter().any(|kind| matches!(kind, Kind::Url(_))),
+            withheld,
             shown: self.shown.clone(),
             progress: Some(std::sync::Arc::new(move |target: &str, done, all| {
                 progress.status(&format!("{target}: {done} of {all} cases"));

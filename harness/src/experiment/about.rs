@@ -1,6 +1,8 @@
 //! The texts that reports show about experiments.
 
-use super::{agreement, burst_convergence, capacity, expiry, latency, load, memory, persistent, scaling, startup};
+use super::{
+    agreement, burst_convergence, capacity, configs, expiry, latency, load, memory, persistent, scaling, startup,
+};
 
 /// The form of an experiment's drawing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +49,7 @@ impl About {
 }
 
 /// All experiments in the order of reports.
-pub(crate) const ALL: [About; 22] = [
+pub(crate) const ALL: [About; 26] = [
     latency::SYNC,
     latency::PUSH,
     latency::PUSH_GRPC,
@@ -59,6 +61,10 @@ pub(crate) const ALL: [About; 22] = [
     load::REGISTER,
     load::BEAT,
     load::QUERY,
+    configs::notify::ABOUT,
+    configs::converge::ABOUT,
+    load::PUBLISH,
+    load::READ,
     capacity::ABOUT,
     capacity::ABOUT_AT_SIZE,
     scaling::REGISTER,

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::{Observation, Session, census};
 use crate::client::nacos::CALL_LIMIT;
-use crate::client::{Call, ClientError, Connection, Instance};
+use crate::client::{Api, Call, ClientError, Connection, Instance};
 use crate::cluster::Node;
 
 /// Connections over all nodes for set-up and clean-up.
@@ -47,19 +47,24 @@ impl BulkDone {
 /// The call that a function creates for an instance, given the context path.
 type CallFor = fn(&str, &Instance) -> Result<Call, ClientError>;
 
-async fn send_for(session: &Session<'_>, call: CallFor, instances: &[Instance]) -> Result<BulkDone> {
-    let calls = instances.iter().map(|it| call(session.context(), it)).collect::<Result<Vec<_>, _>>()?;
+/// The call that a function creates for an item in the protocol of the session.
+pub(super) trait Renders<T>: Fn(&Api, &T) -> Result<Call, ClientError> {}
+impl<T, F: Fn(&Api, &T) -> Result<Call, ClientError>> Renders<T> for F {}
+
+/// Sends a call for each item.
+pub(super) async fn send_for<T>(session: &Session<'_>, call: impl Renders<T>, items: &[T]) -> Result<BulkDone> {
+    let calls = items.iter().map(|it| call(session.api(), it)).collect::<Result<Vec<_>, _>>()?;
     send_all(session, calls.into(), CONNECTIONS).await
 }
 
 /// Registers all instances.
 pub async fn register(session: &Session<'_>, instances: &[Instance]) -> Result<BulkDone> {
-    send_for(session, |context, it| Call::register(context, it, 1), instances).await
+    send_for(session, |api: &Api, it: &Instance| api.register(it, 1), instances).await
 }
 
 /// Deregisters all instances.
 pub async fn deregister(session: &Session<'_>, instances: &[Instance]) -> Result<BulkDone> {
-    send_for(session, Call::deregister, instances).await
+    send_for(session, Api::deregister, instances).await
 }
 
 /// Registers all instances and waits until every node shows them.
@@ -88,10 +93,20 @@ pub async fn clean_up(
     instances: &[Instance],
     rows: Result<Vec<Observation>>,
 ) -> Result<Vec<Observation>> {
-    let removed = send_for(session, remove, instances).await?;
-    let mut rows = rows?;
+    remove_all(session, |api: &Api, it: &Instance| remove(&api.context, it), instances, rows).await
+}
+
+/// Like [`clean_up`], for any data and protocol.
+pub(super) async fn remove_all<T>(
+    session: &Session<'_>,
+    remove: impl Renders<T>,
+    items: &[T],
+    rows: Result<Vec<Observation>>,
+) -> Result<Vec<Observation>> {
+    let removed = send_for(session, remove, items).await;
+    let (mut rows, removed) = (rows?, removed?);
     if removed.failed > 0 {
-        let note = format!("{} instances could not be removed again: {}", removed.failed, removed.first_error());
+        let note = format!("{} removals failed afterwards: {}", removed.failed, removed.first_error());
         rows.iter_mut().for_each(|it| it.notes.push(note.clone()));
     }
     Ok(rows)
@@ -100,8 +115,8 @@ pub async fn clean_up(
 /// Opens `count` connections, distributed round-robin over the nodes.
 pub async fn connect(nodes: &[Node], count: usize) -> Result<Vec<Connection>> {
     let mut connections = Vec::with_capacity(count);
-    for node in nodes.iter().cycle().take(count) {
-        let mut connection = Connection::new(&node.address)?;
+    for (number, node) in nodes.iter().cycle().take(count).enumerate() {
+        let mut connection = Connection::to(&node.address, &node.access, number / nodes.len())?;
         connection.open().await?;
         connections.push(connection);
     }

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use super::about::{About, Shape};
 use super::census::{Population, counted, incomplete, settled};
 use super::{Done, Experiment, Observation, Session, bulk, keep_first};
-use crate::client::{Call, Instance, NacosClient};
+use crate::client::{Api, Instance, NacosClient};
 use crate::stats::Round;
 
 /// Name in the record.
@@ -66,6 +66,10 @@ impl Experiment for Burst {
         &ABOUT
     }
 
+    fn is_portable(&self) -> bool {
+        true
+    }
+
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(run(session, *self))
     }
@@ -87,12 +91,12 @@ async fn run(session: &Session<'_>, burst: Burst) -> Result<Done> {
         let left_behind = clean.then_some(instances.len() as u64);
         return Ok(Done { left_behind, ..observations.into() });
     }
-    Ok(bulk::clean_up(session, Call::deregister, &instances, observations).await?.into())
+    Ok(bulk::remove_all(session, Api::deregister, &instances, observations).await?.into())
 }
 
 async fn measure(session: &Session<'_>, burst: Burst, instances: &[Instance]) -> Result<Vec<Observation>> {
     let before = settled(session, session.resident, SETTLE_LIMIT).await;
-    let calls = instances.iter().map(|it| Call::register(session.context(), it, 1)).collect::<Result<Vec<_>, _>>()?;
+    let calls = instances.iter().map(|it| session.api().register(it, 1)).collect::<Result<Vec<_>, _>>()?;
     let sent = bulk::send_all(session, calls.into(), burst.connections).await?;
     ensure!(sent.acked.contains(&true), "no registration succeeded: {}", sent.first_error());
     let acked: Vec<_> = instances.iter().zip(&sent.acked).filter(|(_, acked)| **acked).map(|(it, _)| it).collect();

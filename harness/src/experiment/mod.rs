@@ -46,7 +46,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::agreement::read::Source;
-use crate::client::{Instance, NacosClient};
+use crate::client::{Api, Instance, NacosClient};
 use crate::cluster::{Cluster, Node, Progress};
 use crate::results::Agreement;
 use crate::stats::{Round, Variant, derived_seed};
@@ -57,6 +57,10 @@ use fixture::Fixture;
 /// Minimum number of samples of a series per round, however slow the machine. Official nodes take seconds for each
 /// sample, and a round without a sample says nothing about its target.
 const SAMPLES_MIN: usize = 3;
+
+/// The reason why an experiment that is not [portable](Experiment::is_portable) is left out.
+pub const NEEDS_PLAIN_ACCESS: &str =
+    "it speaks only plain HTTP v1 in the default namespace, without credentials and without a rate limit";
 
 /// An experiment that runs once in each round. The value holds its size.
 pub trait Experiment: fmt::Debug + Send + Sync {
@@ -76,6 +80,12 @@ pub trait Experiment: fmt::Debug + Send + Sync {
 
     /// Whether the experiment works on the instances of the [`Fixture`].
     fn needs_fixture(&self) -> bool {
+        false
+    }
+
+    /// Whether the experiment sends only requests of [`Session::api`], so that it works with every protocol, namespace,
+    /// login and TLS. The others need [plain access](crate::client::Access::is_plain).
+    fn is_portable(&self) -> bool {
         false
     }
 
@@ -151,6 +161,11 @@ impl Session<'_> {
         self.clients.first().map_or("", |it| it.context())
     }
 
+    /// The requests in the cluster's protocol and namespace.
+    pub fn api(&self) -> &Api {
+        self.cluster.access().api()
+    }
+
     /// The addresses at which the content of every node is read.
     pub fn sources(&self) -> Vec<Source> {
         let source =
@@ -208,13 +223,15 @@ pub struct Observation {
     pub notes: Vec<String>,
     /// Open loop only: delay of the generator behind its schedule, ms.
     pub generator_lag: Option<Round>,
+    /// Load only: whether the target had not reached a steady rate before.
+    pub is_cold: bool,
 }
 
 impl Observation {
     /// Values without a variant, errors or notes.
     pub fn new(experiment: &'static str, unit: &'static str, values: Round) -> Self {
         let variant = Variant::new();
-        Self { experiment, variant, unit, values, errors: 0, notes: Vec::new(), generator_lag: None }
+        Self { experiment, variant, unit, values, errors: 0, notes: Vec::new(), generator_lag: None, is_cold: false }
     }
 
     /// Adds a label.

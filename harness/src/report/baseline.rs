@@ -12,6 +12,7 @@ use std::fmt::Write;
 use super::figures::{self, Group, Standing, variant_words};
 use super::score;
 use super::{catalogue, format};
+use crate::client::Protocol;
 use crate::experiment::load::{PROCESSOR_TIME_OF, SERVERS};
 use crate::results::{Answer, CaseResult, Fault, Measurement, Outcome, Results};
 
@@ -151,6 +152,11 @@ fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
         if new == old { Ok(()) } else { Err(Unaligned(format!("{what} was `{old}` then and is `{new}` now"))) }
     };
     same("the profile", &new.run.profile, &old.run.profile)?;
+    let protocol = |it: &Results| {
+        let named = it.targets.first().map(|it| it.protocol.clone()).filter(|it| !it.is_empty());
+        named.unwrap_or_else(|| Protocol::V1.name().to_owned())
+    };
+    same("the protocol (--protocol)", &protocol(new), &protocol(old))?;
     let judged = old.conformance.as_ref().is_some_and(|it| !it.cases.is_empty());
     if old.ratios.is_empty() && !judged && old.faults.is_empty() && processor_times(old).next().is_none() {
         let reason = "the baseline holds neither API cases, fault scenarios, ratios nor CPU time. Latencies of \
@@ -337,7 +343,7 @@ fn compare_processor_time(comparison: &mut Comparison, new: &Results, old: &Resu
     }
     let range = |it: &Measurement| {
         let rounds = it.rounds.iter().filter(|it| it.samples > 0).map(|it| it.p50);
-        let all = Standing { value: it.p50, low: it.p50, high: it.p50 };
+        let all = Standing { value: it.p50, low: it.p50, high: it.p50, is_range: true };
         rounds.fold(all, |all, it| Standing { low: all.low.min(it), high: all.high.max(it), ..all })
     };
     for row in processor_times(old) {

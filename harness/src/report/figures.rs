@@ -54,6 +54,8 @@ pub(super) struct Series {
     pub(super) distribution: Option<Round>,
     /// Remarks for the reader.
     pub(super) notes: Vec<String>,
+    /// Whether the target had not reached a steady rate.
+    pub(super) not_warm: bool,
 }
 
 /// The ratio of a target to the reference, with the target in the numerator.
@@ -65,6 +67,8 @@ pub(super) struct Standing {
     pub(super) low: f64,
     /// Upper end of the interval.
     pub(super) high: f64,
+    /// Whether the interval is the range of the rounds.
+    pub(super) is_range: bool,
 }
 
 impl Standing {
@@ -95,10 +99,11 @@ impl Standing {
 
     /// `650× lower than X (interval 610–700)`.
     pub(super) fn words(&self, group: &Group, reference: &str) -> String {
+        let kind = if self.is_range { "range" } else { "interval" };
         match self.parts(group) {
-            (value, interval, Some(word)) => format!("{value}× {word} than {reference} (interval {interval})"),
+            (value, interval, Some(word)) => format!("{value}× {word} than {reference} ({kind} {interval})"),
             (value, interval, None) => {
-                format!("no measurable difference from {reference} (ratio {value}, interval {interval})")
+                format!("no measurable difference from {reference} (ratio {value}, {kind} {interval})")
             }
         }
     }
@@ -107,6 +112,7 @@ impl Standing {
 impl Series {
     fn of(row: &Measurement) -> Self {
         let mut notes = row.notes.clone();
+        notes.extend(row.not_warm.then(|| "not warm, so there is no ratio".to_owned()));
         let distribution = match Round::decode(&row.histogram) {
             Ok(distribution) => Some(distribution),
             Err(_) if row.samples == 0 => None,
@@ -124,6 +130,7 @@ impl Series {
             rounds: row.rounds.iter().filter(|it| it.samples > 0).map(|it| it.p50).collect(),
             distribution,
             notes,
+            not_warm: row.not_warm,
         }
     }
 
@@ -197,12 +204,11 @@ impl Group {
         self.of(target).map_or_else(|| format::NONE.to_owned(), |it| it.shown(stat, &self.unit))
     }
 
-    /// [`Group::shown`] with the number of failed requests.
+    /// [`Group::shown`] with the number of failed requests, and a mark if the target was not warm.
     pub(super) fn cell(&self, target: &str, stat: &str) -> String {
-        match self.of(target).map_or(0, |it| it.errors) {
-            0 => self.shown(target, stat),
-            errors => format!("{}, {errors} failed", self.shown(target, stat)),
-        }
+        let (errors, not_warm) = self.of(target).map_or((0, false), |it| (it.errors, it.not_warm));
+        let failed = if errors == 0 { String::new() } else { format!(", {errors} failed") };
+        format!("{}{failed}{}", self.shown(target, stat), if not_warm { ", not warm" } else { "" })
     }
 
     /// Variant and statistic, e.g. `rate 500/s, p99`.
@@ -222,15 +228,29 @@ impl Group {
     }
 }
 
+/// What the two ends beside the ratios of a run are.
+pub(super) fn interval_words(results: &Results) -> &'static str {
+    match results.ratios.iter().filter(|it| it.is_range).count() {
+        0 => "the 95 % bootstrap interval",
+        all if all == results.ratios.len() => "the range over the rounds",
+        _ => "the range over the rounds, or from five rounds on the 95 % bootstrap interval",
+    }
+}
+
 pub(super) fn standing(ratio: &Ratio, target: &str, reference: &str) -> Option<Standing> {
     let usable = [ratio.value, ratio.low, ratio.high].iter().all(|it| it.is_finite() && *it > 0.0);
     if !usable {
         return None;
     }
     if ratio.numerator == target && ratio.denominator == reference {
-        Some(Standing { value: ratio.value, low: ratio.low, high: ratio.high })
+        Some(Standing { value: ratio.value, low: ratio.low, high: ratio.high, is_range: ratio.is_range })
     } else if ratio.numerator == reference && ratio.denominator == target {
-        Some(Standing { value: 1.0 / ratio.value, low: 1.0 / ratio.high, high: 1.0 / ratio.low })
+        Some(Standing {
+            value: 1.0 / ratio.value,
+            low: 1.0 / ratio.high,
+            high: 1.0 / ratio.low,
+            is_range: ratio.is_range,
+        })
     } else {
         None
     }

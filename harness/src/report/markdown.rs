@@ -117,7 +117,8 @@ fn ratio_table(out: &mut String, results: &Results) {
     if results.ratios.is_empty() {
         return;
     }
-    out.push_str("## Ratios\n\nTarget over target within this run, with the 95 % bootstrap interval.\n\n");
+    let interval = figures::interval_words(results);
+    out.push_str(&format!("## Ratios\n\nTarget over target within this run, with {interval}.\n\n"));
     let columns = [("Experiment", false), ("Statistic", false), ("Ratio", false), ("Value", true), ("Interval", true)];
     let row = |ratio: &Ratio| {
         let variant = figures::variant_words(&ratio.variant);

@@ -16,6 +16,7 @@ pub fn summary(results: &Results) -> String {
     let targets = figures::target_names(results);
     let mut lines: Vec<String> =
         verdict::warnings(results, score.as_ref()).iter().map(|it| format!("Warning: {it}")).collect();
+    lines.extend(verdict::protocol(results));
     lines.extend(verdict::verdicts(results, &groups, score.as_ref()).iter().map(verdict::Verdict::sentence));
     let (scalings, scaled) = scalings(results, &groups);
     let rows = figures::table(groups.iter().filter(|it| !is_in(&scaled, it)), &targets);

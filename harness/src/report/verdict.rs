@@ -1,10 +1,13 @@
 //! The sentences at the top of a report, for readers who read nothing else. All of them are computed from the figures.
 
+use indexmap::IndexSet;
+
 use super::coverage::{self, coverage};
 use super::figures::{self, Group};
 use super::format;
 use super::levels;
 use super::score::{self, Score};
+use crate::host::BUSY_SHARE_MAX;
 use crate::results::{Outcome, Results};
 
 /// The verdict on one target.
@@ -163,8 +166,8 @@ fn faults(results: &Results, target: &str) -> Option<String> {
     Some(words)
 }
 
-/// Warnings that limit the value of all figures, for the first lines of a report.
-pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<String> {
+/// The signs that something else used the machine during a run.
+pub(super) fn disturbances(results: &Results) -> Vec<String> {
     /// Limit for stolen processor time. Above this share, latencies depend on other virtual machines.
     const STEAL_SHARE_MAX: f64 = 0.05;
     /// Limit for the load per processor before the run. Above this value, the machine was busy.
@@ -187,16 +190,31 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
             format::percent((run.load.cpu_steal_share * 1000.0) as u64, 1000)
         ));
     }
-    if run.load.load_average_before / (run.host.cores.max(1) as f64) > LOAD_PER_CORE_MAX {
-        warnings.push(format!(
-            "The machine was busy before the run began: load average {} on {}.",
-            format::number(run.load.load_average_before),
-            format::plural(run.host.cores as u64, "core", "cores")
-        ));
+    let cores = format::plural(run.host.cores as u64, "core", "cores");
+    match run.load.cpu_busy_share_before {
+        Some(share) if share > BUSY_SHARE_MAX => warnings.push(format!(
+            "The machine was busy before the run began: {} of {cores} in use.",
+            format::percent((share * 1000.0) as u64, 1000)
+        )),
+        None if run.load.load_average_before / (run.host.cores.max(1) as f64) > LOAD_PER_CORE_MAX => {
+            let load = format::number(run.load.load_average_before);
+            warnings.push(format!("The machine was busy before the run began: load average {load} on {cores}."));
+        }
+        _ => {}
     }
+    warnings
+}
+
+/// Warnings that limit the value of all figures, for the first lines of a report.
+pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<String> {
+    let (run, mut warnings) = (&results.run, disturbances(results));
     let has_jvm = results.targets.iter().any(|it| it.nodes.iter().all(|node| node.kind == "nacos"));
+    let cold: IndexSet<&str> = results.measurements.iter().filter(|it| it.not_warm).map(|it| &*it.target).collect();
     if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
         warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile standard.".to_owned());
+    } else if !cold.is_empty() && results.targets.len() > 1 {
+        let targets = format::one_line(&Vec::from_iter(cold).join(", "), 200);
+        warnings.push(format!("Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}."));
     }
     if let Some(conformance) = &results.conformance
         && conformance.reference.starts_with("recordings")
@@ -212,6 +230,19 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
     warnings
 }
 
+/// The protocol of the clients as a sentence; `None` for results that do not name it or have no clients.
+pub(super) fn protocol(results: &Results) -> Option<String> {
+    let has_clients = !results.measurements.is_empty() || !results.faults.is_empty();
+    let first = results.targets.first().filter(|it| has_clients && !it.protocol.is_empty())?;
+    let logins: Vec<&str> = results.targets.iter().filter(|it| it.authenticated).map(|it| &*it.target).collect();
+    let login = match logins.len() {
+        0 => "without authentication".to_owned(),
+        all if all == results.targets.len() => "with authentication".to_owned(),
+        _ => format!("with authentication at {}", logins.join(", ")),
+    };
+    Some(format::one_line(&format!("Clients speak {}, {login}.", first.protocol), 400))
+}
+
 /// The state of the load generator and the machine on one line, with or without warnings.
 pub(super) fn machine(results: &Results) -> String {
     let load = &results.run.load;
@@ -222,8 +253,9 @@ pub(super) fn machine(results: &Results) -> String {
         (false, Some(lag)) => format!("Generator fell behind ({} late at p99).", format::value(lag, "ms")),
     };
     let share = |it: f64| format::percent((it.clamp(0.0, 1.0) * 1000.0) as u64, 1000);
+    let protocol = protocol(results).map(|it| it + " ").unwrap_or_default();
     format!(
-        "{generator} Machine {} busy, {} stolen; load average {} before, {} after.",
+        "{protocol}{generator} Machine {} busy, {} stolen; load average {} before, {} after.",
         share(load.cpu_busy_share),
         share(load.cpu_steal_share),
         format::number(load.load_average_before),

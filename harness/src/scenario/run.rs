@@ -18,6 +18,7 @@ use super::file::{Scenario, Shape};
 use super::inject;
 use super::leader;
 use super::timeline::Timeline;
+use crate::client::Protocol;
 use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress};
 use crate::history::{Event, Header, Phase, Recorder, Us};
 use crate::network::Fabric;
@@ -191,6 +192,7 @@ impl Clients {
         if lists.is_empty() {
             lists.push(all.clone().into());
         }
+        let is_grpc = cluster.access().api().protocol == Protocol::Grpc;
         let mut grpc_at = None;
         if let Some(selector) = &spec.grpc_at {
             lists =
@@ -207,6 +209,7 @@ impl Clients {
             residents: spec.instances,
             fill_rate: spec.fill_rate,
             rate: spec.rate,
+            is_grpc: is_grpc || grpc_at.is_some(),
             grpc_at,
             stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies },
             seed: context.seed,
@@ -219,7 +222,8 @@ impl Clients {
             |server: &Server| Arc::new(Observer::new(server.clone(), population.clone(), recorder.clone(), pace));
         let observers = all.iter().map(observer).collect();
         let subscribers = Arc::new(Subscribers {
-            count: spec.subscribers,
+            // Every gRPC client subscribes by itself.
+            count: if is_grpc { 0 } else { spec.subscribers },
             lists,
             population: population.clone(),
             recorder: recorder.clone(),

@@ -3,16 +3,18 @@
 //!
 //! A client that loses its connection goes to the next server of its list at once. It registers and subscribes there when
 //! its next regular check is due. The history has these operations with the loss as their due time, so their latency is
-//! the time for which the client was not served.
+//! the time for which the client was not served. A client that is due to leave meanwhile does so afterwards.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::load::Load;
 use super::ring::Server;
-use crate::client::grpc::{GrpcClient, Message, Stream};
+use crate::client::grpc::{ASK_LIMIT, Stream};
+use crate::client::{Api, Call, ClientError, Connection, Protocol};
 use crate::history::{Ended, Event, Op, OpKind, Try};
 
 /// Interval at which clients check whether something must be registered again.
@@ -40,20 +42,22 @@ pub(super) struct Connected {
     next: usize,
     /// When the client began. Its regular checks count from then on.
     began: Instant,
+    api: Api,
 }
 
 /// A connection that serves the client.
 struct Served {
     /// Position of the server in the list.
     at: usize,
-    client: GrpcClient,
+    client: Connection,
     stream: Stream,
 }
 
 impl Connected {
     /// Creates the client of an instance, which connects to the server at position `first` of its list.
     pub(super) fn new(load: Arc<Load>, index: u32, servers: Arc<[Server]>, first: usize, due: Instant) -> Self {
-        Self { load, index, servers, next: first, began: due }
+        let api = Api { protocol: Protocol::Grpc, ..Api::default() };
+        Self { load, index, servers, next: first, began: due, api }
     }
 
     /// Runs the client until the load is over.
@@ -68,7 +72,10 @@ impl Connected {
                 }
             };
             tokio::select! {
-                () = self.stay(served) => lost = Instant::now(),
+                has_left = self.stay(served) => match has_left {
+                    true => return,
+                    false => lost = Instant::now(),
+                },
                 () = over.cancelled() => return,
             }
         }
@@ -84,15 +91,13 @@ impl Connected {
             self.next = at + 1;
             if let Some((node, server)) = self.servers.get(at) {
                 let began = Instant::now();
-                let connected = GrpcClient::connect(server.address(), true).await;
-                let unreached = connected.as_ref().is_err_and(|it| it.code() == tonic::Code::Unavailable);
-                if let Ok((client, stream)) = connected {
+                if let Ok((mut client, stream)) = server.connect().await {
                     self.await_check(lost).await;
-                    if self.introduce(&client, *node, (lost, sent), &mut tries).await {
+                    if self.introduce(&mut client, *node, (lost, sent), &mut tries).await {
                         return Served { at, client, stream };
                     }
                 } else {
-                    tries.push(Try { node: *node, took: self.us(began), status: None, unreached });
+                    tries.push(Try { node: *node, took: self.us(began), status: None, unreached: true });
                 }
             }
             failures = (failures + 1).min(PAUSES_MAX);
@@ -111,16 +116,17 @@ impl Connected {
     /// Registers the instance and subscribes to its service.
     async fn introduce(
         &self,
-        client: &GrpcClient,
+        client: &mut Connection,
         node: usize,
         (lost, sent): (Instant, Instant),
         tries: &mut Vec<Try>,
     ) -> bool {
         let instance = self.load.population.instance(self.index);
-        for (kind, request) in
-            [(OpKind::Register, Message::register(&instance)), (OpKind::Query, Message::subscribe(&instance.service))]
-        {
-            let answered = self.ask(client, node, &request).await;
+        for (kind, request) in [
+            (OpKind::Register, self.api.register(&instance, 1)),
+            (OpKind::Query, Ok(self.api.subscribe(&instance.service))),
+        ] {
+            let answered = self.ask(client, node, request).await;
             let is_done = answered.status == Some(200);
             tries.push(answered);
             if !is_done {
@@ -132,18 +138,26 @@ impl Connected {
         true
     }
 
-    /// Receives what the server tells, and checks the connection, until it is lost.
-    async fn stay(&self, served: Served) {
-        let Served { at, client, mut stream } = served;
-        let Some(node) = self.servers.get(at).map(|it| it.0) else { return };
-        let check = Message::new("HealthCheckRequest", "{}");
+    /// Receives what the server tells, and checks the connection. Returns true when the client has left, and false when
+    /// the connection is lost.
+    async fn stay(&self, served: Served) -> bool {
+        let Served { at, mut client, mut stream } = served;
+        let Some(node) = self.servers.get(at).map(|it| it.0) else { return false };
+        let instance = self.load.population.instance(self.index);
+        let (end, dies) = self.load.end_of(self.index, self.began);
+        // In the final phase, no client stops any more.
+        let end = || end.filter(|_| !self.load.calm.load(Ordering::Relaxed));
         let told = async { while stream.next().await.is_some() {} };
         let checks = async {
             let mut failures = 0;
             while failures < CHECKS_MAX {
                 let due = Instant::now() + HEALTH_EVERY;
-                sleep_until(due).await;
-                let answered = self.ask(&client, node, &check).await;
+                sleep_until(end().map_or(due, |end| end.min(due))).await;
+                let due = Instant::now();
+                if end().is_some_and(|it| it <= due) {
+                    return true;
+                }
+                let answered = self.ask(&mut client, node, self.api.heartbeat(&instance)).await;
                 if answered.status == Some(200) {
                     failures = 0;
                     self.record(OpKind::Beat, due, due, vec![answered], Ended::Acknowledged);
@@ -151,25 +165,45 @@ impl Connected {
                     failures += 1;
                 }
             }
+            false
         };
-        tokio::select! {
-            () = told => {}
-            () = checks => {}
+        let leaves = tokio::select! {
+            () = told => false,
+            leaves = checks => leaves,
+        };
+        if leaves {
+            // The last request of a client that is killed is a health check.
+            let (kind, call) = match dies {
+                true => (OpKind::Beat, self.api.heartbeat(&instance)),
+                false => (OpKind::Deregister, self.api.deregister(&instance)),
+            };
+            self.load.live.lock().remove(&self.index);
+            let due = Instant::now();
+            let answered = self.ask(&mut client, node, call).await;
+            let ended = if answered.status == Some(200) { Ended::Acknowledged } else { Ended::Failed };
+            self.load.recorder.add(Event::Op(Op { last: dies, ..self.op(kind, due, due, vec![answered], ended) }));
         }
+        leaves
     }
 
-    async fn ask(&self, client: &GrpcClient, node: usize, request: &Message) -> Try {
+    async fn ask(&self, client: &mut Connection, node: usize, call: Result<Call, ClientError>) -> Try {
         let began = Instant::now();
-        let answer = client.ask(request).await;
-        let status = answer.ok().map(|it| if it.is_refusal() { 500 } else { 200 });
+        let status = match async { client.send(&call?, ASK_LIMIT).await }.await {
+            Ok(reply) => Some(reply.status),
+            Err(ClientError::Refused { status, .. }) => Some(status),
+            Err(_) => None,
+        };
         Try { node, took: self.us(began), status, unreached: false }
     }
 
     fn record(&self, kind: OpKind, due: Instant, sent: Instant, tries: Vec<Try>, ended: Ended) {
+        self.load.recorder.add(Event::Op(self.op(kind, due, sent, tries, ended)));
+    }
+
+    fn op(&self, kind: OpKind, due: Instant, sent: Instant, tries: Vec<Try>, ended: Ended) -> Op {
         let recorder = &self.load.recorder;
         let (due, sent, done) = (recorder.at(due), recorder.at(sent), recorder.now());
-        let op = Op { kind, instance: self.index, due, sent, done, tries, ended, indefinite: false, last: false };
-        recorder.add(Event::Op(op));
+        Op { kind, instance: self.index, due, sent, done, tries, ended, indefinite: false, last: false }
     }
 
     fn us(&self, since: Instant) -> u64 {

@@ -54,7 +54,9 @@ pub(crate) struct Load {
     pub(crate) rate: u32,
     /// How long the later instances stay.
     pub(crate) stay: Stay,
-    /// Position in the lists of the server that all clients connect to first. They speak gRPC then.
+    /// Whether the clients speak gRPC.
+    pub(crate) is_grpc: bool,
+    /// Position in the lists of the server that all gRPC clients connect to first. By default, they spread evenly.
     pub(crate) grpc_at: Option<usize>,
     pub(crate) seed: u64,
     /// Once this is set, no client starts or stops.
@@ -94,12 +96,12 @@ impl Load {
                 self.recorder.add(Event::Unsent { due: self.recorder.at(due) });
                 continue;
             }
-            match self.grpc_at {
-                Some(first) => {
-                    let servers = self.servers_of(index);
-                    clients.spawn(Connected::new(self.clone(), index, servers, first, due).live(due));
-                }
-                None => drop(clients.spawn(Client::new(self.clone(), index, due).live(due))),
+            if self.is_grpc {
+                // Each service gets clients at every server.
+                let first = self.grpc_at.unwrap_or((index / self.population.services().max(1)) as usize);
+                clients.spawn(Connected::new(self.clone(), index, self.servers_of(index), first, due).live(due));
+            } else {
+                clients.spawn(Client::new(self.clone(), index, due).live(due));
             }
         }
         self.over.cancelled().await;
@@ -112,6 +114,12 @@ impl Load {
         let column = (index / self.population.services().max(1)) as usize;
         let list = column.checked_rem(self.lists.len()).and_then(|at| self.lists.get(at));
         list.cloned().unwrap_or_else(|| Arc::new([]))
+    }
+
+    /// When the client of an instance stops, if ever, and whether it is then killed instead of deregistering.
+    pub(super) fn end_of(&self, index: u32, due: Instant) -> (Option<Instant>, bool) {
+        let leaver = index.checked_sub(self.residents);
+        (leaver.map(|_| due + self.stay.lifetime), leaver.and_then(|it| it.checked_rem(self.stay.dies)) == Some(0))
     }
 
     /// Time until the permanent instances are registered.
@@ -159,9 +167,7 @@ impl Client {
     fn new(load: Arc<Load>, index: u32, due: Instant) -> Self {
         let random = StdRng::seed_from_u64(derived_seed(load.seed, &["recovery client", &index.to_string()]));
         let servers = load.servers_of(index);
-        let leaver = index.checked_sub(load.residents);
-        let dies = leaver.and_then(|it| it.checked_rem(load.stay.dies)) == Some(0);
-        let end = leaver.map(|_| due + load.stay.lifetime);
+        let (end, dies) = load.end_of(index, due);
         Self { load, index, servers, random, light: false, interval: BEAT_INTERVAL, end, dies }
     }
 

@@ -96,7 +96,7 @@ impl PushSocket {
     /// Queries `client`'s node for the service, which subscribes for ten seconds.
     pub(crate) async fn subscribe(&self, client: &NacosClient, service: &str) -> Result<()> {
         let ip = self.address.ip().to_string();
-        let call = Call::subscribe(client.context(), service, &ip, self.address.port())?;
+        let call = client.api().scoped(Call::subscribe(client.context(), service, &ip, self.address.port())?)?;
         client.send(&call).await.context("subscribing")?;
         Ok(())
     }

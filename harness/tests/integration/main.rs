@@ -29,6 +29,7 @@ mod official_clients;
 #[path = "../../../server/tests/integration/process.rs"]
 mod process;
 mod released;
+mod running;
 mod selftest;
 mod tandem_cluster;
 

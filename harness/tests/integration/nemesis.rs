@@ -206,6 +206,7 @@ fn what_cannot_be_done_is_said_beforehand() {
             artifact: String::new(),
             address: format!("127.0.0.1:{port}"),
             context_path: "/nacos".to_owned(),
+            access: std::sync::Arc::default(),
             pid: None,
             logs: None,
             is_former: false,

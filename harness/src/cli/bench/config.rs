@@ -1,31 +1,39 @@
-//! `tandem bench config`: configurations of clusters with a MariaDB, and listeners at one node.
+//! `tandem bench config`: how soon configurations reach listeners, and what waiting listeners cost.
 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::Args;
 
-use crate::cli::LaunchArgs;
-use crate::cli::measure::NOT_HELD;
-use crate::cluster::mariadb::MariaDb;
-use crate::cluster::{TargetSpec, interrupted, launch};
-use crate::experiment::configs::{self, held};
+use crate::cli::measure::{self, MeasureArgs, NOT_HELD, RunArgs};
+use crate::cluster::spec::Kind;
+use crate::cluster::{LaunchOptions, TargetSpec, interrupted, launch};
+use crate::experiment::configs::converge::{self, Converge};
+use crate::experiment::configs::held;
+use crate::experiment::configs::notify::{self, ELSEWHERE, Notify};
+use crate::profile::{Planned, Profile};
+use crate::results::{Measurement, Results, Target};
 
 /// Longest time from a publication at one Tandem node to the answer of another one, at the 99th percentile.
 const TANDEM_P99_MS: f64 = 30.0;
 
-/// Additional memory for 10,000 listeners.
+/// Listeners at one node, and their additional memory.
+const HELD: u32 = 10_000;
 const HELD_MIB: f64 = 60.0;
 
 /// Time until the listeners that a publication concerns are answered.
 const HELD_LIMIT: Duration = Duration::from_millis(50);
 
+/// Time limit of an experiment, which single requests reach long before.
+const LIMIT: Duration = Duration::from_secs(12 * 3600);
+
 /// Measure how soon published configurations reach listeners at every node, and what waiting listeners cost.
 ///
-/// All nodes of a target use one MariaDB. Exits with 1 when Tandem nodes are slower than official ones in the same
-/// cluster, or than 30 ms among themselves, when nodes disagree after writes from everywhere, or when listeners take more
-/// than 60 MiB or 50 ms.
+/// Where all targets are started here and are Tandem or Nacos 1.x, the nodes of each share a MariaDB. Exits with 1 when
+/// Tandem nodes are slower than official ones in the same cluster, or than 30 ms among themselves, when nodes disagree
+/// after writes from everywhere, or when listeners take more than 60 MiB or 50 ms. `bench load --kind publish --kind read`
+/// measures throughput.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ConfigArgs {
     /// Clusters to measure
@@ -34,72 +42,83 @@ pub(in crate::cli) struct ConfigArgs {
     /// Publications at each node
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     samples: u32,
-    /// Listeners that wait at a single Tandem node; 0 leaves this part out
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(0..=12_000))]
-    listeners: u32,
+    /// Rounds that the publications are spread over; a ratio needs three
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    rounds: u32,
+    /// Listeners that wait at a single Tandem node; 0 leaves this part out [default: 10000, or 0 beside a URL]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(0..=12_000))]
+    listeners: Option<u32>,
     #[command(flatten)]
-    launch: LaunchArgs,
+    run: RunArgs,
 }
 
 pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
-    let work = async {
-        let mut broken: Vec<String> = Vec::new();
-        for target in &args.targets {
-            broken.extend(changes(target, &args).await.with_context(|| format!("configurations at {target}"))?);
-        }
-        if args.listeners > 0 {
-            broken.extend(listeners(&args).await?);
-        }
-        anyhow::Ok(broken)
-    };
+    let kinds = || args.targets.iter().flat_map(TargetSpec::node_kinds);
+    let count = args.listeners.unwrap_or(if kinds().any(|it| matches!(it, Kind::Url(_))) { 0 } else { HELD });
+    let with_mariadb = kinds().all(|kind| match kind {
+        Kind::Nacos(version) => version.as_ref().is_none_or(|it| it.starts_with("1.")),
+        other => !matches!(other, Kind::Rnacos(_) | Kind::Url(_)),
+    });
+    let options = args.run.launch.options();
+    let notify = Notify(args.samples.div_ceil(args.rounds) as usize);
+    let plan = vec![Planned::new(notify, LIMIT), Planned::new(Converge, LIMIT)];
+    let profile = Profile { one_at_a_time: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };
+    let mut begun = measure::prepare(MeasureArgs { targets: args.targets, run: args.run }, profile).await?;
+    begun.parts.options.with_mariadb = with_mariadb;
+    let stop = begun.stop.clone();
+    let code = begun.run(|results| tell(results.targets.iter().flat_map(|it| broken(results, it)).collect())).await?;
+    if count == 0 || stop.is_cancelled() {
+        return Ok(code);
+    }
     let broken = tokio::select! {
-        done = work => done?,
+        done = listeners(&options, count) => done?,
         signal = interrupted() => bail!("{signal}: stopped before everything was measured"),
     };
-    broken.iter().for_each(|it| eprintln!("NOT HELD: {it}"));
-    Ok(if broken.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(NOT_HELD) })
+    Ok(if tell(broken) { code } else { ExitCode::from(NOT_HELD) })
 }
 
-/// Measures a cluster. Returns the bounds that it does not keep.
-async fn changes(target: &TargetSpec, args: &ConfigArgs) -> Result<Vec<String>> {
-    let mut options = args.launch.options();
-    let _database = MariaDb::start_for(&mut options).await?;
-    let cluster = launch(target, &options).await?;
-    let found = configs::latency(&cluster, args.samples as usize).await?;
-    let agreed = configs::agreement(&cluster).await?;
-    cluster.shutdown().await?;
-    println!("{target}: a publication reaches listeners after");
-    for (direction, round) in &found {
-        let [p50, p99] = [0.5, 0.99].map(|q| round.quantile(q));
-        println!("  {direction:<18} p50 {p50:>6.1} ms, p99 {p99:>6.1} ms, most {:>6.1} ms", round.max());
-    }
-    println!("  after 500 publications from all nodes at once, all serve the same within {} ms", agreed.as_millis());
+/// Prints the bounds that were not kept. Returns whether there are none.
+fn tell(broken: Vec<String>) -> bool {
+    broken.iter().for_each(|it| eprintln!("NOT HELD: {it}"));
+    broken.is_empty()
+}
+
+/// The bounds that a cluster does not keep.
+fn broken(results: &Results, target: &Target) -> Vec<String> {
+    let of = |name: &'static str| {
+        results.measurements.iter().filter(move |it| it.target == target.target && it.experiment == name)
+    };
+    let row = |key: &str, value: &str| of(notify::NAME).find(|it| it.variant.get(key).is_some_and(|it| it == value));
     let mut broken = Vec::new();
-    if let Some(round) = found.get("tandem→tandem").filter(|it| it.quantile(0.99) > TANDEM_P99_MS) {
-        broken.push(format!("{target}: tandem→tandem in {TANDEM_P99_MS} ms (p99 {:.1} ms)", round.quantile(0.99)));
+    if of(notify::NAME).next().is_none() || of(converge::ABOUT.name).next().is_none() {
+        broken.push("every listener is told, and all nodes agree".to_owned());
     }
-    let official = found.get("nacos→nacos").map(|it| it.quantile(0.5));
-    for (direction, round) in found.iter().filter(|(direction, _)| direction.contains("tandem")) {
-        if let Some(official) = official.filter(|official| round.quantile(0.5) > *official) {
-            broken.push(format!("{target}: {direction} no slower than official nodes (p50 {official:.1} ms)"));
-        }
+    let is_tandem = target.nodes.iter().all(|it| it.kind == "tandem");
+    let among_tandem = if is_tandem { row(ELSEWHERE.0, ELSEWHERE.1) } else { row("direction", "tandem→tandem") };
+    if let Some(it) = among_tandem.filter(|it| it.p99 > TANDEM_P99_MS) {
+        broken.push(format!("tandem→tandem in {TANDEM_P99_MS} ms (p99 {:.1} ms)", it.p99));
     }
-    Ok(broken)
+    if let Some(official) = row("direction", "nacos→nacos").map(|it| it.p50) {
+        let slower =
+            of(notify::NAME).filter(|it| it.p50 > official).filter_map(|it: &Measurement| it.variant.get("direction"));
+        let slower = slower.filter(|it| it.contains("tandem"));
+        broken.extend(slower.map(|it| format!("{it} no slower than official nodes (p50 {official:.1} ms)")));
+    }
+    broken.into_iter().map(|it| format!("{}: {it}", target.target)).collect()
 }
 
 /// Has listeners wait at one node. Returns the bounds that it does not keep.
-async fn listeners(args: &ConfigArgs) -> Result<Vec<String>> {
-    let options = args.launch.options();
-    let cluster = launch(&"tandem".parse()?, &options).await?;
-    let held = held::run(&cluster, args.listeners as usize).await;
+async fn listeners(options: &LaunchOptions, count: u32) -> Result<Vec<String>> {
+    let cluster = launch(&"tandem".parse()?, options).await?;
+    let held = held::run(&cluster, count as usize).await;
     cluster.shutdown().await?;
     let held = held?;
     let (few, all) = (held.few.as_millis(), held.all.as_millis());
-    println!(
-        "{} listeners at one Tandem node take {:.1} MiB; a publication reaches the last of a few after {few} ms, of all \
-         others after {all} ms",
-        args.listeners, held.memory_mib
-    );
+    options.progress.line(&format!(
+        "{count} listeners at one Tandem node take {:.1} MiB; a publication reaches the last of a few after {few} ms, of \
+         all others after {all} ms",
+        held.memory_mib
+    ));
     let mut broken = Vec::new();
     if held.memory_mib > HELD_MIB {
         broken.push(format!("waiting listeners take at most {HELD_MIB} MiB"));

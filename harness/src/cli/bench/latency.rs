@@ -16,7 +16,7 @@ pub(in crate::cli) struct LatencyArgs {
     /// Also measure as many deregistrations
     #[arg(long)]
     deregister: bool,
-    /// Also measure as many UDP pushes
+    /// Also measure as many pushes
     #[arg(long)]
     push: bool,
     #[command(flatten)]

@@ -14,6 +14,9 @@ use crate::profile::{LOAD_CONNECTIONS, Planned, Profile, REGISTER_RATE, WARM_UP}
 pub(super) const SET_UP: Duration = Duration::from_secs(90);
 
 /// Measure latency at a fixed rate (open loop), then the rate that the target reaches.
+///
+/// Each kind of load begins with a warm-up at full speed, and gets a ratio only if its rate became steady. --max-rate
+/// leaves out everything at full speed.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct LoadArgs {
     /// Kind of request; may be repeated
@@ -28,6 +31,9 @@ pub(in crate::cli) struct LoadArgs {
     /// Length of the open loop in each round; the load at full speed takes half as long
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     duration: Duration,
+    /// Longest warm-up; it ends when the rate is steady [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    warm_up: Option<Duration>,
     /// Rounds; a ratio needs three
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
@@ -47,8 +53,12 @@ pub(super) fn plan(rate: u32, connections: u32, duration: Duration) -> LoadPlan 
 }
 
 pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
-    let plan = plan(args.rate, args.connections, args.duration);
+    let plan =
+        LoadPlan { warm_up: args.warm_up.unwrap_or(WARM_UP), ..plan(args.rate, args.connections, args.duration) };
     let limit = args.duration * 3 / 2 + SET_UP;
     let plan = args.kinds.iter().map(|calls| Planned::new(Load(*calls, plan), limit)).collect();
-    measure::run(args.measure, Profile::of("load", args.rounds as usize, plan), |_| true).await
+    let begun = measure::prepare(args.measure, Profile::of("load", args.rounds as usize, plan)).await?;
+    let rate_max = begun.parts.options.access.rate_max.unwrap_or(u32::MAX);
+    anyhow::ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}", args.rate);
+    begun.run(|_| true).await
 }

@@ -13,7 +13,7 @@ use crate::profile::{Planned, Profile};
 pub(in crate::cli) struct PushArgs {
     #[command(flatten)]
     samples: Samples,
-    /// Subscribe over gRPC, as Nacos 2.x clients do, instead of by UDP
+    /// Subscribe over gRPC, whatever the protocol of the registrations
     #[arg(long)]
     grpc: bool,
     #[command(flatten)]

@@ -71,7 +71,7 @@ pub(super) async fn run(args: &Conform) -> Result<ExitCode> {
     } else {
         print!("{}", report::hostile_text(&results));
         if let Some(out) = &args.out {
-            println!("results and report: {}", out.display());
+            say!("results and report: {}", out.display());
         }
     }
     if let Some(signal) = stopped {

@@ -9,7 +9,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Configs, GROUP, LIMIT};
+use super::{LIMIT, publish};
+use crate::client::api::GROUP;
 use crate::cluster::Cluster;
 
 /// One listener of this many waits for the configuration that is changed first.
@@ -39,9 +40,9 @@ pub struct Held {
 pub async fn run(cluster: &Cluster, count: usize) -> Result<Held> {
     allow_connections();
     let node = cluster.node(0)?;
-    let configs = Configs::of(node);
+    let client = node.client();
     for data_id in ["few", "all"] {
-        configs.publish(data_id, "1").await?;
+        publish(&client, data_id, "1").await?;
     }
     sleep(Duration::from_secs(1)).await;
     let memory = || cluster.rss_bytes().first().copied().unwrap_or_default() as f64 / f64::from(1 << 20);
@@ -59,7 +60,7 @@ pub async fn run(cluster: &Cluster, count: usize) -> Result<Held> {
     let mut took = [Duration::ZERO; 2];
     for ((data_id, listeners), took) in [("few", few), ("all", all)].into_iter().zip(&mut took) {
         let begun = Instant::now();
-        configs.publish(data_id, "2").await?;
+        publish(&client, data_id, "2").await?;
         for listener in listeners {
             let at = listener.await.context("a listener failed")??;
             *took = (*took).max(at.saturating_duration_since(begun));

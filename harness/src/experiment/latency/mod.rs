@@ -5,8 +5,8 @@
 //! | `sync-latency` | a fresh ephemeral instance is registered | a read lists the instance |
 //! | `deregister-latency` | an instance that every node shows is deregistered | a read no longer lists it |
 //! | `read-after-write` | a fresh persistent instance is registered | a read lists the instance |
-//! | `push-latency` | a fresh ephemeral instance is registered | its subscriber has the UDP push (`push`) |
-//! | `grpc-push-latency` | the same | its subscriber was told over its gRPC connection |
+//! | `push-latency` | a fresh ephemeral instance is registered | its subscriber has the push, by gRPC or UDP as the protocol has it |
+//! | `grpc-push-latency` | the same | its subscriber has the push by gRPC, whatever the protocol |
 //!
 //! Changes are made one at a time, each to a service of its own, at a random node. A random pause before each keeps
 //! samples from falling into step with the server's timers. The row without a variant is the slowest node of each
@@ -16,7 +16,6 @@
 
 mod push;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -31,7 +30,7 @@ use super::directions::Directions;
 use super::persistent::fsync_note;
 use super::visibility::{Wanted, seen_everywhere};
 use super::{Done, Experiment, Observation, Session, bulk, keep_first};
-use crate::client::{Call, Instance, NacosClient};
+use crate::client::{Api, Call, Instance, NacosClient, Protocol};
 use crate::stats::Round;
 
 /// Texts of the reports, one per [`Change`].
@@ -65,9 +64,9 @@ pub(crate) const PUSH: About = About {
     name: "push-latency",
     title: "Push latency",
     does: "has a push latency of",
-    method: "A subscriber of every node listens for UDP pushes. The clock starts when a registration is \
-        acknowledged and stops when a packet that lists the instance arrives, at the node written to and at the \
-        others.",
+    method: "A subscriber of every node listens for pushes: over its connection with gRPC, by UDP with HTTP. The clock \
+        starts when a registration is acknowledged and stops when a push that lists the instance arrives, at the node \
+        written to and at the others.",
     ..About::TIME
 };
 pub(crate) const PUSH_GRPC: About = About {
@@ -75,7 +74,7 @@ pub(crate) const PUSH_GRPC: About = About {
     title: "Push latency of gRPC clients",
     does: "has a gRPC push latency of",
     method: "A subscriber of every node has a gRPC connection, as Nacos 2.x clients do. The clock starts when a \
-        registration over HTTP is acknowledged and stops when a message that lists the instance arrives, at the node \
+        registration is acknowledged and stops when a message that lists the instance arrives, at the node \
         written to and at the others.",
     ..About::TIME
 };
@@ -89,7 +88,7 @@ pub enum Change {
     Deregister,
     /// Registration of a persistent instance, observed by reading.
     Persist,
-    /// Registration, observed by subscribers that listen for UDP pushes.
+    /// Registration, observed by subscribers of the session's protocol.
     Push,
     /// Registration, observed by subscribers that speak gRPC.
     PushGrpc,
@@ -114,12 +113,19 @@ impl Experiment for Latency {
         true
     }
 
+    fn is_portable(&self) -> bool {
+        true
+    }
+
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             let mut left = Vec::new();
             let rows = self.measure(session, &mut left).await;
-            let remove = if self.0 == Change::Persist { Call::forget_persistent } else { Call::deregister };
-            Ok(bulk::clean_up(session, remove, &left, rows).await?.into())
+            let remove = |api: &Api, it: &Instance| match self.0 {
+                Change::Persist => api.scoped(Call::forget_persistent(&api.context, it)?),
+                _ => api.deregister(it),
+            };
+            Ok(bulk::remove_all(session, remove, &left, rows).await?.into())
         })
     }
 }
@@ -141,9 +147,8 @@ impl Latency {
                 bulk::place(session, &instances).await?;
             }
             Change::Push | Change::PushGrpc => {
-                let open =
-                    |it: &Arc<NacosClient>| Subscriber::open(it.address().to_owned(), change == Change::PushGrpc);
-                subscribers = try_join_all(session.clients.iter().map(open)).await?;
+                let is_grpc = change == Change::PushGrpc || session.api().protocol == Protocol::Grpc;
+                subscribers = try_join_all(session.clients.iter().map(|it| Subscriber::open(it, is_grpc))).await?;
             }
             Change::Register | Change::Persist => {}
         }
@@ -196,7 +201,9 @@ impl Change {
         match self {
             Self::Register => writer.register(instance).await?,
             Self::Deregister => writer.deregister(instance).await?,
-            Self::Persist => writer.send(&Call::persist(session.context(), instance, 1)?).await.map(drop)?,
+            Self::Persist => {
+                writer.send(&session.api().scoped(Call::persist(session.context(), instance, 1)?)?).await?;
+            }
             Self::Push | Self::PushGrpc => return push::register(session, subscribers, writer, instance).await,
         }
         let wanted = if self == Self::Deregister { Wanted::Absent } else { Wanted::Present };
@@ -227,6 +234,9 @@ impl Rows {
         for (node, seen) in seen.iter().enumerate() {
             let row = if node == writer { &mut self.own } else { &mut self.others };
             row.record(*seen);
+        }
+        if seen.contains(&None) && self.whole.errors == 0 {
+            keep_first(&mut self.whole.notes, "a node did not show an acknowledged change in time".to_owned());
         }
         let all = seen.iter().copied().collect::<Option<Vec<_>>>();
         self.whole.record(all.map(|it| it.into_iter().max().unwrap_or_default()));

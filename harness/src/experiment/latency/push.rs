@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use futures::future::{join_all, try_join_all};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::client::grpc::{GrpcClient, Message, Stream};
-use crate::client::nacos::Listing;
-use crate::client::{Instance, NacosClient};
+use crate::client::grpc::Stream;
+use crate::client::nacos::{CALL_LIMIT, Listing};
+use crate::client::{Connection, Instance, NacosClient};
 use crate::experiment::Session;
 use crate::workload::PushSocket;
 
@@ -24,26 +24,22 @@ pub(super) enum Subscriber {
     /// Listens for UDP pushes.
     Udp(PushSocket),
     /// Is told over its connection.
-    Grpc(GrpcClient, Box<Mutex<Stream>>),
+    Grpc(Box<Mutex<(Connection, Stream)>>),
 }
 
 impl Subscriber {
-    /// Connects to the node with this HTTP address.
-    pub(super) async fn open(address: String, is_grpc: bool) -> Result<Self> {
-        if !is_grpc {
-            return Ok(Self::Udp(PushSocket::open(&address).await?));
-        }
-        let connected = GrpcClient::connect(&address, true).await;
-        let (client, stream) = connected.with_context(|| format!("no gRPC connection to {address}"))?;
-        Ok(Self::Grpc(client, Box::new(Mutex::new(stream))))
+    pub(super) async fn open(node: &NacosClient, is_grpc: bool) -> Result<Self> {
+        Ok(match is_grpc {
+            true => Self::Grpc(Box::new(Mutex::new(node.connect().await?))),
+            false => Self::Udp(PushSocket::open(node.address()).await?),
+        })
     }
 
     async fn subscribe(&self, node: &NacosClient, service: &str) -> Result<()> {
         match self {
             Self::Udp(socket) => socket.subscribe(node, service).await,
-            Self::Grpc(client, _) => {
-                let answer = client.ask(&Message::subscribe(service)).await.context("subscribing")?;
-                ensure!(!answer.is_refusal(), "{} refused a subscription", node.address());
+            Self::Grpc(client) => {
+                client.lock().await.0.send(&node.api().subscribe(service), CALL_LIMIT).await.context("subscribing")?;
                 Ok(())
             }
         }
@@ -53,8 +49,8 @@ impl Subscriber {
     async fn next(&self, limit: Duration) -> Option<(Instant, Listing)> {
         match self {
             Self::Udp(socket) => socket.next(limit).await.map(|it| (it.at, it.listing)),
-            Self::Grpc(_, stream) => {
-                let told = timeout(limit, async { stream.lock().await.next().await }).await.ok()??;
+            Self::Grpc(client) => {
+                let told = timeout(limit, async { client.lock().await.1.next().await }).await.ok()??;
                 let at = Instant::now();
                 let told: Told = serde_json::from_slice(&told.json).ok()?;
                 Some((at, told.service_info))

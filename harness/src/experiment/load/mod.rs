@@ -5,6 +5,7 @@
 //! | `load-register` | registrations of ephemeral instances |
 //! | `load-beat` | light heartbeats for the fixture's instances, at any node as clients send them; forwarding is included |
 //! | `load-query` | `instance/list` of the fixture's services, without subscribing to pushes |
+//! | `load-publish`, `load-read` | publishes and reads of configurations of 2 KB (`configs`) |
 //!
 //! - [`open_loop`]: calls are due on a schedule, and latency counts from the due time. So the latency of all calls that
 //!   wait for a stalled server includes the stall (no coordinated omission).
@@ -14,6 +15,7 @@
 //! Generator and servers share the machine. So a rate is valid for this machine only, and comparable only within the
 //! same run.
 
+mod configs;
 pub mod open_loop;
 pub mod saturation;
 
@@ -27,7 +29,7 @@ use tokio::time::Instant;
 use super::about::About;
 use super::{Done, Experiment, Observation, Session, bulk, keep_first};
 use crate::client::call::Expect;
-use crate::client::{Call, Instance};
+use crate::client::{Api, Call, Instance};
 use crate::cluster::procfs;
 use crate::stats::Round;
 
@@ -51,6 +53,18 @@ pub(crate) const BEAT: About =
     About { name: "load-beat", title: "Heartbeats under load", does: "answers heartbeats under load in", ..ABOUT };
 pub(crate) const QUERY: About =
     About { name: "load-query", title: "Queries under load", does: "answers queries under load in", ..ABOUT };
+pub(crate) const PUBLISH: About = About {
+    name: "load-publish",
+    title: "Publishes of configurations under load",
+    does: "answers publishes under load in",
+    ..ABOUT
+};
+pub(crate) const READ: About = About {
+    name: "load-read",
+    title: "Reads of configurations under load",
+    does: "answers reads under load in",
+    ..ABOUT
+};
 
 /// A kind of load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -61,6 +75,10 @@ pub enum Calls {
     Beat,
     /// Lists of a service's instances
     Query,
+    /// Publishes of configurations
+    Publish,
+    /// Reads of configurations
+    Read,
 }
 
 /// A kind of load, and how much of it.
@@ -73,11 +91,17 @@ impl Experiment for Load {
             Calls::Register => &REGISTER,
             Calls::Beat => &BEAT,
             Calls::Query => &QUERY,
+            Calls::Publish => &PUBLISH,
+            Calls::Read => &READ,
         }
     }
 
     fn needs_fixture(&self) -> bool {
-        self.0 != Calls::Register
+        matches!(self.0, Calls::Beat | Calls::Query)
+    }
+
+    fn is_portable(&self) -> bool {
+        true
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
@@ -87,12 +111,13 @@ impl Experiment for Load {
             let fixture = || session.fixture.context("its instances could not be placed");
             let calls: Vec<Call> = match calls {
                 Calls::Register => return Ok(register(session, name, plan).await?.into()),
+                Calls::Publish | Calls::Read => return Ok(configs::run(session, name, plan, calls).await?.into()),
                 Calls::Beat => {
-                    let beat = |it| Call::beat_light(session.context(), it);
+                    let beat = |it| session.api().heartbeat(it);
                     fixture()?.instances.iter().map(beat).collect::<Result<_, _>>()?
                 }
                 Calls::Query => {
-                    let list = |it| Call::list(session.context(), it, Expect::Hosts);
+                    let list = |it| session.api().list(it, Expect::Hosts);
                     fixture()?.services().map(list).collect::<Result<_, _>>()?
                 }
             };
@@ -110,10 +135,9 @@ async fn register(session: &Session<'_>, name: &'static str, plan: LoadPlan) -> 
     let instance = |it| session.instance(&format!("{}-load-{}", session.tag, it % SERVICES), it);
     let pool: Vec<Instance> = (0..INSTANCES).map(instance).collect();
     let passes = [1, 2].into_iter().flat_map(|weight| pool.iter().map(move |it| (it, weight)));
-    let calls =
-        passes.map(|(it, weight)| Call::register(session.context(), it, weight)).collect::<Result<Vec<_>, _>>()?;
+    let calls = passes.map(|(it, weight)| session.api().register(it, weight)).collect::<Result<Vec<_>, _>>()?;
     let rows = run(session, name, plan, calls.into()).await;
-    bulk::clean_up(session, Call::deregister, &pool, rows).await
+    bulk::remove_all(session, Api::deregister, &pool, rows).await
 }
 
 /// The parameters of a load in one round.
@@ -155,6 +179,9 @@ pub async fn run(
     plan: LoadPlan,
     calls: Arc<[Call]>,
 ) -> Result<Vec<Observation>> {
+    // Under a rate limit, saturation would measure the limit.
+    let is_gentle = session.cluster.access().is_rate_limited();
+    let plan = if is_gentle { LoadPlan { warm_up: Duration::ZERO, saturation: Duration::ZERO, ..plan } } else { plan };
     let mut rows = Vec::new();
     let mut sent = 0;
     let mut warm_up = None;
@@ -199,6 +226,9 @@ pub async fn run(
         }
         rows.push(row);
     }
+    // A round without a warm-up of its own relies on that of the first round.
+    let is_cold = plan.warm_up.is_zero() || warm_up.as_ref().is_some_and(|it| !it.is_steady);
+    rows.iter_mut().for_each(|it| it.is_cold = is_cold);
     if let Some(done) = warm_up {
         rows.iter_mut().for_each(|it| it.notes.push(done.note()));
     }

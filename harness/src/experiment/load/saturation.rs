@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use tokio::task::JoinSet;
 
 use super::LoadPlan;
 use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
+use crate::cluster::NodeKind;
 use crate::experiment::{Session, bulk};
 use crate::stats::Round;
 
@@ -19,10 +20,12 @@ pub const SLICE: Duration = Duration::from_millis(250);
 /// Length of a step of the warm-up.
 const STEP: Duration = Duration::from_secs(1);
 
-/// Number of successive steps that must have similar rates.
-const STEADY_STEPS: usize = 3;
+/// Steps whose mean rate is compared with that of as many steps before. The rate of a JVM rests for seconds between two
+/// rounds of its compiler.
+const STEADY_STEPS_NATIVE: usize = 2;
+const STEADY_STEPS_JVM: usize = 10;
 
-/// Largest difference between similar rates, as a share of the highest one.
+/// Largest difference between similar rates, as a share of the higher one.
 const STEADY_SHARE: f64 = 0.05;
 
 /// The results of a saturation.
@@ -69,28 +72,31 @@ impl WarmUp {
     }
 }
 
-/// Saturates the target until the rates of successive seconds are similar, or for `plan.warm_up`.
+/// Saturates the target until the rates of two successive periods are similar, or for `plan.warm_up`.
 ///
 /// # Errors
-/// When the connections cannot be opened.
+/// When the connections cannot be opened, or every request of a second fails.
 pub async fn warm_up(session: &Session<'_>, plan: LoadPlan, calls: Arc<[Call]>) -> Result<WarmUp> {
     let began = Instant::now();
     let (mut done, mut rates) = (WarmUp::default(), Vec::new());
+    let is_native = session.cluster.nodes.iter().all(|it| matches!(it.kind, NodeKind::Tandem | NodeKind::Rnacos));
+    let steps = if is_native { STEADY_STEPS_NATIVE } else { STEADY_STEPS_JVM };
     while !done.is_steady && began.elapsed() < plan.warm_up && !session.stop.is_cancelled() {
         let second = run(session, STEP, plan.connections, calls.clone(), done.calls).await?;
+        let error = second.first_error.as_deref().unwrap_or("no answer");
+        ensure!(second.answered > 0 || second.errors == 0, "no request succeeded: {error}");
         done.calls += (second.answered + second.errors) as usize;
         rates.push(second.answered as f64);
-        done.is_steady = is_steady(&rates);
+        done.is_steady = is_steady(&rates, steps);
     }
     done.took = began.elapsed();
     Ok(done)
 }
 
-/// Whether the last rates are similar.
-fn is_steady(rates: &[f64]) -> bool {
-    let Some(last) = rates.last_chunk::<STEADY_STEPS>() else { return false };
-    let (least, most) = last.iter().fold((f64::MAX, 0.0_f64), |(least, most), it| (least.min(*it), most.max(*it)));
-    most > 0.0 && least >= most * (1.0 - STEADY_SHARE)
+/// Whether the last `steps` rates are similar to the `steps` before them.
+fn is_steady(rates: &[f64], steps: usize) -> bool {
+    let mut sums = rates.rchunks_exact(steps).map(|it| it.iter().sum::<f64>());
+    sums.next().zip(sums.next()).is_some_and(|(a, b)| a > 0.0 && a.min(b) >= a.max(b) * (1.0 - STEADY_SHARE))
 }
 
 /// Saturates the target for `time`, rounded down to whole slices. `first` is the index of the first call.
@@ -164,7 +170,9 @@ mod tests {
 
     #[test]
     fn a_rate_that_still_grows_is_not_steady() {
-        assert!(!is_steady(&[]) && !is_steady(&[100.0, 100.0]) && !is_steady(&[0.0; 5]));
-        assert!(!is_steady(&[100.0, 110.0, 120.0]) && is_steady(&[10.0, 100.0, 98.0, 96.0]));
+        assert!(!is_steady(&[], 2) && !is_steady(&[100.0; 3], 2) && !is_steady(&[0.0; 5], 2));
+        assert!(!is_steady(&[100.0, 110.0, 120.0, 130.0], 2) && is_steady(&[10.0, 100.0, 98.0, 96.0, 99.0], 2));
+        let with_a_rest: Vec<f64> = (0..20).map(|second| f64::from(200 + 10 * second.min(15))).collect();
+        assert!(is_steady(&with_a_rest, 2) && !is_steady(&with_a_rest, 10));
     }
 }

@@ -42,6 +42,8 @@ struct Page {
     facts: Vec<(&'static str, String)>,
     warnings: Vec<String>,
     machine: String,
+    /// What the ends beside each ratio are.
+    interval: &'static str,
     verdicts: Vec<VerdictLine>,
     comparison: Option<ComparisonView>,
     cards: Vec<figure::Bars>,
@@ -123,6 +125,7 @@ fn page(results: &Results, comparison: Option<&Comparison>, site: Option<templat
         facts: facts(results),
         warnings: verdict::warnings(results, score.as_ref()),
         machine: verdict::machine(results),
+        interval: figures::interval_words(results),
         verdicts: verdicts
             .into_iter()
             .map(|it| {

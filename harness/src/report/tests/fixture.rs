@@ -66,6 +66,7 @@ fn around(random: &mut StdRng, centre: f64, spread: f64, count: usize) -> Vec<f6
 
 fn ratio(experiment: &str, variant: &[(&str, &str)], stat: &str, over: (&str, &str), value: (f64, f64, f64)) -> Ratio {
     Ratio {
+        is_range: false,
         experiment: experiment.into(),
         variant: map(variant),
         stat: stat.into(),
@@ -270,6 +271,8 @@ fn target(name: &str, kinds: &[&str], ready: &[f64], mib: &[u64]) -> Target {
         },
     };
     Target {
+        protocol: String::new(),
+        authenticated: false,
         target: name.into(),
         nodes: kinds.iter().enumerate().map(node).collect(),
         ready_ms: ready.to_vec(),
@@ -498,6 +501,7 @@ fn make() -> Results {
             git_commit: "0123abcd".into(),
             host: Host { cpu: "Example CPU".into(), cores: 2, memory_bytes: 24 << 30, kernel: "6.1.0".into() },
             load: MachineLoad {
+                cpu_busy_share_before: None,
                 load_average_before: 0.2,
                 load_average_after: 1.9,
                 cpu_busy_share: 0.71,

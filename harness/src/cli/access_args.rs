@@ -1,0 +1,154 @@
+//! Flags for the access to targets: credentials, TLS, namespace and protocol.
+
+use std::collections::BTreeMap;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::{Args, ValueEnum};
+
+use crate::client::tls::Tls;
+use crate::client::{Credentials, Protocol};
+use crate::cluster::TargetSpec;
+use crate::cluster::access::AccessOptions;
+use crate::cluster::secrets::UserInfo;
+
+/// The variable with the password. Other users of a host can see a command line.
+const PASSWORD_VARIABLE: &str = "NACOS_PASSWORD";
+
+/// Largest file with a password or with certificates. A bundle of all public authorities has a quarter of it.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// The users that were taken out of the URLs on this process' command line.
+pub(super) static URL_USERS: OnceLock<BTreeMap<String, UserInfo>> = OnceLock::new();
+
+/// Flags of every command that works at running clusters.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Running clusters")]
+pub(super) struct AccessArgs {
+    /// User to log in as; the password is read from NACOS_PASSWORD or --password-file
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// File with the password on its first line
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// PEM file with the certificate authorities to trust for https:// [default: the public ones]
+    #[arg(long, value_name = "FILE")]
+    cacert: Option<PathBuf>,
+    /// Id of the namespace to work in [default: tandem-harness at a URL, else public]
+    #[arg(long, value_name = "ID", value_parser = namespace)]
+    namespace: Option<String>,
+    /// Most requests per second to a cluster, set-up and polling included; load then runs only at its fixed rate
+    #[arg(long, value_name = "RATE", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    max_rate: Option<u32>,
+}
+
+/// The protocols on the command line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum ProtocolName {
+    /// gRPC, as official clients from 2.0 on
+    Grpc,
+    /// HTTP below /v1, as official 1.x clients
+    V1,
+    /// HTTP below /v2
+    V2,
+    /// HTTP below /v3
+    V3,
+}
+
+impl From<ProtocolName> for Protocol {
+    fn from(name: ProtocolName) -> Self {
+        match name {
+            ProtocolName::Grpc => Self::Grpc,
+            ProtocolName::V1 => Self::V1,
+            ProtocolName::V2 => Self::V2,
+            ProtocolName::V3 => Self::V3,
+        }
+    }
+}
+
+impl AccessArgs {
+    /// Reads the files that the flags name.
+    ///
+    /// # Errors
+    /// When a file is unusable, a user has no password, or a flag applies to none of the targets.
+    pub(super) fn options(&self, targets: &[TargetSpec]) -> Result<AccessOptions> {
+        let mut urls = targets.iter().filter_map(TargetSpec::urls).flatten().peekable();
+        let has_url = urls.peek().is_some();
+        ensure!(self.user.is_none() || has_url, "--user is for a running cluster, named by URL; --auth is for others");
+        ensure!(self.cacert.is_none() || urls.any(|it| it.starts_with("https:")), "--cacert needs an https:// URL");
+        let in_urls = URL_USERS.get().cloned().unwrap_or_default();
+        let has_user = self.user.is_some() || !in_urls.is_empty();
+        ensure!(self.password_file.is_none() || has_user, "--password-file needs --user");
+        let mut options = AccessOptions::default();
+        (options.namespace, options.rate_max) = (self.namespace.clone(), self.max_rate);
+        options.credentials = self.user.clone().map(|user| self.credentials((user, None))).transpose()?;
+        for (host, user) in in_urls {
+            options.credentials_by_host.insert(host, self.credentials(user)?);
+        }
+        if let Some(file) = &self.cacert {
+            let issuers = read(file).and_then(|pem| Tls::trusting(&pem));
+            options.issuers = Some(issuers.with_context(|| format!("--cacert {}", file.display()))?);
+        }
+        Ok(options)
+    }
+
+    fn credentials(&self, (user, password): UserInfo) -> Result<Credentials> {
+        let password = match (password, &self.password_file) {
+            (Some(password), _) => password,
+            (None, Some(file)) => {
+                let password = read(file).and_then(|text| first_line(&text));
+                password.with_context(|| format!("--password-file {}", file.display()))?
+            }
+            (None, None) => match std::env::var(PASSWORD_VARIABLE) {
+                Ok(password) if !password.is_empty() => password,
+                _ => bail!(
+                    "the user {user:?} needs a password in the variable {PASSWORD_VARIABLE} or in --password-file"
+                ),
+            },
+        };
+        Ok(Credentials { user, password })
+    }
+}
+
+/// The text of a file in UTF-8, or in UTF-16 with a byte order mark.
+fn read(file: &Path) -> Result<String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(file)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "it is larger than {} MiB", FILE_BYTES_MAX >> 20);
+    let (text, _, is_damaged) = encoding_rs::UTF_8.decode(&bytes);
+    ensure!(!is_damaged && !text.contains('\0'), "it is not text in UTF-8 or UTF-16");
+    Ok(text.into_owned())
+}
+
+fn first_line(text: &str) -> Result<String> {
+    Ok(text.split(['\r', '\n']).find(|it| !it.trim().is_empty()).context("it is empty")?.to_owned())
+}
+
+/// Official servers allow these characters in the id of a namespace.
+fn namespace(text: &str) -> Result<String, String> {
+    let is_id =
+        (1..=128).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it));
+    if is_id { Ok(text.to_owned()) } else { Err("expected 1 to 128 letters, digits, - or _".to_owned()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_is_the_same_however_an_editor_saved_it() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let password = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            read(file.path()).and_then(|it| first_line(&it)).map_err(|it| it.to_string())
+        };
+        let wide: Vec<u8> = "\u{feff}pä ß\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in ["pä ß".as_bytes(), "\u{feff}pä ß\r\n".as_bytes(), "\npä ß\n\n".as_bytes(), &wide] {
+            assert_eq!(password(bytes).as_deref(), Ok("pä ß"));
+        }
+        assert_eq!(password(b" \n"), Err("it is empty".to_owned()));
+        assert!(password(b"p\xe4").unwrap_err().contains("not text"));
+    }
+}

@@ -1,0 +1,61 @@
+//! `tandem clean`: removes what killed runs left at a running cluster.
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result};
+use clap::Args;
+
+use super::access_args::AccessArgs;
+use super::measure::NOT_HELD;
+use crate::client::text::excerpt;
+use crate::cluster::access::OWN_NAMESPACE;
+use crate::cluster::guest::{Swept, is_of_a_run, sweep_runs};
+use crate::cluster::{TargetSpec, remote};
+use crate::conformance::visit::Visit;
+
+/// Items that a message names.
+const NAMED_MAX: usize = 5;
+
+/// Remove what killed runs left at a running cluster.
+///
+/// Removes the services and configurations of benchmarks, whose names begin with `t` and 14 digits, from the namespaces
+/// tandem-harness and public, or from --namespace. After a killed `conform` on this machine it also puts the switches back
+/// and removes the data of the cases. Do not run it beside a benchmark. Exits with 1 when something remains.
+#[derive(Debug, Args)]
+pub(super) struct CleanArgs {
+    /// The cluster, as the killed run named it: http://host1:8848,http://host2:8848
+    #[arg(value_name = "URL")]
+    target: TargetSpec,
+    #[command(flatten)]
+    access: AccessArgs,
+}
+
+pub(super) async fn run(args: CleanArgs) -> Result<ExitCode> {
+    let urls = args.target.urls().with_context(|| format!("{} is no running cluster; name its URL", args.target))?;
+    let options = args.access.options(std::slice::from_ref(&args.target))?;
+    let nodes = remote::reach(urls, &options).await?;
+    let node = nodes.first().context("a cluster without nodes")?;
+    let mut all = match Visit::unfinished(&nodes)? {
+        Some(visit) => visit.end().await?,
+        None => Swept::default(),
+    };
+    let named = options.namespace.as_ref().map(|_| node.access.api().namespace.as_str());
+    for namespace in named.map_or(BTreeSet::from([OWN_NAMESPACE, ""]), |it| BTreeSet::from([it])) {
+        let swept = sweep_runs(&nodes, namespace, is_of_a_run).await?;
+        all.removed += swept.removed;
+        all.left.extend(swept.left);
+    }
+    println!("{}", sentence(&all));
+    Ok(ExitCode::from(if all.left.is_empty() { 0 } else { NOT_HELD }))
+}
+
+/// What was removed, and what remains.
+pub(super) fn sentence(swept: &Swept) -> String {
+    let removed = format!("removed {} services, configurations and namespaces of the harness", swept.removed);
+    if swept.left.is_empty() {
+        return removed;
+    }
+    let names: Vec<String> = swept.left.iter().take(NAMED_MAX).map(|it| excerpt(&it.name)).collect();
+    format!("{removed}; the server keeps {}, such as {}", swept.left.len(), names.join(", "))
+}

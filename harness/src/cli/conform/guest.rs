@@ -1,0 +1,78 @@
+//! Guards the running servers among the targets of `conform` and `record`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+
+use crate::cli::access_args::URL_USERS;
+use crate::cli::clean::sentence;
+use crate::client::text::visible;
+use crate::cluster::{LaunchOptions, TargetSpec, launch};
+use crate::conformance::case::{CaseSet, GRPC, SEQUENCES};
+use crate::conformance::runner::Withheld;
+use crate::conformance::visit::Visit;
+
+/// What a command may do at a server that holds data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum AtUsed {
+    /// Everything.
+    All,
+    /// Send the cases that concern only their own data.
+    Confined,
+    /// Nothing: the command cannot leave cases out.
+    Nothing,
+}
+
+/// Runs `work` with the cases that it must withhold. Afterwards, also after an error or a signal that ended the work,
+/// every running server gets its switches back and loses the data of the cases.
+pub(in crate::cli) async fn guarded<T>(
+    (targets, compat, options): (&[TargetSpec], &Path, &LaunchOptions),
+    at_used: AtUsed,
+    work: impl AsyncFnOnce(Withheld) -> Result<T>,
+) -> Result<T> {
+    let mut visits = Vec::new();
+    let done = match begin((targets, compat, options), at_used, &mut visits).await {
+        Ok(withheld) => work(withheld).await,
+        Err(error) => Err(error),
+    };
+    for (target, visit) in visits {
+        match visit.end().await {
+            Ok(swept) if swept.removed == 0 && swept.left.is_empty() => {}
+            Ok(swept) => eprintln!("{target}: {}", sentence(&swept)),
+            Err(error) => eprintln!("tandem: warning: {}; try `tandem clean {target}`", visible(&format!("{error:#}"))),
+        }
+    }
+    done
+}
+
+async fn begin(
+    (targets, compat, options): (&[TargetSpec], &Path, &LaunchOptions),
+    at_used: AtUsed,
+    visits: &mut Vec<(String, Visit)>,
+) -> Result<Withheld> {
+    let mut withheld = BTreeMap::new();
+    for target in targets {
+        let Some(urls) = target.urls() else { continue };
+        let is_plain = URL_USERS.get().is_none_or(BTreeMap::is_empty) && urls.iter().all(|it| it.starts_with("http:"));
+        ensure!(
+            is_plain,
+            "the cases are sent byte for byte, so they need a server with plain HTTP and no authentication"
+        );
+        let mut cases = Vec::new();
+        for name in SEQUENCES.into_iter().chain([GRPC]) {
+            cases.extend(CaseSet::load(&compat.join("cases").join(name))?.cases);
+        }
+        let visit = Visit::begin(&launch(target, options).await?.nodes, &cases).await?;
+        let (found, left_out) = (visit.found(), visit.withheld(&cases));
+        visits.push((target.to_string(), visit));
+        if found == 0 || at_used == AtUsed::All {
+            continue;
+        }
+        let holds = format!("{target} holds {found} services, configurations and namespaces");
+        ensure!(at_used == AtUsed::Confined, "{holds}, and this run would disturb their users; --all-cases allows it");
+        options.progress.line(&format!("{holds}, so it gets only the cases that concern their own data"));
+        withheld.insert(target.to_string(), left_out);
+    }
+    Ok(withheld)
+}

@@ -1,0 +1,86 @@
+//! How the harness reaches a target: protocol, namespace, credentials and TLS.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::options::LaunchOptions;
+use crate::client::tls::Tls;
+use crate::client::{Access, Api, Credentials, Protocol};
+
+/// The namespace in which the harness works at a running cluster, unless the user names one.
+pub const OWN_NAMESPACE: &str = "tandem-harness";
+
+/// Name and password of the administrator of a new server.
+pub(super) const FIRST_USER: &str = "nacos";
+
+/// The switch for authentication in every version.
+pub const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
+
+/// 64 bytes in Base64, which every version accepts. It is public, like the password.
+const TOKEN_KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==";
+
+/// The properties of a server with authentication, under the names of all versions.
+const AUTHENTICATION: [(&str, &str); 7] = [
+    (AUTHENTICATION_PROPERTY, "true"),
+    ("nacos.core.auth.admin.enabled", "true"),
+    ("nacos.core.auth.enable.userAgentAuthWhite", "false"),
+    ("nacos.core.auth.server.identity.key", "tandem-member"),
+    ("nacos.core.auth.server.identity.value", "of-a-test-cluster"),
+    ("nacos.core.auth.default.token.secret.key", TOKEN_KEY),
+    ("nacos.core.auth.plugin.nacos.token.secret.key", TOKEN_KEY),
+];
+
+/// The user's choices for the access to all targets of a run.
+#[derive(Debug, Clone, Default)]
+pub struct AccessOptions {
+    /// Protocol of the clients.
+    pub protocol: Protocol,
+    /// Namespace at every target; `None` for the default one.
+    pub namespace: Option<String>,
+    /// Whether [`OWN_NAMESPACE`] is the default at running clusters.
+    pub is_guest: bool,
+    /// Most requests per second to a cluster.
+    pub rate_max: Option<u32>,
+    /// The issuers that `https://` URLs must have; `None` for the public ones.
+    pub issuers: Option<Tls>,
+    /// The user at running clusters.
+    pub credentials: Option<Credentials>,
+    /// Users of single running nodes by their `HOST[:PORT]`, as their URLs name them. They take precedence.
+    pub credentials_by_host: BTreeMap<String, Credentials>,
+    /// Whether the clusters that the harness starts have authentication.
+    pub(super) authenticates: bool,
+}
+
+impl AccessOptions {
+    /// The access to a cluster that the harness starts.
+    pub(super) fn of_started(&self, context: &str) -> Arc<Access> {
+        let first_user = || Credentials { user: FIRST_USER.to_owned(), password: FIRST_USER.to_owned() };
+        Arc::new(self.access(context, "").with_credentials(self.authenticates.then(first_user)))
+    }
+
+    /// The access to a running cluster whose nodes have these `HOST[:PORT]`.
+    pub(super) fn of_running(&self, context: &str, hosts: &[&str], is_encrypted: bool) -> Arc<Access> {
+        let credentials = hosts.iter().find_map(|it| self.credentials_by_host.get(*it)).or(self.credentials.as_ref());
+        let tls = is_encrypted.then(|| self.issuers.clone().unwrap_or_else(Tls::public));
+        let access = self.access(context, if self.is_guest { OWN_NAMESPACE } else { "" });
+        Arc::new(access.with_credentials(credentials.cloned()).with_tls(tls))
+    }
+
+    fn access(&self, context: &str, usual_namespace: &str) -> Access {
+        let namespace = self.namespace.as_deref().unwrap_or(usual_namespace);
+        // Nacos 1.x and 2.x keep configurations of the tenant `public` apart from those of the default namespace.
+        let namespace = if namespace == "public" { "" } else { namespace };
+        let api = Api { protocol: self.protocol, context: context.to_owned(), namespace: namespace.to_owned() };
+        Access::new(api).with_rate_limit(self.rate_max)
+    }
+}
+
+impl LaunchOptions {
+    /// Starts servers with authentication, and has clients log in as their administrator. Properties that are set stay.
+    pub fn authenticate(&mut self) {
+        self.access.authenticates = true;
+        for (key, value) in AUTHENTICATION {
+            self.properties.entry(key.to_owned()).or_insert_with(|| value.to_owned());
+        }
+    }
+}

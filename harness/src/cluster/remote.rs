@@ -1,0 +1,127 @@
+//! Clusters that run already and are named by their URLs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::join_all;
+use http::Uri;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::access::AccessOptions;
+use super::launch::CONTEXT_PATH;
+use super::options::LaunchOptions;
+use super::spec::{Kind, TargetSpec};
+use super::{Cluster, Node, NodeKind};
+use crate::client::call::Expect;
+use crate::client::text::excerpt;
+use crate::client::{Access, Call, ClientError, Connection};
+
+/// How long a running server may take to accept a connection.
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+
+/// The paths at which Nacos states its version: up to 2.x, and from 3.0 on.
+const STATES: [&str; 2] = ["/v1/console/server/state", "/v3/admin/core/state"];
+
+/// Connects to a running cluster, logs in, and waits until it is usable.
+pub(super) async fn join(spec: &TargetSpec, urls: &[String], options: &LaunchOptions) -> Result<Cluster> {
+    let mut cluster = Cluster::of_running(&spec.to_string(), reach(urls, &options.access).await?)?;
+    cluster.wait_ready(options.ready_timeout, options.progress.as_ref()).await?;
+    Ok(cluster)
+}
+
+/// Connects to the nodes and logs in. The nodes need not be usable.
+///
+/// # Errors
+/// When a node cannot be reached, has a certificate that is not trusted, or refuses the credentials.
+pub async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>> {
+    let mut nodes = nodes(urls, options)?;
+    for node in &mut nodes {
+        // gRPC is tried by the requests that need it.
+        let mut connection = Connection::to(&node.address, &node.access, 0)?;
+        match timeout(CONNECT_LIMIT, connection.open_http()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) if error.to_string().contains("UnknownIssuer") => {
+                bail!("the issuer of the certificate at {} is not trusted; name its file with --cacert", node.address);
+            }
+            Ok(Err(ClientError::Connect { reason, .. })) => bail!("nothing answers at {}: {reason}", node.address),
+            _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
+        }
+        if let Some(version) = version(node).await? {
+            node.version = version;
+        }
+    }
+    Ok(nodes)
+}
+
+/// The version that a node states, if any. Fails when it refuses the credentials.
+async fn version(node: &Node) -> Result<Option<String>> {
+    let client = node.client();
+    for path in STATES {
+        let call = Call { expect: Expect::Answer, ..Call::get(&node.context_path, path, &[])? };
+        let state: Value = match client.send(&call).await {
+            Ok(reply) => serde_json::from_slice(&reply.body).unwrap_or_default(),
+            Err(error @ ClientError::Denied { .. }) => return Err(error.into()),
+            Err(_) => return Ok(None),
+        };
+        if let Some(version) = state["version"].as_str().or(state["data"]["version"].as_str()) {
+            return Ok(Some(excerpt(version)));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether today's official client would speak gRPC to every node of a target. Running nodes are asked. Containers and
+/// former commits count as nodes without gRPC, because only their start would tell.
+pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
+    if let Some(urls) = spec.urls() {
+        let Ok(nodes) = nodes(urls, &options.access) else { return false };
+        let connected = join_all(nodes.iter().map(|it| Connection::with_stream(&it.address, &it.access))).await;
+        return connected.iter().all(Result::is_ok);
+    }
+    spec.node_kinds().all(|kind| match kind {
+        Kind::Tandem | Kind::Rnacos(_) => true,
+        Kind::Nacos(version) => version.as_ref().is_some_and(|it| !it.starts_with("1.")),
+        Kind::Former(_) | Kind::Docker(_) | Kind::Url(_) => false,
+    })
+}
+
+/// The nodes at these URLs, which share one access.
+pub(crate) fn nodes(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>> {
+    let uris = urls.iter().map(|url| url.parse().with_context(|| format!("{url:?} is no URL")));
+    let uris: Vec<Uri> = uris.collect::<Result<_>>()?;
+    let first = uris.first().context("a running cluster needs a URL")?;
+    let is_alike = |it: &Uri| it.scheme() == first.scheme() && context_path(it) == context_path(first);
+    ensure!(uris.iter().all(is_alike), "the URLs of one cluster must have the same scheme and context path");
+    let hosts: Vec<&str> = uris.iter().filter_map(Uri::authority).map(|it| it.as_str()).collect();
+    let access = options.of_running(context_path(first), &hosts, first.scheme_str() == Some("https"));
+    urls.iter().zip(&uris).map(|(url, uri)| node(url, uri, &access)).collect()
+}
+
+fn node(url: &str, uri: &Uri, access: &Arc<Access>) -> Result<Node> {
+    let host = uri.host().with_context(|| format!("{url:?} names no host"))?;
+    let usual_port = if access.scheme() == "https" { 443 } else { 80 };
+    Ok(Node {
+        kind: NodeKind::Url,
+        version: "unknown".to_owned(),
+        launch: "already running".to_owned(),
+        artifact: url.to_owned(),
+        is_former: false,
+        address: format!("{host}:{}", uri.port_u16().unwrap_or(usual_port)),
+        context_path: access.api().context.clone(),
+        access: access.clone(),
+        pid: None,
+        logs: None,
+    })
+}
+
+fn context_path(uri: &Uri) -> &str {
+    Some(uri.path().trim_end_matches('/')).filter(|it| !it.is_empty()).unwrap_or(CONTEXT_PATH)
+}
+
+/// A node at a plain URL.
+#[cfg(test)]
+pub(crate) fn remote_node(url: &str) -> Result<Node> {
+    nodes(&[url.to_owned()], &AccessOptions::default())?.pop().context("no node")
+}

@@ -1,0 +1,104 @@
+//! `config-agreement`: publishes from all nodes at once, then waits until all serve the same contents and history.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use futures::future::{LocalBoxFuture, try_join_all};
+use futures::{StreamExt as _, TryStreamExt as _};
+use tokio::time::Instant;
+
+use super::{publish, until};
+use crate::client::api::GROUP;
+use crate::client::call::Expect;
+use crate::client::{Api, Call, NacosClient};
+use crate::cluster::Cluster;
+use crate::experiment::about::{About, Shape};
+use crate::experiment::{Done, Experiment, Observation, Session, bulk};
+use crate::stats::Round;
+
+/// Texts of the report.
+pub(crate) const ABOUT: About = About {
+    name: "config-agreement",
+    title: "Agreement on configurations",
+    does: "agrees on concurrent publishes in",
+    shape: Shape::Bars,
+    method: "All nodes take 500 publishes of 20 configurations, 12 at a time. The value is the time from the last \
+        acknowledgement until all nodes serve the same contents, and the same history where the user may read it.",
+    ..About::TIME
+};
+
+/// Publishes, and the configurations among which they are spread.
+const WRITES: usize = 500;
+const WRITTEN: usize = 20;
+
+/// Publishes that are under way at the same time.
+const AT_ONCE: usize = 12;
+
+/// Concurrent publishes at all nodes.
+#[derive(Debug, Clone, Copy)]
+pub struct Converge;
+
+impl Experiment for Converge {
+    fn about(&self) -> &'static About {
+        &ABOUT
+    }
+
+    fn is_portable(&self) -> bool {
+        true
+    }
+
+    fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
+        Box::pin(async move {
+            let ids = data_ids(&format!("{}-", session.tag));
+            let took = measure(session.clients, &ids, || session.stop.is_cancelled()).await;
+            let rows = took.map(|it| vec![Observation::new(ABOUT.name, "ms", Round::of([it.as_secs_f64() * 1000.0]))]);
+            Ok(bulk::remove_all(session, |api: &Api, id: &String| api.remove(id), &ids, rows).await?.into())
+        })
+    }
+}
+
+/// Runs the experiment at a cluster that is discarded afterwards. Returns the time until all nodes agree.
+///
+/// # Errors
+/// When a publish is refused or the nodes do not agree in time.
+pub async fn agreement(cluster: &Cluster) -> Result<Duration> {
+    let clients: Vec<_> = cluster.nodes.iter().map(|it| Arc::new(it.client())).collect();
+    measure(&clients, &data_ids(""), || false).await
+}
+
+fn data_ids(prefix: &str) -> Vec<String> {
+    (0..WRITTEN).map(|number| format!("{prefix}many{number}")).collect()
+}
+
+async fn measure(nodes: &[Arc<NacosClient>], ids: &[String], is_stopped: impl Fn() -> bool) -> Result<Duration> {
+    // Official nodes answer 500 to the loser of two concurrent creations.
+    for (node, id) in nodes.iter().cycle().zip(ids) {
+        publish(node, id, "first").await?;
+    }
+    let writes = (0..WRITES).take_while(|_| !is_stopped()).zip(nodes.iter().cycle().zip(ids.iter().cycle()));
+    let writes = writes.map(|(number, (node, id))| async move { publish(node, id, &number.to_string()).await });
+    futures::stream::iter(writes).buffer_unordered(AT_ONCE).try_collect::<()>().await?;
+    anyhow::ensure!(!is_stopped(), "the run was interrupted");
+    let written = Instant::now();
+    for id in ids {
+        until(id, async || {
+            let shown = try_join_all(nodes.iter().map(|node| shown(node, id))).await?;
+            Ok(shown.iter().all(|it| Some(it) == shown.first()))
+        })
+        .await?;
+    }
+    Ok(written.elapsed())
+}
+
+/// The content of a configuration at a node, then its details and its history. Nacos 3 has no such requests in HTTP v1.
+async fn shown(node: &NacosClient, id: &str) -> Result<Vec<Option<String>>> {
+    let mut shown = vec![node.config(id).await?];
+    for (path, view) in [("/v1/cs/configs", ("show", "all")), ("/v1/cs/history", ("search", "accurate"))] {
+        let query = [view, ("dataId", id), ("group", GROUP), ("tenant", &node.api().namespace)];
+        let reply = node.send(&Call { expect: Expect::Answer, ..Call::get(node.context(), path, &query)? }).await?;
+        anyhow::ensure!(reply.status < 500, "{} answers {} to {path}", node.address(), reply.status);
+        shown.push((reply.status == 200).then(|| String::from_utf8_lossy(&reply.body).into_owned()));
+    }
+    Ok(shown)
+}

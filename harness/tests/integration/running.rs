@@ -1,0 +1,288 @@
+//! The harness at somebody's running server: credentials, TLS, secrets, and what it leaves behind.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tandem::client::grpc::address_of;
+use tandem::cluster::{Cluster, launch};
+use tandem::results::Outcome;
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::process::{Child, Command};
+use tokio::task::JoinSet;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use crate::{processor, results_in};
+
+const PASSWORD: &str = "s3cret+@/pw";
+
+/// The start of every token.
+const TOKEN: &str = "eyJhbGci";
+
+/// A folder for the files and the cache of the commands of one test.
+struct User(TempDir);
+
+impl User {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn start(&self, line: &str) -> Child {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
+        command.args(line.split(' ')).current_dir(&self.0).env("TANDEM_CACHE", self.0.path()).kill_on_drop(true);
+        command.env_remove("NACOS_PASSWORD").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    }
+
+    /// The exit code and all output.
+    async fn run(&self, line: &str) -> (Option<i32>, String) {
+        ended(self.start(line)).await
+    }
+}
+
+async fn ended(child: Child) -> (Option<i32>, String) {
+    let done = child.wait_with_output().await.unwrap();
+    (done.status.code(), String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned())
+}
+
+fn all_text(path: &Path) -> String {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.map(|it| all_text(&it.unwrap().path())).collect(),
+        Err(_) => String::from_utf8_lossy(&std::fs::read(path).unwrap()).into_owned(),
+    }
+}
+
+/// Sends a request such as `GET /v1/…` to the first node.
+async fn ask(cluster: &Cluster, line: &str) -> String {
+    let (method, path) = line.split_once(' ').unwrap();
+    let url = format!("{}{path}", cluster.nodes[0].base_url());
+    let request = reqwest::Client::builder().no_proxy().build().unwrap().request(method.parse().unwrap(), url);
+    request.send().await.unwrap().text().await.unwrap()
+}
+
+/// A server with authentication and tokens of 2 s, whose user `me` may use only the namespace `mine`.
+async fn guarded() -> Cluster {
+    let mut options = crate::options();
+    options.authenticate();
+    options.properties.insert("nacos.core.auth.default.token.expire.seconds".to_owned(), "2".to_owned());
+    let cluster = launch(&"tandem".parse().unwrap(), &options).await.unwrap();
+    let client = cluster.nodes[0].client();
+    for (path, form) in [
+        ("users", [("username", "me"), ("password", PASSWORD), ("", "")]),
+        ("roles", [("username", "me"), ("role", "r"), ("", "")]),
+        ("permissions", [("role", "r"), ("resource", "mine:*:*"), ("action", "rw")]),
+    ] {
+        let call = tandem::client::Call::get("/nacos", &format!("/v1/auth/{path}"), &[]).unwrap().with_form(&form);
+        client.send(&tandem::client::Call { method: http::Method::POST, ..call }).await.unwrap();
+    }
+    cluster
+}
+
+/// Puts TLS before the HTTP port and the gRPC port of a node. Returns the address, and the tasks that serve it.
+async fn tls_proxy(node: &str, files: &Path) -> (String, JoinSet<()>) {
+    let certificate = CertificateDer::from_pem_file(files.join("certificate.pem")).unwrap();
+    let key = PrivateKeyDer::from_pem_file(files.join("key.pem")).unwrap();
+    let config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
+    let (address, listeners) = loop {
+        let http = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = http.local_addr().unwrap().to_string();
+        if let Ok(grpc) = TcpListener::bind(address_of(&address).unwrap_or_default()).await {
+            break (address, [(http, node.to_owned()), (grpc, address_of(node).unwrap())]);
+        }
+    };
+    let (acceptor, mut tasks) = (TlsAcceptor::from(Arc::new(config)), JoinSet::new());
+    for ((listener, node), acceptor) in listeners.into_iter().zip([acceptor.clone(), acceptor]) {
+        tasks.spawn(async move {
+            while let Ok((client, _)) = listener.accept().await {
+                let mut node = TcpStream::connect(&node).await.unwrap();
+                [&client, &node].iter().for_each(|it| it.set_nodelay(true).unwrap());
+                let handshake = acceptor.accept(client);
+                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut handshake.await?, &mut node).await });
+            }
+        });
+    }
+    (address, tasks)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn benchmarks_log_in_over_tls_with_each_protocol_and_show_no_secret() {
+    let _processor = processor().await;
+    let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/cases/grpc/tls");
+    let (cluster, user, certificate) = (guarded().await, User::new(), tls.join("certificate.pem"));
+    let ((address, _proxy), certificate) = (tls_proxy(&cluster.nodes[0].address, &tls).await, certificate.display());
+    let (code, mut said) = user.run(&format!("bench push https://me:{PASSWORD}@{address}")).await;
+    assert!(code == Some(2) && said.contains("--cacert"), "{said}");
+
+    let at = format!("https://me:{PASSWORD}@{address} --cacert {certificate} --namespace mine --rounds 1 --out out");
+    let load = "load --kind register --kind beat --kind query --kind publish --kind read --duration 1s --rate 20";
+    for (flag, protocol) in [("", "gRPC"), (" --protocol v1", "HTTP v1")] {
+        for (bench, experiments) in [
+            ("push --samples 3", &["push-latency"][..]),
+            ("config --samples 2", &["config-notify", "config-agreement"]),
+            (
+                &format!("{load} --max-rate 2000"),
+                &["load-register", "load-beat", "load-query", "load-publish", "load-read"],
+            ),
+        ] {
+            let (code, output) = user.run(&format!("bench {bench} {at}{flag}")).await;
+            let results = results_in(&user.0.path().join("out"));
+            assert!(code == Some(0) && results.skipped.is_empty(), "{bench}{flag}: {output}");
+            assert_eq!((results.targets[0].protocol.as_str(), results.targets[0].authenticated), (protocol, true));
+            assert!(
+                results.measurements.iter().all(|it| it.errors == 0 && it.unit != "1/s"),
+                "{bench}{flag}: {output}"
+            );
+            assert!(experiments.iter().all(|name| results.measurements.iter().any(|it| it.experiment == *name)));
+            said.extend([output, all_text(&user.0.path().join("out"))]);
+        }
+    }
+    assert_eq!(said.lines().find(|it| it.contains("s3cret") || it.contains(TOKEN)), None);
+    cluster.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_403_ends_the_run_and_names_its_cause() {
+    let (cluster, user) = (guarded().await, User::new());
+    let address = &cluster.nodes[0].address;
+    for (line, cause) in [
+        (format!("load http://{address}"), "it requires authentication; name a user with --user"),
+        (format!("load http://{address} --protocol v1 --kind register"), "it requires authentication"),
+        (format!("config http://me:{PASSWORD}@{address}"), r#"lacks a permission in the namespace "tandem-harness""#),
+        (format!("push http://me:wrong@{address}"), r#"refuses the login of the user "me""#),
+        (format!("push http://{address} --user me"), "needs a password in the variable NACOS_PASSWORD"),
+        (format!("capacity http://me:{PASSWORD}@{address}"), "it speaks only plain HTTP v1"),
+    ] {
+        let (code, said) = user.run(&format!("bench {line}")).await;
+        assert!(code == Some(2) && said.contains(cause) && !said.contains("s3cret"), "{line}: {said}");
+    }
+    cluster.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_text_of_a_server_reaches_the_terminal_without_control_characters() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let server = tokio::spawn(async move {
+        loop {
+            let (mut stream, mut request) = (listener.accept().await.unwrap().0, [0; 4096]);
+            let length = stream.read(&mut request).await.unwrap_or_default();
+            let is_probe = String::from_utf8_lossy(&request[..length]).contains("/operator/metrics");
+            let (status, body) = if is_probe { (200, r#"{"status":"UP"}"#) } else { (500, "\x1b]0;title\x07\0\r") };
+            let answer =
+                format!("HTTP/1.1 {status} \r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+            let _ = stream.write_all(answer.as_bytes()).await;
+        }
+    });
+    let user = User::new();
+    for line in ["bench push --samples 1 --rounds 1 --protocol v1", "conform --recordings-only --case UN22.1 -v"] {
+        let (_, said) = user.run(&format!("{line} http://{address}")).await;
+        assert!(said.contains("␛]0;title") && !said.contains(['\x1b', '\x07', '\0', '\r']), "{line}: {said:?}");
+    }
+    server.abort();
+}
+
+/// A server with data and changed switches. Some of its names are also those of cases.
+async fn used() -> Cluster {
+    let cluster = launch(&"tandem".parse().unwrap(), &crate::options()).await.unwrap();
+    for line in [
+        "PUT /v1/ns/operator/switches?entry=check&value=false",
+        "PUT /v1/ns/operator/switches?entry=clientBeatInterval&value=7000",
+        "POST /v1/ns/instance?serviceName=k&ip=127.0.0.9&port=1&ephemeral=false",
+        "POST /v1/console/namespaces?customNamespaceId=theirs&namespaceName=theirs",
+        "POST /v1/cs/configs?dataId=h6.min&group=DEFAULT_GROUP&content=s3cret",
+        "POST /v1/cs/configs?dataId=orders&group=G&tenant=theirs&content=s3cret",
+    ] {
+        let answer = ask(&cluster, line).await;
+        assert!(answer == "ok" || answer == "true", "{line}: {answer}");
+    }
+    cluster
+}
+
+/// The switches, namespaces, services and configurations of a server.
+async fn state(cluster: &Cluster) -> Vec<String> {
+    let mut lines = vec!["GET /v1/ns/operator/switches".to_owned(), "GET /v1/console/namespaces".to_owned()];
+    for namespace in ["", "theirs", "tandem-harness"] {
+        let page = "pageNo=1&pageSize=1000";
+        lines.push(format!("GET /v1/ns/catalog/services?withInstances=true&namespaceId={namespace}&{page}"));
+        lines.push(format!("GET /v1/cs/configs?search=blur&dataId=&group=&tenant={namespace}&{page}"));
+    }
+    futures::future::join_all(lines.iter().map(|line| ask(cluster, line))).await
+}
+
+/// Starts a command, and sends it a signal once the state of the server shows this text.
+async fn signalled(cluster: &Cluster, user: &User, line: &str, shown: &str, signal: Signal) -> (Option<i32>, String) {
+    let mut child = user.start(line);
+    while !state(cluster).await.concat().contains(shown) {
+        assert!(child.try_wait().unwrap().is_none(), "{line}: {:?}", ended(child).await);
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    kill_process(Pid::from_raw(child.id().unwrap().cast_signed()).unwrap(), signal).unwrap();
+    ended(child).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_used_server_is_the_same_after_benchmarks_however_they_end() {
+    let (cluster, user) = (used().await, User::new());
+    let (before, url) = (state(&cluster).await, cluster.nodes[0].base_url());
+    for bench in ["push --samples 2", "burst --instances 50 --services 5", "config --samples 1"] {
+        let (code, said) = user.run(&format!("bench {bench} --rounds 1 {url}")).await;
+        assert_eq!((code, &state(&cluster).await), (Some(0), &before), "{bench}: {said}");
+    }
+    let load = format!("bench load --kind query --kind read --protocol v1 --max-rate 1000 --duration 2s {url}");
+    for signal in [Signal::INT, Signal::KILL] {
+        let (_, said) = signalled(&cluster, &user, &load, "-load-read-", signal).await;
+        assert_eq!(state(&cluster).await == before, signal == Signal::INT, "{said}");
+    }
+    let (code, said) = user.run(&format!("clean {url}")).await;
+    assert_eq!((code, state(&cluster).await), (Some(0), before), "{said}");
+    cluster.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_used_server_gets_only_harmless_cases_and_is_the_same_afterwards() {
+    let (cluster, user) = (used().await, User::new());
+    let (before, url) = (state(&cluster).await, cluster.nodes[0].base_url());
+    let (_, said) = user.run(&format!("conform {url} --recordings-only --out out")).await;
+    assert_eq!(state(&cluster).await, before, "{said}");
+    let cases = results_in(&user.0.path().join("out")).conformance.unwrap().cases;
+    let global: Vec<_> = cases.iter().filter(|it| it.tags.iter().any(|it| it == "mutates-global")).collect();
+    assert!(global.len() > 50 && global.iter().all(|it| it.outcome == Outcome::Skip));
+    assert!(cases.iter().filter(|it| it.outcome == Outcome::Pass).count() > 300, "{said}");
+    assert!(!all_text(user.0.path()).contains("s3cret"));
+
+    let (code, said) = user.run(&format!("conform {url} --area hostile")).await;
+    assert!(code == Some(2) && said.contains("--all-cases"), "{said}");
+    cluster.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn switches_come_back_after_an_interrupted_or_killed_run() {
+    let (cluster, user) = (used().await, User::new());
+    let (before, url) = (state(&cluster).await, cluster.nodes[0].base_url());
+    let line = format!("conform {url} --recordings-only --all-cases --area config");
+    for signal in [Signal::INT, Signal::KILL] {
+        let mut child = user.start(&line);
+        while !user.0.path().join("visits").read_dir().is_ok_and(|mut it| it.next().is_some())
+            || !state(&cluster).await.concat().contains("h6.q")
+        {
+            assert!(child.try_wait().unwrap().is_none(), "{:?}", ended(child).await);
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        ask(&cluster, "PUT /v1/ns/operator/switches?entry=masters&value=a,b").await;
+        kill_process(Pid::from_raw(child.id().unwrap().cast_signed()).unwrap(), signal).unwrap();
+        let (_, said) = ended(child).await;
+        assert_eq!(state(&cluster).await[0] == before[0], signal == Signal::INT, "{said}");
+    }
+    let (code, said) = user.run(&line).await;
+    assert!(code == Some(2) && said.contains("tandem clean"), "{said}");
+    let (code, said) = user.run(&format!("clean {url}")).await;
+    let after = state(&cluster).await;
+    assert!(code == Some(0) && after[0] == before[0] && !after.concat().contains("h6.q"), "{said}");
+    cluster.shutdown().await.unwrap();
+}
