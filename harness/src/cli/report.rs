@@ -24,6 +24,10 @@ pub(super) struct Args {
     #[arg(long, value_name = "DIR", conflicts_with = "against")]
     pub(super) publish: Option<PathBuf>,
 
+    /// Also publish runs from a busy machine, or without a clean commit
+    #[arg(long, requires = "publish")]
+    pub(super) force: bool,
+
     /// Compare with the run in this folder; exits with 1 after a regression
     #[arg(long, value_name = "DIR")]
     pub(super) against: Option<PathBuf>,
@@ -55,6 +59,11 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     };
     if let Some(site) = &args.publish {
         let results: Vec<Results> = runs.into_iter().map(|it| it.results).collect();
+        for run in results.iter().filter(|_| !args.force) {
+            if let Some(reason) = report::objections(run).first() {
+                anyhow::bail!("nothing is published, because of {}: {reason} --force publishes it", run.run.id);
+            }
+        }
         let published = report::publish(&results, site)?;
         for run in &results {
             for reason in report::reservations(run) {
@@ -112,8 +121,32 @@ mod tests {
     use crate::results::Outcome;
 
     fn exit(dir: &std::path::Path, against: Option<&std::path::Path>) -> String {
-        let args = Args { dirs: vec![dir.into()], publish: None, against: against.map(Into::into), tolerance: 0.1 };
+        let args = Args {
+            dirs: vec![dir.into()],
+            publish: None,
+            force: false,
+            against: against.map(Into::into),
+            tolerance: 0.1,
+        };
         format!("{:?}", run(&args).unwrap())
+    }
+
+    #[test]
+    fn busy_dirty_and_unidentified_runs_are_published_only_by_force() {
+        let publishes = |commit: &str, busy: f64, force: bool| {
+            let (dir, site) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+            let mut results = fixture::sample();
+            (results.run.git_commit, results.run.load.cpu_busy_share_before) = (commit.to_owned(), Some(busy));
+            report::write_results(&results, dir.path()).unwrap();
+            let (dirs, publish) = (vec![dir.path().into()], Some(site.path().into()));
+            let done = run(&Args { dirs, publish, force, against: None, tolerance: 0.1 });
+            assert_eq!(done.is_ok(), site.path().join("index.html").exists());
+            done.is_ok()
+        };
+        assert!(publishes("1f58d26", 0.1, false));
+        for (commit, busy) in [("1f58d26", 0.9), ("1f58d26-dirty", 0.1), ("unknown", 0.1)] {
+            assert!(!publishes(commit, busy, false) && publishes(commit, busy, true), "{commit} {busy}");
+        }
     }
 
     #[test]

@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use super::format;
 use super::html::site;
-use super::score;
 use crate::results::Results;
 
 /// Judgement of a badge's value.
@@ -47,13 +46,15 @@ struct Endpoint<'a> {
 pub(super) fn badges(runs: &[Results]) -> Vec<Badge> {
     let mut badges: Vec<Badge> = Vec::new();
     for results in site::newest_judged(runs) {
-        let Some(version) = site::version(results) else { continue };
-        for (target, counts) in site::shares(results) {
+        // Runs of official clients have a script as their reference.
+        let is_version = |it: &String| it.starts_with(|it: char| it.is_ascii_digit());
+        let Some(version) = site::version(results).filter(is_version) else { continue };
+        for share in site::shares(results) {
             badges.push(Badge {
-                name: format!("{}-nacos-{}-api", name_of(&target), slug(&version)),
+                name: format!("{}-nacos-{}-api", name_of(&share.target), slug(&version)),
                 label: format!("Nacos {version} API"),
-                value: format!("{} recorded requests", score::share(&counts)),
-                level: level(u64::from(counts.pass), score::tried(&counts)),
+                value: share.words(),
+                level: level(share.alike, share.judged),
             });
         }
     }
@@ -79,7 +80,7 @@ fn level(pass: u64, tried: u64) -> Level {
 /// between machines. An image keeps its own name, without registry and tag.
 fn name_of(target: &str) -> String {
     match target.split_once(':') {
-        Some(("url", _)) => "server".to_owned(),
+        Some(("url" | "http" | "https", _)) => "server".to_owned(),
         Some((kind, image)) if kind.ends_with("docker") => {
             let last = image.rsplit('/').next().unwrap_or(image);
             slug(last.split([':', '@']).next().unwrap_or(last))

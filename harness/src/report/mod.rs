@@ -68,7 +68,7 @@ pub use hostile::hostile_text;
 pub use levels::levels_of;
 pub use random::random_text;
 pub use schema::schema;
-pub use site::{Published, publish, reservations};
+pub use site::{Published, objections, publish, reservations};
 pub use store::{RESULTS_FILE, load, write_results};
 pub use terminal::summary;
 

@@ -68,14 +68,22 @@ pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
     Ok(Published { index: dir.join(pages::OVERVIEW), runs: all.len() })
 }
 
-/// The reasons why the figures of a run are weak or cannot be repeated. Empty for a run that is fit to be published.
+/// The reasons why the figures of a run are weak or cannot be repeated.
 pub fn reservations(results: &Results) -> Vec<String> {
-    let mut reasons = verdict::warnings(results, None);
+    verdict::warnings(results, None).into_iter().chain(unidentified(results)).collect()
+}
+
+/// Those of the [`reservations`] that make a run unfit to be published. A busy machine does not matter to a run that
+/// measures no time.
+pub fn objections(results: &Results) -> Vec<String> {
+    let is_timed = !results.measurements.is_empty() || !results.faults.is_empty();
+    verdict::disturbances(results).into_iter().filter(|_| is_timed).chain(unidentified(results)).collect()
+}
+
+fn unidentified(results: &Results) -> Option<String> {
     let commit = &results.run.git_commit;
-    if commit == "unknown" || commit.ends_with("-dirty") {
-        reasons.push("The run names no clean commit, so it cannot be repeated.".to_owned());
-    }
-    reasons
+    let is_clean = !commit.is_empty() && commit != "unknown" && !commit.ends_with("-dirty");
+    (!is_clean).then(|| "The run names no clean commit, so it cannot be repeated.".to_owned())
 }
 
 /// The published runs, newest first.

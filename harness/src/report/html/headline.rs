@@ -257,7 +257,7 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
         return Tile {
             label: "What breaks",
             figure: if tried > 0 { format::count(tried - held) } else { format::NONE.to_owned() },
-            kind: if tried > held { "worse" } else { "even" },
+            kind: if tried > held || failed > 0 { "worse" } else { "even" },
             words: if tried > 0 { "fault scenarios did not pass" } else { "no API request and no fault was tried" }
                 .into(),
             more,
@@ -272,22 +272,26 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
     }
     let open = unexplained.len() as u64;
     let kept = kept.len() as u64;
+    let broken = failed + tried - held;
     let calls = if open == 1 { "API request differs unexplained" } else { "API requests differ unexplained" };
-    Tile {
-        label: "What breaks",
-        figure: format::count(open),
-        kind: match (open, failed + tried - held) {
-            (0, 0) => "better",
-            (0, _) => "even",
-            _ => "worse",
-        },
-        words: match kept {
-            0 => calls.to_owned(),
-            kept => format!("{calls}; {} more on purpose", format::count(kept)),
-        },
-        more,
-        link: "#compatibility",
-    }
+    let calls = match kept {
+        0 => calls.to_owned(),
+        kept => format!("{calls}; {} more on purpose", format::count(kept)),
+    };
+    let (words, link) = match broken {
+        0 => (calls, "#compatibility"),
+        _ => {
+            let checks = format::plural(broken, "scenario or check", "scenarios or checks");
+            (format!("{checks} did not pass, and {} {calls}", format::count(open)), "#faults")
+        }
+    };
+    // Green is for what was tried and held.
+    let kind = match (open + broken, tried) {
+        (0, 0) => "even",
+        (0, _) => "better",
+        _ => "worse",
+    };
+    Tile { label: "What breaks", figure: format::count(open + broken), kind, words, more, link }
 }
 
 /// The areas with the most differences: `service 12, catalog 8`.

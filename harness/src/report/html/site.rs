@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use indexmap::IndexSet;
 use serde::Serialize;
 
 use super::template::{self, Frame, Site};
@@ -15,7 +16,7 @@ use crate::report::figures;
 use crate::report::format;
 use crate::report::levels;
 use crate::report::score::{self, Score};
-use crate::results::Results;
+use crate::results::{Results, TargetNode};
 
 pub(in crate::report) use super::template::{METHOD, OVERVIEW, VERSIONS};
 
@@ -67,6 +68,8 @@ struct Overview {
     lead: Option<RunView>,
     others: Vec<Other>,
     warnings: Vec<String>,
+    /// What ran in the main run, a line for each kind of node.
+    servers: Vec<String>,
     tiles: Vec<headline::Tile>,
     conformance: Option<matrix::View>,
     plots: Vec<figure::Plot>,
@@ -134,6 +137,7 @@ pub(in crate::report) fn overview(runs: &[Results], badges: &[Badge]) -> anyhow:
         lead: lead.as_ref().map(run_view),
         others: others.unwrap_or_default(),
         warnings: Vec::new(),
+        servers: lead.as_ref().map(servers).unwrap_or_default(),
         tiles: Vec::new(),
         conformance: None,
         plots: Vec::new(),
@@ -163,6 +167,16 @@ pub(in crate::report) fn overview(runs: &[Results], badges: &[Badge]) -> anyhow:
         }
     }
     template::render("overview.html", page)
+}
+
+/// Each kind of node with its version, its launch (heap, build profile) and its origin.
+fn servers(results: &Results) -> Vec<String> {
+    let line = |it: &TargetNode| {
+        let origin = it.artifact.split(" sha256:").next().unwrap_or_default();
+        format::one_line(&format!("{} {}: {}; {origin}", it.kind, it.version, it.launch), 300)
+    };
+    let lines: IndexSet<String> = results.targets.iter().flat_map(|it| &it.nodes).map(line).collect();
+    lines.into_iter().chain(crate::report::verdict::protocol(results)).collect()
 }
 
 /// The page about methods, machines and commands.
@@ -223,10 +237,35 @@ pub(in crate::report) fn version(results: &Results) -> Option<String> {
     Some(format::one_line(version, 40))
 }
 
-/// Name and counts of each judged target.
-pub(in crate::report) fn shares(results: &Results) -> Vec<(String, crate::results::Counts)> {
-    let Some(score) = Score::of(results) else { return Vec::new() };
-    headline::subjects(results, &score).into_iter().map(|(column, name)| (name, score.total(column))).collect()
+/// Each judged target with its score: the requests of official clients that mean the same as at the reference. Old results
+/// have only the recorded requests that are the same to the byte.
+pub(in crate::report) fn shares(results: &Results) -> Vec<Share> {
+    let Some((score, conformance)) = Score::of(results).zip(results.conformance.as_ref()) else { return Vec::new() };
+    let share = |(column, target): (usize, String)| {
+        let levels = levels::levels_of(&target, conformance);
+        let counts = score.total(column);
+        match levels.as_ref().map(|it| &it.clients[0]).filter(|it| it.judged > 0) {
+            Some(it) => Share { target, alike: it.alike, judged: it.judged, of: "client requests" },
+            None => Share { target, alike: counts.pass.into(), judged: score::tried(&counts), of: "recorded requests" },
+        }
+    };
+    headline::subjects(results, &score).into_iter().map(share).collect()
+}
+
+/// The score of a target.
+pub(in crate::report) struct Share {
+    pub(in crate::report) target: String,
+    pub(in crate::report) alike: u64,
+    pub(in crate::report) judged: u64,
+    /// The requests that are counted.
+    of: &'static str,
+}
+
+impl Share {
+    /// `690 of 857 client requests`.
+    pub(in crate::report) fn words(&self) -> String {
+        format!("{} of {} {}", format::count(self.alike), format::count(self.judged), self.of)
+    }
 }
 
 /// The main ratio, e.g. `4,760× sooner`, with the name of its figure; `None` without a clear ratio.
@@ -247,13 +286,11 @@ pub(in crate::report) fn leading_ratio(results: &Results) -> Option<(String, Str
 fn row(results: &Results) -> RunRow {
     let groups = figures::groups(results);
     let shares = shares(results);
-    let share =
-        |(_, counts): &(String, crate::results::Counts)| f64::from(counts.pass) / score::tried(counts).max(1) as f64;
     let (held, tried) = headline::faults(results);
     RunRow {
         run: run_view(results),
-        compatible_key: shares.first().map_or(-1.0, share),
-        compatible: shares.iter().map(|(name, counts)| (format::one_line(name, 80), score::share(counts))).collect(),
+        compatible_key: shares.first().map_or(-1.0, |it| it.alike as f64 / it.judged.max(1) as f64),
+        compatible: shares.iter().map(|it| (format::one_line(&it.target, 80), it.words())).collect(),
         fast: headline::fast(results, &groups),
         faults: if tried == 0 { format::NONE.to_owned() } else { format!("{held} of {tried}") },
     }
@@ -263,8 +300,9 @@ pub(super) fn run_view(results: &Results) -> RunView {
     let run = &results.run;
     let names = figures::target_names(results);
     let short = |commit: &str| {
-        let hex = commit.len() == 40 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
-        format::one_line(if hex { commit.get(..10).unwrap_or(commit) } else { commit }, 40)
+        let (id, rest) = commit.split_at_checked(40).unwrap_or((commit, ""));
+        let is_id = id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        format::one_line(&format!("{}{rest}", if is_id { id.get(..10).unwrap_or(id) } else { id }), 40)
     };
     RunView {
         id: format::one_line(&run.id, 100),
