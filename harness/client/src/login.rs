@@ -128,9 +128,10 @@ impl Login {
             refusal = refusal.or(Some(reply.status).filter(|it| *it != 404));
         }
         // The body is left out, because it may repeat the password.
+        let hint = if password.trim() == password { "" } else { ", which begins or ends with white space" };
         let reason = match refusal {
             Some(status) => {
-                format!("refuses the login of the user {user:?} with status {status}: check name and password")
+                format!("refuses the login of the user {user:?} with status {status}: check name and password{hint}")
             }
             None => format!("has no login below {context:?}: check the context path in the URL"),
         };

@@ -155,7 +155,7 @@ pub(super) fn bars(results: &Results, group: &Group, colours: &Colours<'_>) -> B
         colour: colours.of(&series.target),
         width: place(series.stat(stat).unwrap_or(0.0)),
         marks: if series.rounds.len() > 1 { series.rounds.iter().map(|it| place(*it)).collect() } else { Vec::new() },
-        value: series.shown(stat, &group.unit),
+        value: series.shown(stat, &group.unit) + if series.not_warm { ", not warm" } else { "" },
         errors: series.errors,
         standing: standing(results, group, &series.target, reference.as_deref()),
     };

@@ -224,7 +224,7 @@ fn alone(groups: &[Group], subject: &str) -> Option<Tile> {
         label: "How fast",
         figure: format::value(value, &group.unit),
         words: format!(
-            "{} {} of {}; nothing ran beside it to compare with",
+            "{} {} of {}; this run has no ratio for it",
             group.name(),
             group.stat(),
             format::one_line(subject, 80)
@@ -282,7 +282,7 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
         0 => (calls, "#compatibility"),
         _ => {
             let checks = format::plural(broken, "scenario or check", "scenarios or checks");
-            (format!("{checks} did not pass, and {} {calls}", format::count(open)), "#faults")
+            (format!("in all: {checks} did not pass, and {} {calls}", format::count(open)), "#faults")
         }
     };
     // Green is for what was tried and held.
