@@ -73,7 +73,8 @@ async fn version(node: &Node) -> Result<Option<String>> {
 }
 
 /// Whether today's official client would speak gRPC to every node of a target. Running nodes are asked. Containers and
-/// former commits count as nodes without gRPC, because only their start would tell.
+/// former commits count as nodes without gRPC, because only their start would tell. So does r-nacos, whose gRPC port the
+/// harness puts where members have theirs.
 pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
     if let Some(urls) = spec.urls() {
         let Ok(nodes) = nodes(urls, &options.access) else { return false };
@@ -81,9 +82,9 @@ pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
         return connected.iter().all(Result::is_ok);
     }
     spec.node_kinds().all(|kind| match kind {
-        Kind::Tandem | Kind::Rnacos(_) => true,
+        Kind::Tandem => true,
         Kind::Nacos(version) => version.as_ref().is_some_and(|it| !it.starts_with("1.")),
-        Kind::Former(_) | Kind::Docker(_) | Kind::Url(_) => false,
+        Kind::Former(_) | Kind::Docker(_) | Kind::Rnacos(_) | Kind::Url(_) => false,
     })
 }
 
