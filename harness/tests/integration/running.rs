@@ -66,11 +66,11 @@ async fn ask(cluster: &Cluster, line: &str) -> String {
     request.send().await.unwrap().text().await.unwrap()
 }
 
-/// A server with authentication and tokens of 2 s, whose user `me` may use only the namespace `mine`.
+/// A server with authentication and tokens of 4 s, whose user `me` may use only the namespace `mine`.
 async fn guarded() -> Cluster {
     let mut options = crate::options();
     options.authenticate();
-    options.properties.insert("nacos.core.auth.default.token.expire.seconds".to_owned(), "2".to_owned());
+    options.properties.insert("nacos.core.auth.default.token.expire.seconds".to_owned(), "4".to_owned());
     let cluster = launch(&"tandem".parse().unwrap(), &options).await.unwrap();
     let client = cluster.nodes[0].client();
     for (path, form) in [
