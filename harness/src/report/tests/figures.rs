@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::report::brief::{HEADLINES, Headline, group_of};
-use crate::report::{figures, format, load, reservations};
+use crate::report::{figures, format, load, objections, reservations};
 use crate::results::Results;
 
 /// Environment variable that makes the test write the tables.
@@ -88,7 +88,7 @@ fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine
     let page = std::fs::read_to_string(root().join("docs/performance.md")).unwrap();
     for results in runs() {
         assert!(page.contains(&results.run.id), "{} is not cited", results.run.id);
-        assert_eq!(reservations(&results), [""; 0], "{}", results.run.id);
+        assert_eq!(objections(&results), [""; 0], "{}", results.run.id);
     }
 }
 
