@@ -191,7 +191,12 @@ impl Group {
 
     /// The main statistic of the group.
     pub(super) fn stat(&self) -> &'static str {
-        if self.unit == "1/s" { "p50" } else { self.experiment.stat }
+        if self.unit == "1/s" || self.is_cpu_time() { "p50" } else { self.experiment.stat }
+    }
+
+    /// Whether the figures are CPU time per 1,000 requests, of which each round has one.
+    fn is_cpu_time(&self) -> bool {
+        self.variant.contains_key(PROCESSOR_TIME_OF)
     }
 
     /// The series of `target`.
@@ -292,7 +297,10 @@ pub(super) fn groups(results: &Results) -> Vec<Group> {
         group.directed.sort_by_key(place);
     }
     groups.sort_by(|a, b| {
-        let key = |it: &Group| (catalogue::rank(&it.name), it.name.clone(), it.unit != "ms", it.variant.clone());
+        // The first group of an experiment stands for it in sentences, so latency comes before CPU time.
+        let key = |it: &Group| {
+            (catalogue::rank(&it.name), it.name.clone(), it.is_cpu_time(), it.unit != "ms", it.variant.clone())
+        };
         key(a).cmp(&key(b))
     });
     groups

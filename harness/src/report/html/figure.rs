@@ -155,7 +155,7 @@ pub(super) fn bars(results: &Results, group: &Group, colours: &Colours<'_>) -> B
         colour: colours.of(&series.target),
         width: place(series.stat(stat).unwrap_or(0.0)),
         marks: if series.rounds.len() > 1 { series.rounds.iter().map(|it| place(*it)).collect() } else { Vec::new() },
-        value: series.shown(stat, &group.unit) + if series.not_warm { ", not warm" } else { "" },
+        value: series.shown(stat, &group.unit),
         errors: series.errors,
         standing: standing(results, group, &series.target, reference.as_deref()),
     };
@@ -196,6 +196,9 @@ fn notes(series: &[Series]) -> Vec<String> {
 }
 
 fn standing(results: &Results, group: &Group, target: &str, reference: Option<&str>) -> StandingView {
+    if group.of(target).is_some_and(|it| it.not_warm) {
+        return StandingView { words: "not warm".to_owned(), interval: "no ratio".to_owned(), kind: "even" };
+    }
     let Some(reference) = reference.filter(|it| *it != target) else { return StandingView::default() };
     let Some(it) = group.standing(results, group.stat(), target, reference) else { return StandingView::default() };
     view(&it, group)

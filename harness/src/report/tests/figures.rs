@@ -99,3 +99,10 @@ fn a_dirty_run_on_a_busy_machine_has_two_reservations() {
     results.run.load.load_average_before = 64.0;
     assert_eq!(reservations(&results).len(), 2);
 }
+
+#[test]
+fn the_sentence_about_a_load_states_its_latency_and_not_cpu_time() {
+    let results = runs().find(|it| it.run.profile == "load").unwrap();
+    let groups = figures::groups(&results);
+    assert!(groups[0].variant.contains_key("rate"), "{:?}", groups[0].variant);
+}
