@@ -1,4 +1,4 @@
-//! What all clients of one cluster share: protocol and namespace, TLS, the login, and a rate limit.
+//! The state that all clients of one cluster share: protocol and namespace, TLS, the login, and a rate limit.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};

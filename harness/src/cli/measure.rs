@@ -178,12 +178,8 @@ impl Begun {
             if protocol != Protocol::Grpc || remote::serves_grpc(target, &self.parts.options).await {
                 continue;
             }
-            let is_old =
-                |kind: &Kind| matches!(kind, Kind::Nacos(it) if it.as_ref().is_none_or(|it| it.starts_with("1.")));
-            ensure!(
-                asked.is_none() || !target.node_kinds().any(is_old),
-                "{target} has Nacos 1.x, which serves no gRPC"
-            );
+            let is_old = target.node_kinds().any(Kind::is_nacos_1);
+            ensure!(asked.is_none() || !is_old, "{target} has Nacos 1.x, which serves no gRPC");
             if asked.is_none() {
                 protocol = Protocol::V1;
             }

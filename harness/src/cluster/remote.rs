@@ -83,7 +83,7 @@ pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
     }
     spec.node_kinds().all(|kind| match kind {
         Kind::Tandem => true,
-        Kind::Nacos(version) => version.as_ref().is_some_and(|it| !it.starts_with("1.")),
+        Kind::Nacos(_) => !kind.is_nacos_1(),
         Kind::Former(_) | Kind::Docker(_) | Kind::Rnacos(_) | Kind::Url(_) => false,
     })
 }

@@ -162,6 +162,13 @@ impl TargetSpec {
     }
 }
 
+impl Kind {
+    /// Whether this is real Nacos before 2.0, as the default version is.
+    pub fn is_nacos_1(&self) -> bool {
+        matches!(self, Self::Nacos(version) if version.as_ref().is_none_or(|it| it.starts_with("1.")))
+    }
+}
+
 impl Group {
     fn nodes(&self) -> usize {
         match &self.kind {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 
-use crate::cli::measure::{self, MeasureArgs, NOT_HELD, RunArgs};
+use crate::cli::measure::{self, MeasureArgs, NOT_HELD, Output, RunArgs};
 use crate::cluster::spec::Kind;
 use crate::cluster::{LaunchOptions, TargetSpec, interrupted, launch};
 use crate::experiment::configs::converge::{self, Converge};
@@ -55,23 +55,21 @@ pub(in crate::cli) struct ConfigArgs {
 pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
     let kinds = || args.targets.iter().flat_map(TargetSpec::node_kinds);
     let count = args.listeners.unwrap_or(if kinds().any(|it| matches!(it, Kind::Url(_))) { 0 } else { HELD });
-    let with_mariadb = kinds().all(|kind| match kind {
-        Kind::Nacos(version) => version.as_ref().is_none_or(|it| it.starts_with("1.")),
-        other => !matches!(other, Kind::Rnacos(_) | Kind::Url(_)),
-    });
+    let with_mariadb =
+        kinds().all(|it| it.is_nacos_1() || matches!(it, Kind::Tandem | Kind::Former(_) | Kind::Docker(_)));
     let options = args.run.launch.options();
     let notify = Notify(args.samples.div_ceil(args.rounds) as usize);
     let plan = vec![Planned::new(notify, LIMIT), Planned::new(Converge, LIMIT)];
     let profile = Profile { one_at_a_time: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };
     let mut begun = measure::prepare(MeasureArgs { targets: args.targets, run: args.run }, profile).await?;
     begun.parts.options.with_mariadb = with_mariadb;
-    let stop = begun.stop.clone();
+    let (stop, is_json) = (begun.stop.clone(), matches!(begun.output, Output::Json(_)));
     let code = begun.run(|results| tell(results.targets.iter().flat_map(|it| broken(results, it)).collect())).await?;
     if count == 0 || stop.is_cancelled() {
         return Ok(code);
     }
     let broken = tokio::select! {
-        done = listeners(&options, count) => done?,
+        done = listeners(&options, count, is_json) => done?,
         signal = interrupted() => bail!("{signal}: stopped before everything was measured"),
     };
     Ok(if tell(broken) { code } else { ExitCode::from(NOT_HELD) })
@@ -108,17 +106,22 @@ fn broken(results: &Results, target: &Target) -> Vec<String> {
 }
 
 /// Has listeners wait at one node. Returns the bounds that it does not keep.
-async fn listeners(options: &LaunchOptions, count: u32) -> Result<Vec<String>> {
+async fn listeners(options: &LaunchOptions, count: u32, is_json: bool) -> Result<Vec<String>> {
     let cluster = launch(&"tandem".parse()?, options).await?;
     let held = held::run(&cluster, count as usize).await;
     cluster.shutdown().await?;
     let held = held?;
     let (few, all) = (held.few.as_millis(), held.all.as_millis());
-    options.progress.line(&format!(
+    let line = format!(
         "{count} listeners at one Tandem node take {:.1} MiB; a publication reaches the last of a few after {few} ms, of \
          all others after {all} ms",
         held.memory_mib
-    ));
+    );
+    if is_json {
+        eprintln!("{line}")
+    } else {
+        println!("{line}")
+    }
     let mut broken = Vec::new();
     if held.memory_mib > HELD_MIB {
         broken.push(format!("waiting listeners take at most {HELD_MIB} MiB"));
