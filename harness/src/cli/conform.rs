@@ -137,7 +137,7 @@ impl Conform {
 }
 
 pub(super) async fn run(args: Conform) -> Result<ExitCode> {
-    let is_special = args.areas.iter().any(|it| it == GRPC || it == hostile::AREA);
+    let is_special = grpc::asked_for(&args)?.is_some() || args.areas.iter().any(|it| it == hostile::AREA);
     let at_used = match () {
         // The official clients use names of their own and change no switch.
         () if args.all_cases || !args.clients.is_empty() => AtUsed::All,

@@ -256,8 +256,10 @@ async fn a_used_server_gets_only_harmless_cases_and_is_the_same_afterwards() {
     assert!(cases.iter().filter(|it| it.outcome == Outcome::Pass).count() > 300, "{said}");
     assert!(!all_text(user.0.path()).contains("s3cret"));
 
-    let (code, said) = user.run(&format!("conform {url} --area hostile")).await;
-    assert!(code == Some(2) && said.contains("--all-cases"), "{said}");
+    for flags in ["--area hostile", "--area grpc", "--case GN01", "--random 40"] {
+        let (code, said) = user.run(&format!("conform {url} {flags}")).await;
+        assert!(code == Some(2) && said.contains("--all-cases"), "{flags}: {said}");
+    }
     cluster.shutdown().await.unwrap();
 }
 
