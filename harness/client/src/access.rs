@@ -134,7 +134,7 @@ impl Access {
         }
     }
 
-    /// Another token in the place of one that a node rejected; `None` if that one is new.
+    /// A replacement for a token that a node rejected; `None` if the rejected token is new.
     pub(crate) async fn replace(
         &self,
         address: &str,

@@ -17,7 +17,7 @@ use super::error::ClientError;
 use super::grpc::GrpcClient;
 use super::tls::Tls;
 
-/// A gRPC connection to a node. It is opened on first use, and again after its end.
+/// A gRPC connection to a node, opened on first use and reopened after a close.
 #[derive(Debug)]
 pub(crate) struct Lane {
     address: String,
@@ -42,7 +42,7 @@ impl Lane {
 /// An instance with its connection.
 type Held = (Arc<Instance>, Arc<Lane>);
 
-/// All gRPC connections to a cluster. They end with this value.
+/// All gRPC connections to a cluster, closed when this value is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct Holders {
     /// By address and number.

@@ -146,8 +146,8 @@ async fn is_up(node: &Node) -> bool {
     node.client().metrics().await.is_ok_and(|it| it.status == "UP")
 }
 
-/// The body of a successful request for the switches. It has the agent of a member, because a server whose status is
-/// overridden serves nobody else (`compat/spec/naming-api.md` §14).
+/// The body of a successful request for the switches. The request has a member's user agent: a server with an
+/// overridden status rejects all others (`compat/spec/naming-api.md` §14).
 async fn as_member(node: &Node, method: &str, query: &[(&str, &str)]) -> Option<Vec<u8>> {
     let target =
         Call::new(http::Method::GET, &node.context_path, SWITCHES, query, Expect::Any).ok()?.name().into_bytes();
