@@ -306,10 +306,10 @@ impl RaftGroup {
         self.ask(|answer| Command::ChangePeers(change, answer)).await
     }
 
-    /// Makes a snapshot of the own state.
+    /// Makes a snapshot of the own state. Returns when the snapshot and its record in the log are durable.
     ///
     /// # Errors
-    /// If it could not be made.
+    /// If either could not be written.
     pub async fn snapshot(&self) -> Result<(), RaftError> {
         self.ask(Command::Snapshot).await
     }

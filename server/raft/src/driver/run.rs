@@ -66,6 +66,7 @@ pub(super) enum Command {
 enum Held {
     Reply(CallId, Response),
     Call { id: CallId, to: PeerId, request: Request, timeout_ms: u64 },
+    Saved(Answer<()>),
 }
 
 pub(super) struct Setup {
@@ -91,6 +92,8 @@ pub(super) struct Setup {
 pub(super) struct Core {
     setup: Setup,
     started: Instant,
+    /// The last batch handed to the writer.
+    issued: Ticket,
     durable: Ticket,
     held: VecDeque<(Ticket, Held)>,
     calls: u64,
@@ -122,6 +125,7 @@ impl Core {
         Core {
             setup,
             started: Instant::now(),
+            issued: 0,
             durable: 0,
             held: VecDeque::new(),
             calls: 0,
@@ -297,6 +301,7 @@ impl Core {
     fn output(&mut self, output: Output) {
         match output {
             Output::Persist(ticket, changes) => {
+                self.issued = ticket;
                 let _ = self.setup.writer.send((ticket, changes));
             }
             Output::Reply(call, response, after) => self.hold(after, Held::Reply(call, response)),
@@ -372,6 +377,9 @@ impl Core {
                 self.call(id, &to, request, timeout_ms);
             }
             Held::Call { .. } => {}
+            Held::Saved(answer) => {
+                let _ = answer.send(Ok(()));
+            }
         }
     }
 
@@ -452,7 +460,7 @@ impl Core {
             }
             _ => {
                 if let Some(answer) = answer {
-                    let _ = answer.send(Ok(()));
+                    self.hold(self.issued, Held::Saved(answer));
                 }
             }
         }
@@ -461,19 +469,19 @@ impl Core {
     fn saved(&mut self, result: Result<SnapshotMeta, String>) {
         let answers = self.saving.take().unwrap_or_default();
         self.setup.compaction.end(result.is_ok());
-        let result = match result {
+        match result {
             Ok(meta) => {
                 info!(group = self.setup.group, index = meta.last_included_index, "snapshot made");
                 self.step(Input::SnapshotSaved(meta));
-                Ok(())
+                // A restart makes a damaged snapshot again only if the log names it.
+                answers.into_iter().for_each(|answer| self.hold(self.issued, Held::Saved(answer)));
             }
             Err(why) => {
                 warn!(group = self.setup.group, why, "no snapshot could be made");
-                Err(RaftError::new(RaftError::EIO, why))
+                for answer in answers {
+                    let _ = answer.send(Err(RaftError::new(RaftError::EIO, why.clone())));
+                }
             }
-        };
-        for answer in answers {
-            let _ = answer.send(result.clone());
         }
     }
 
@@ -488,11 +496,15 @@ impl Core {
             self.setup.condition.send_replace(Condition::Unwritable(why));
         }
         // Drops answers that wait for the log and whose callers have probably timed out.
-        let replies = &self.replies;
-        self.held.retain(|(_, held)| match held {
-            Held::Reply(call, _) => replies.get(call).is_some_and(|reply| !reply.is_closed()),
-            Held::Call { .. } => true,
-        });
+        for (after, held) in std::mem::take(&mut self.held) {
+            match held {
+                Held::Reply(call, _) if self.replies.get(&call).is_none_or(oneshot::Sender::is_closed) => {}
+                Held::Saved(answer) => {
+                    let _ = answer.send(Err(RaftError::new(RaftError::EIO, "the log cannot be written")));
+                }
+                held => self.held.push_back((after, held)),
+            }
+        }
         self.replies.retain(|_, reply| !reply.is_closed());
         if self.setup.member.status().role == Role::Leader {
             self.tokens += 1;

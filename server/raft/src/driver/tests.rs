@@ -394,6 +394,18 @@ async fn a_wiped_member_is_restored_by_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_log_names_a_snapshot_when_it_is_acknowledged() {
+    let (nodes, _) = cluster(1).await;
+    let node = &nodes[leader(&nodes).await];
+    for _ in 0..200 {
+        write(&[node], "line").await;
+        node.group.snapshot().await.unwrap();
+        let stored = crate::core::store::Store::load(&*node.disk.store).unwrap();
+        assert_eq!(stored.snapshot.last_included_index, stored.last_index);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_log_of_few_large_entries_is_compacted() {
     let (nodes, _) = cluster(1).await;
     leader(&nodes).await;
