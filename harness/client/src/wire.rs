@@ -56,9 +56,10 @@ pub struct Response {
 }
 
 impl Response {
-    /// Whether another answer to the same request follows, as after `100 Continue`.
+    /// Whether another answer to the same request follows, as after `100 Continue`. None follows 101, with which Nacos 2.x
+    /// rejects invalid JSON.
     pub fn is_interim(&self) -> bool {
-        (100..200).contains(&self.status)
+        (100..200).contains(&self.status) && self.status != 101
     }
 
     /// Values of all lines of a header, in order.

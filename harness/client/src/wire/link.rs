@@ -111,7 +111,7 @@ impl Link {
         } else if response.header_values("content-length").next().is_some() {
             response.framing = Framing::Length;
         }
-        if method == "HEAD" || response.is_interim() || matches!(response.status, 204 | 304) {
+        if method == "HEAD" || matches!(response.status, 100..200 | 204 | 304) {
             return Ok(response);
         }
         response.body = match response.framing {
