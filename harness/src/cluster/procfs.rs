@@ -59,6 +59,17 @@ pub(crate) fn cpu_seconds(pid: u32) -> Option<f64> {
     Some(ticks as f64 / TICKS_PER_SECOND)
 }
 
+/// The CPU time of the threads in which a JVM compiles, seconds. 0 for any other process.
+pub(crate) fn compiler_seconds(pid: u32) -> f64 {
+    let of_thread = |thread: std::fs::DirEntry| {
+        let stat = std::fs::read_to_string(thread.path().join("stat")).ok()?;
+        let (_, fields) = stat.rsplit_once(')').filter(|(name, _)| name.contains("CompilerThre"))?;
+        fields.split_whitespace().skip(11).take(2).map(|it| it.parse::<f64>().ok()).sum::<Option<f64>>()
+    };
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    threads.filter_map(of_thread).sum::<f64>() / TICKS_PER_SECOND
+}
+
 /// Resident memory (`VmRSS`), bytes.
 pub(crate) fn rss_bytes(pid: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use super::LoadPlan;
 use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
-use crate::cluster::NodeKind;
+use crate::cluster::{NodeKind, procfs};
 use crate::experiment::{Session, bulk};
 use crate::stats::Round;
 
@@ -27,6 +27,10 @@ const STEADY_STEPS_JVM: usize = 10;
 
 /// Largest difference between similar rates, as a share of the higher one.
 const STEADY_SHARE: f64 = 0.05;
+
+/// The most CPU time that the compilers of warm JVMs take, as a share of one core. A rate can rest for half a minute
+/// while they take more, and then rise by half.
+const COMPILER_SHARE: f64 = 0.1;
 
 /// The results of a saturation.
 #[derive(Debug, Default)]
@@ -72,7 +76,8 @@ impl WarmUp {
     }
 }
 
-/// Saturates the target until the rates of two successive periods are similar, or for `plan.warm_up`.
+/// Saturates the target until the rates of two successive periods are similar and its JVMs have stopped compiling, or for
+/// `plan.warm_up`.
 ///
 /// # Errors
 /// When the connections cannot be opened, or every request of a second fails.
@@ -81,13 +86,26 @@ pub async fn warm_up(session: &Session<'_>, plan: LoadPlan, calls: Arc<[Call]>) 
     let (mut done, mut rates) = (WarmUp::default(), Vec::new());
     let is_native = session.cluster.nodes.iter().all(|it| matches!(it.kind, NodeKind::Tandem | NodeKind::Rnacos));
     let steps = if is_native { STEADY_STEPS_NATIVE } else { STEADY_STEPS_JVM };
-    while !done.is_steady && began.elapsed() < plan.warm_up && !session.stop.is_cancelled() {
-        let second = run(session, STEP, plan.connections, calls.clone(), done.calls).await?;
-        let error = second.first_error.as_deref().unwrap_or("no answer");
-        ensure!(second.answered > 0 || second.errors == 0, "no request succeeded: {error}");
-        done.calls += (second.answered + second.errors) as usize;
-        rates.push(second.answered as f64);
-        done.is_steady = is_steady(&rates, steps);
+    let compiled = || session.cluster.nodes.iter().filter_map(|it| it.pid).map(procfs::compiler_seconds).sum::<f64>();
+    let is_compiling =
+        |(then, before): (Instant, f64)| compiled() - before > then.elapsed().as_secs_f64() * COMPILER_SHARE;
+    let has_time = || began.elapsed() < plan.warm_up && !session.stop.is_cancelled();
+    while !done.is_steady && has_time() {
+        let period = (Instant::now(), compiled());
+        for _ in (0..steps).take_while(|_| has_time()) {
+            let second = run(session, STEP, plan.connections, calls.clone(), done.calls).await?;
+            let error = second.first_error.as_deref().unwrap_or("no answer");
+            ensure!(second.answered > 0 || second.errors == 0, "no request succeeded: {error}");
+            done.calls += (second.answered + second.errors) as usize;
+            rates.push(second.answered as f64);
+        }
+        // Under load a compiler gets its share of the cores among hundreds of threads. A pause lets it finish.
+        let mut pause = period;
+        while is_compiling(pause) && has_time() {
+            pause = (Instant::now(), compiled());
+            tokio::time::sleep(SLICE).await;
+        }
+        done.is_steady = is_steady(&rates, steps) && !is_compiling(period);
     }
     done.took = began.elapsed();
     Ok(done)
