@@ -2,8 +2,8 @@
 //!
 //! Conformance comes first, on nodes of its own. Then rounds visit the clusters in turn (A B C, B C A, …), so that drift
 //! of the machine affects all alike. In a long profile every visit starts its cluster and stops it afterwards
-//! ([`Profile::one_at_a_time`]). A short one has no time for that: all clusters are started once, and the others idle
-//! while one is measured. Fault scenarios come last. `results.json` is written after every visit,
+//! ([`Profile::one_at_a_time`]). A short one has no time for that: the clusters of one protocol are started together, and
+//! the others idle while one is measured. Fault scenarios come last. `results.json` is written after every visit,
 //! so an interrupted run keeps its results. Skipped experiments are listed in `skipped` with their reason: a failing
 //! experiment costs one figure, not the run.
 
@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use futures::future::join_all;
+use indexmap::IndexMap;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -46,7 +47,7 @@ pub struct Plan {
     pub targets: Vec<TargetSpec>,
     /// How much of everything.
     pub profile: Profile,
-    /// Fault scenarios that every target goes through after all rounds.
+    /// Fault scenarios after all rounds ([`Profile::scenarios`]).
     pub scenarios: Vec<Scenario>,
     /// Whether each target goes through them alone, instead of all side by side.
     pub one_by_one: bool,
@@ -89,7 +90,7 @@ pub async fn run(
         run.record.skip("the rest of the run", &denial);
         outcome = Err(anyhow!(denial));
     }
-    if outcome.is_ok() && !plan.scenarios.is_empty() {
+    if outcome.is_ok() && plan.profile.one_at_a_time && !plan.scenarios.is_empty() {
         outcome = scenarios::play(plan, parts, &mut run.record, stop, progress, |_| {}).await.map(drop);
     }
     let ended = run.record.end(&plan.out, stop)?;
@@ -98,6 +99,7 @@ pub async fn run(
 
 /// A started target.
 struct Running {
+    target: TargetSpec,
     cluster: Cluster,
     clients: Vec<Arc<NacosClient>>,
     fixture: Option<Fixture>,
@@ -105,11 +107,21 @@ struct Running {
     resident: Option<u64>,
 }
 
+impl Running {
+    /// The experiments at this target. Tuned timers concern single changes alone.
+    fn plan(&self, profile: &Profile) -> Vec<Planned> {
+        let all = if is_mixed(&self.cluster.nodes) { &profile.mixed } else { &profile.uniform };
+        let has_changes = all.iter().any(|it| it.experiment.is_elastic());
+        all.iter().filter(|it| it.experiment.is_elastic() || !(self.target.is_tuned && has_changes)).cloned().collect()
+    }
+}
+
 struct Runner<'a> {
     plan: &'a Plan,
     parts: &'a Parts,
     stop: &'a CancellationToken,
     progress: &'a dyn Progress,
+    /// Start of the time that the profile's budget is for.
     began: Instant,
     record: Record,
     /// The clusters that run now.
@@ -123,17 +135,50 @@ struct Runner<'a> {
 impl Runner<'_> {
     async fn stages(&mut self) -> Result<()> {
         self.conformance().await?;
-        if self.plan.profile.one_at_a_time { self.one_at_a_time().await } else { self.side_by_side().await }
+        if self.plan.profile.one_at_a_time {
+            self.one_at_a_time().await?
+        } else {
+            self.side_by_side().await?
+        }
+        let is_empty = self.record.has_no_target() && !self.stop.is_cancelled();
+        ensure!(!is_empty, "no target could be started: {}", self.record.reasons());
+        Ok(())
     }
 
+    /// Only targets of one protocol are compared with each other, so each protocol has a turn and a budget of its own. The
+    /// clusters of the first turn also go through the fault scenarios.
     async fn side_by_side(&mut self) -> Result<()> {
-        self.launch(0, &self.plan.targets).await?;
-        if self.stop.is_cancelled() {
-            return Ok(());
+        let mut turns: IndexMap<&str, Vec<TargetSpec>> = IndexMap::new();
+        for target in &self.plan.targets {
+            let protocol = target.protocol.unwrap_or(self.parts.options.access.protocol);
+            turns.entry(protocol.name()).or_default().push(target.clone());
         }
-        if self.clusters.is_empty() {
-            bail!("no target could be started: {}", self.record.reasons());
+        for (turn, targets) in turns.values().enumerate() {
+            self.rounds(targets).await?;
+            if turn == 0 {
+                self.faults().await?;
+            }
+            self.give_back().await;
+            self.began = Instant::now();
         }
+        Ok(())
+    }
+
+    /// Plays the scenarios at the running clusters. A running cluster of somebody else gets none, nor does a tuned one.
+    async fn faults(&mut self) -> Result<()> {
+        for scenario in &self.plan.scenarios {
+            let is_fit = |it: &&mut Running| !it.target.is_tuned && !outlives_the_run(&it.cluster);
+            let clusters = self.clusters.iter_mut().filter(is_fit).map(|it| (&it.target, &mut it.cluster));
+            let (tag, seed) = (format!("t{}-{}", self.record.stamp(), scenario.name), self.plan.seed);
+            for done in scenarios::at_running(clusters, self.parts, scenario, (&tag, seed), self.stop).await {
+                self.record.faulted(&done, &self.plan.out)?;
+            }
+        }
+        self.save()
+    }
+
+    async fn rounds(&mut self, targets: &[TargetSpec]) -> Result<()> {
+        self.launch(0, targets).await?;
         self.place_fixtures().await;
         let rounds = self.plan.profile.rounds;
         for round in 0..rounds {
@@ -170,9 +215,6 @@ impl Runner<'_> {
                 visits -= 1;
             }
         }
-        if self.record.has_no_target() {
-            bail!("no target could be started: {}", self.record.reasons());
-        }
         Ok(())
     }
 
@@ -207,12 +249,10 @@ impl Runner<'_> {
     async fn launch(&mut self, round: usize, targets: &[TargetSpec]) -> Result<()> {
         for target in targets {
             let quick_java = self.plan.profile.quick_mixed && target.groups.len() > 1;
-            let launched = tokio::select! {
-                launched = self.parts.launch(target, quick_java) => launched,
-                () = self.stop.cancelled() => return Ok(()),
-            };
+            let launched = self.stop.run_until_cancelled(self.parts.launch(target, quick_java)).await;
+            let Some(launched) = launched else { return Ok(()) };
             match launched {
-                Ok(cluster) => self.started(round, cluster),
+                Ok(cluster) => self.started(round, target.clone(), cluster),
                 Err(error) if self.plan.require_all => return Err(error.context(format!("{target} is required"))),
                 Err(error) => self.record.skip(&target.to_string(), &format!("{error:#}")),
             }
@@ -226,7 +266,7 @@ impl Runner<'_> {
         self.save()
     }
 
-    fn started(&mut self, round: usize, cluster: Cluster) {
+    fn started(&mut self, round: usize, target: TargetSpec, cluster: Cluster) {
         let wall = cluster.ready.as_secs_f64();
         self.progress.line(&format!("{} is ready after {wall:.1} s", cluster.target));
         self.record.target(&cluster);
@@ -239,7 +279,7 @@ impl Runner<'_> {
             stop.cancel();
         });
         let clients = cluster.nodes.iter().map(|it| Arc::new(it.client())).collect();
-        self.clusters.push(Running { cluster, clients, fixture: None, resident: None });
+        self.clusters.push(Running { target, cluster, clients, fixture: None, resident: None });
     }
 
     /// Places what load works on, where load is planned, at all clusters at the same time.
@@ -262,7 +302,7 @@ impl Runner<'_> {
 
     /// The number of instances that a cluster held before, and the fixture if its plan needs one.
     async fn place_fixture(&self, running: &Running) -> (Option<u64>, Result<Option<Fixture>>) {
-        let plan = target_plan(&self.plan.profile, &running.cluster);
+        let plan = running.plan(&self.plan.profile);
         let session = self.session(running, 0, "f", Instant::now() + Duration::from_secs(30));
         let before = census::settled(&session, None, Duration::from_secs(5)).await;
         let is_needed = plan.iter().any(|it| it.experiment.needs_fixture());
@@ -296,7 +336,7 @@ impl Runner<'_> {
     fn time(&self, round: usize, shares: usize) -> RoundTime {
         let profile = &self.plan.profile;
         let is_last = self.is_last(round);
-        let limits = self.clusters.iter().map(|it| visit::limits(target_plan(profile, &it.cluster), is_last));
+        let limits = self.clusters.iter().map(|it| visit::limits(&it.plan(profile), is_last));
         let limits = limits.fold(Limits::default(), |sum, it| sum + it);
         RoundTime::begin(Instant::now(), self.began + profile.budget, shares, limits)
     }
@@ -306,9 +346,9 @@ impl Runner<'_> {
         let target = running.cluster.target.clone();
         self.progress.line(&format!("round {} of {}: {target}", round + 1, self.plan.profile.rounds));
         let profile = &self.plan.profile;
-        let plan = target_plan(profile, &running.cluster);
+        let plan = running.plan(profile);
         let session = self.session(running, round, &format!("r{round}"), Instant::now());
-        let seen = visit::run(session, plan, time, self.is_last(round), self.parts.keeps_all(&running.cluster)).await;
+        let seen = visit::run(session, &plan, time, self.is_last(round), self.parts.keeps_all(&running.cluster)).await;
         if let Some(running) = self.clusters.get_mut(position) {
             running.resident = seen.left_behind.and_then(|left| running.resident.map(|it| it + left));
         }
@@ -374,8 +414,4 @@ fn order(round: usize, count: usize) -> impl Iterator<Item = usize> {
 
 fn outlives_the_run(cluster: &Cluster) -> bool {
     cluster.nodes.iter().any(|it| it.kind == crate::cluster::NodeKind::Url)
-}
-
-fn target_plan<'a>(profile: &'a Profile, cluster: &Cluster) -> &'a [Planned] {
-    if is_mixed(&cluster.nodes) { &profile.mixed } else { &profile.uniform }
 }

@@ -18,12 +18,12 @@ use crate::experiment::persistent::LoadPersistent;
 /// A plan for one run.
 #[derive(Debug, Clone)]
 pub struct Profile {
-    /// `quick`, `standard`, `full`, or the name of a single-experiment command.
+    /// `quick`, `warm`, `standard`, `full`, or the name of a single-experiment command.
     pub name: String,
     /// How often every target is visited; a ratio needs three.
     pub rounds: usize,
-    /// Wall time of the whole run, report included. Single changes are cut (and say so) to keep it; load and bursts are
-    /// not, so a slow machine takes longer.
+    /// Wall time of the whole run, or of each protocol where clusters run side by side. Single changes are cut (and say
+    /// so) to keep it; load and bursts are not, so a slow machine takes longer.
     pub budget: Duration,
     /// Whether each visit starts its cluster and stops it afterwards, so that no other server runs beside it and rounds
     /// do not share a start. Otherwise all clusters are started once.
@@ -37,8 +37,8 @@ pub struct Profile {
     /// Whether [`Self::mixed`] measures nothing that depends on the speed of real nodes, which can then
     /// [start sooner](crate::cluster::LaunchOptions::quick_java).
     pub quick_mixed: bool,
-    /// Names of the fault scenarios that every target goes through after all rounds; their time comes on top of the
-    /// budget.
+    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. Where clusters run side by
+    /// side, only those of the first protocol go through them.
     pub scenarios: &'static [&'static str],
 }
 
@@ -79,8 +79,10 @@ impl Planned {
 /// The names a user can choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum ProfileName {
-    /// Minutes: a few samples of each measurement, without warm-up.
+    /// Minutes: a few samples of each measurement without warm-up, and one fault scenario.
     Quick,
+    /// A quarter of an hour for each real cluster: started once, and warmed up for each kind of load.
+    Warm,
     /// Up to 75 minutes: each target alone, started three times and warmed up.
     Standard,
     /// Hours: more samples and rounds, and four fault scenarios.
@@ -96,6 +98,9 @@ const fn seconds(value: u64) -> Duration {
 
 /// How long a target that has just started is warmed up before each kind of load, at most.
 pub const WARM_UP: Duration = seconds(60);
+
+/// The same in the profile `warm`. Three JVMs on two cores compile for minutes.
+const LONG_WARM_UP: Duration = seconds(300);
 
 fn load_plan(rate: u32, open_loop_ms: u64, saturation_ms: u64) -> LoadPlan {
     LoadPlan {
@@ -141,15 +146,14 @@ impl Profile {
     pub fn named(name: ProfileName) -> Self {
         match name {
             ProfileName::Quick => Self::quick(),
+            ProfileName::Warm => Self::warm(),
             ProfileName::Standard => Self::standard(),
             ProfileName::Full => Self::full(),
         }
     }
 
-    /// Tells whether a change broke something, in as little time as that takes. Half the time goes to official nodes:
-    /// their start, and a burst and load that take them five to ten times as long as Tandem. What is left of the budget
-    /// goes to single changes. One takes 2 s at a real cluster, which therefore gives three to ten samples a round and
-    /// says so.
+    /// Tells whether a change broke something, in as little time as that takes. Most of the time goes to the start of
+    /// official nodes. A single change takes them 1 to 2 s, so they give fewer samples than Tandem and say so.
     ///
     /// The last round also has the bursts, and lets the nodes of the mixed cluster agree: 6 s of operations, some 3 s until
     /// they agree and 11 s of watching, with changes along every pair of nodes meanwhile.
@@ -161,7 +165,7 @@ impl Profile {
             one_at_a_time: false,
             conformance: Some(seconds(420)),
             uniform: vec![
-                Planned::new(Latency(Change::Register, 20), seconds(46)),
+                Planned::new(Latency(Change::Register, 20), seconds(16)),
                 Planned::new(Latency(Change::Push, 8), seconds(3)),
                 Planned::new(Load(Calls::Query, load_plan(QUERY_RATE, 1250, 750)), seconds(3)),
                 Planned::new(Load(Calls::Beat, load_plan(BEAT_RATE, 1250, 750)), seconds(3)),
@@ -173,11 +177,32 @@ impl Profile {
                 Planned::last(agreement(150, 25), seconds(25)),
             ],
             quick_mixed: true,
-            scenarios: &[],
+            scenarios: &["dead-owner"],
         }
     }
 
-    /// What a published report needs: three independent starts of each target, and load at full rate for ten seconds.
+    /// The comparison of throughput on a small machine, where a warm-up takes too long to repeat it in every round.
+    fn warm() -> Self {
+        let load = |calls, rate| {
+            Planned::new(Load(calls, LoadPlan { warm_up: LONG_WARM_UP, ..load_plan(rate, 2000, 5000) }), seconds(30))
+        };
+        Self {
+            name: "warm".into(),
+            budget: seconds(4 * 3600),
+            uniform: vec![
+                Planned::new(Latency(Change::Register, 10), seconds(30)),
+                Planned::new(Latency(Change::Push, 8), seconds(30)),
+                load(Calls::Query, QUERY_RATE),
+                load(Calls::Register, REGISTER_RATE),
+                load(Calls::Publish, PERSISTENT_RATE),
+                load(Calls::Read, QUERY_RATE),
+            ],
+            scenarios: &[],
+            ..Self::quick()
+        }
+    }
+
+    /// Three independent starts of each target, and load at full rate for ten seconds.
     fn standard() -> Self {
         let everything = vec![
             Planned::new(Latency(Change::Register, 20), seconds(60)),

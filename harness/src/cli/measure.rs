@@ -162,8 +162,9 @@ pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun
     let asked = args.run.protocol;
     let mut begun = begin(args.targets, args.run, profile)?;
     begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);
-    let Profile { uniform, mixed, scenarios, .. } = &begun.plan.profile;
-    let is_portable = scenarios.is_empty() && uniform.iter().chain(mixed).all(|it| it.experiment.is_portable());
+    let Profile { uniform, mixed, scenarios, one_at_a_time, .. } = &begun.plan.profile;
+    let is_portable =
+        (scenarios.is_empty() || !one_at_a_time) && uniform.iter().chain(mixed).all(|it| it.experiment.is_portable());
     begun.parts.options.access.is_guest = is_portable;
     begun.choose_protocol(asked, is_portable).await?;
     Ok(begun)
@@ -174,7 +175,7 @@ impl Begun {
     /// all targets of a run get the same requests.
     pub(super) async fn choose_protocol(&mut self, asked: Option<ProtocolName>, prefers_grpc: bool) -> Result<()> {
         let mut protocol = asked.map_or(if prefers_grpc { Protocol::Grpc } else { Protocol::V1 }, Protocol::from);
-        for target in &self.plan.targets {
+        for target in self.plan.targets.iter().filter(|it| it.protocol.is_none()) {
             if protocol != Protocol::Grpc || remote::serves_grpc(target, &self.parts.options).await {
                 continue;
             }

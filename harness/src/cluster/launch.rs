@@ -46,6 +46,7 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     if let Some(urls) = spec.urls() {
         return remote::join(spec, urls, options).await;
     }
+    let options = &options.for_target(spec);
     if options.with_mariadb {
         let mut options = LaunchOptions { with_mariadb: false, ..options.clone() };
         let database = Box::pin(MariaDb::start_for(&mut options)).await?;

@@ -11,10 +11,19 @@ use crate::network::ClientSide;
 
 use super::access::AccessOptions;
 use super::progress::{Progress, Silent};
+use super::spec::TargetSpec;
 
 /// Default time limit for a start. The slowest observed start took 110 s, on a machine with load 40
 /// (`compat/spec/reference-targets.md` §6).
 pub const READY_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// The delays of real Nacos, in ms, that a tuned target sets to 0: replication in 1.x, replication and push from 2.0 on.
+/// Its task queues are still polled every 100 ms.
+const DELAYS: [&str; 3] = [
+    "nacos.naming.distro.taskDispatchPeriod",
+    "nacos.core.protocol.distro.data.sync.delayMs",
+    "nacos.naming.push.pushTaskDelay",
+];
 
 /// Mode of a node that is the only one of its cluster; several nodes are always a cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -128,6 +137,16 @@ impl Default for LaunchOptions {
 }
 
 impl LaunchOptions {
+    /// These options with what the suffixes of a target say. Properties that are set stay.
+    pub(super) fn for_target(&self, target: &TargetSpec) -> Self {
+        let mut options = self.clone();
+        options.access.protocol = target.protocol.unwrap_or(self.access.protocol);
+        for delay in DELAYS.into_iter().filter(|_| target.is_tuned) {
+            options.properties.entry(delay.to_owned()).or_insert_with(|| "0".to_owned());
+        }
+        options
+    }
+
     /// The additional properties of a node. Later ones take precedence.
     pub(crate) fn properties_of(&self, node: usize) -> impl Iterator<Item = (&String, &String)> {
         self.properties.iter().chain(self.node_properties.get(&node).into_iter().flatten())

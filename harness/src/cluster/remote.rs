@@ -82,9 +82,9 @@ pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
         return connected.iter().all(Result::is_ok);
     }
     spec.node_kinds().all(|kind| match kind {
-        Kind::Tandem => true,
+        Kind::Tandem | Kind::Rnacos(_) => true,
         Kind::Nacos(_) => !kind.is_nacos_1(),
-        Kind::Former(_) | Kind::Docker(_) | Kind::Rnacos(_) | Kind::Url(_) => false,
+        Kind::Former(_) | Kind::Docker(_) | Kind::Url(_) => false,
     })
 }
 

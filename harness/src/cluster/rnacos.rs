@@ -57,17 +57,17 @@ impl Rnacos {
         format!("{NAME} {} from the registry of cargo", self.version)
     }
 
-    /// The command that starts one node. Members reach each other by gRPC, on the port that official members use for
-    /// consensus. The first member founds the group.
+    /// The command that starts one node. Members reach each other on the port for gRPC clients.
+    /// The first member founds the group.
     pub(crate) fn command(&self, seat: &Seat, options: &LaunchOptions) -> anyhow::Result<CommandLine> {
         let grpc = |member: &str| -> anyhow::Result<String> {
             let (ip, port) = member.rsplit_once(':').context("a member has no port")?;
-            Ok(format!("{ip}:{}", port.parse::<u16>()?.saturating_sub(PORT_OFFSET)))
+            Ok(format!("{ip}:{}", port.parse::<u16>()?.saturating_add(PORT_OFFSET)))
         };
         let mut variables = vec![
             ("RNACOS_SDK_HOST", seat.listen_ip.unwrap_or(&seat.ip).to_owned()),
             ("RNACOS_HTTP_PORT", seat.port.to_string()),
-            ("RNACOS_GRPC_PORT", seat.port.saturating_sub(PORT_OFFSET).to_string()),
+            ("RNACOS_GRPC_PORT", seat.port.saturating_add(PORT_OFFSET).to_string()),
             // Without its console.
             ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
             ("RNACOS_DATA_DIR", seat.home.join("data").display().to_string()),
@@ -118,6 +118,6 @@ mod tests {
         assert!(first.contains("RNACOS_RAFT_AUTO_INIT=true") && !first.contains("JOIN_ADDR"), "{first}");
         let second = variables(1, 14_010);
         assert!(second.contains("RNACOS_RAFT_AUTO_INIT=false"), "{second}");
-        assert!(second.ends_with("RNACOS_RAFT_JOIN_ADDR=127.0.0.1:13000 RNACOS_HTTP_WORKERS=2"), "{second}");
+        assert!(second.ends_with("RNACOS_RAFT_JOIN_ADDR=127.0.0.1:15000 RNACOS_HTTP_WORKERS=2"), "{second}");
     }
 }

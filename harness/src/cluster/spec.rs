@@ -1,11 +1,13 @@
 //! The target grammar, as written on the command line.
 //!
 //! ```text
-//! target  = group { "+" group }
+//! target  = group { "+" group } [ "/" ( "grpc" | "v1" | "v2" | "v3" ) ] [ "/tuned" ]
 //! group   = [ N "x" ] kind
 //! kind    = "tandem" [ "@" COMMIT ] | "nacos" [ "@" VERSION ] | "docker:" IMAGE | "rnacos" [ "@" VERSION ]
 //!         | [ "url:" ] URL{","URL}
 //! ```
+//! A URL or an image takes no suffix, because a slash is part of it.
+//!
 //! A [`TargetSpec`] says only what was written; whether this machine can start it is the launcher's business.
 
 use std::fmt;
@@ -14,16 +16,28 @@ use std::str::FromStr;
 use http::Uri;
 use thiserror::Error;
 
+use crate::client::Protocol;
 use crate::spelling;
 
 /// Most nodes of one group: more would not fit a machine, and a typing slip must not start a thousand servers.
 pub const GROUP_NODES_MAX: usize = 64;
+
+/// The suffixes that name a protocol.
+const PROTOCOLS: [(&str, Protocol); 4] =
+    [("grpc", Protocol::Grpc), ("v1", Protocol::V1), ("v2", Protocol::V2), ("v3", Protocol::V3)];
+
+/// The suffix of [`TargetSpec::is_tuned`].
+pub const TUNED: &str = "tuned";
 
 /// A cluster to measure, as written on the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetSpec {
     /// The groups in the order written; never empty.
     pub groups: Vec<Group>,
+    /// The protocol of its clients; `None` for that of the run.
+    pub protocol: Option<Protocol>,
+    /// Whether real Nacos runs without its delays of replication and push.
+    pub is_tuned: bool,
 }
 
 /// Some equal nodes of a cluster.
@@ -86,6 +100,12 @@ pub enum SpecError {
     /// Not an `http[s]://host[:port][/path]`.
     #[error("{0:?} is not a URL of the form http://host:port or https://host:port")]
     Url(String),
+    /// Something after a `/` that is no suffix, or that does not fit the nodes.
+    #[error("{0:?} has an unusable suffix; a target takes /grpc, /v1, /v2 or /v3, and real Nacos also /tuned")]
+    Suffix(String),
+    /// A protocol that the nodes do not serve.
+    #[error("{0:?} has Nacos 1.x, which serves only HTTP v1")]
+    Protocol(String),
 }
 
 /// The kind that was most likely meant, with whatever stood behind the wrong one.
@@ -106,7 +126,12 @@ fn nearest_kind(text: &str) -> String {
 impl TargetSpec {
     /// A cluster of nodes of one kind.
     pub fn of(count: usize, kind: Kind) -> Self {
-        Self { groups: vec![Group { count, kind }] }
+        Self::of_groups(vec![Group { count, kind }])
+    }
+
+    /// A cluster of these groups.
+    pub fn of_groups(groups: Vec<Group>) -> Self {
+        Self { groups, protocol: None, is_tuned: false }
     }
 
     /// Number of nodes of the whole cluster.
@@ -185,14 +210,26 @@ impl FromStr for TargetSpec {
 
     fn from_str(text: &str) -> Result<Self, SpecError> {
         let text = text.trim();
-        let groups = text
+        let (nodes, suffixes) = text.split_at(text.find('/').filter(|_| !text.contains(':')).unwrap_or(text.len()));
+        let groups = nodes
             .split('+')
             .map(|group| match group.trim() {
                 "" => Err(SpecError::EmptyGroup(text.to_owned())),
                 group => group.parse(),
             })
             .collect::<Result<Vec<Group>, _>>()?;
-        Ok(Self { groups })
+        let mut spec = Self::of_groups(groups);
+        for suffix in suffixes.split('/').skip(1) {
+            match PROTOCOLS.iter().find(|it| it.0 == suffix) {
+                Some((_, protocol)) if spec.protocol.is_none() => spec.protocol = Some(*protocol),
+                None if suffix == TUNED && spec.is_all_nacos() => spec.is_tuned = true,
+                _ => return Err(SpecError::Suffix(text.to_owned())),
+            }
+        }
+        if spec.protocol.is_some_and(|it| it != Protocol::V1) && spec.node_kinds().any(Kind::is_nacos_1) {
+            return Err(SpecError::Protocol(text.to_owned()));
+        }
+        Ok(spec)
     }
 }
 
@@ -301,7 +338,8 @@ impl fmt::Display for TargetSpec {
             }
             group.fmt(f)?;
         }
-        Ok(())
+        let protocol = PROTOCOLS.iter().find(|it| Some(it.1) == self.protocol).map(|it| it.0);
+        protocol.into_iter().chain(self.is_tuned.then_some(TUNED)).try_for_each(|it| write!(f, "/{it}"))
     }
 }
 
@@ -393,14 +431,14 @@ mod tests {
             ("eureka", SpecError::UnknownKind("eureka".into())),
             ("tandem@1", SpecError::Commit("1".into())),
             ("tandem@--output=x", SpecError::Commit("--output=x".into())),
-            ("tandem@../1f58d26", SpecError::Commit("../1f58d26".into())),
+            ("tandem@../1f58d26", SpecError::Commit("..".into())),
             ("0xtandem", SpecError::Count("0xtandem".into(), "0".into())),
             ("65xtandem", SpecError::Count("65xtandem".into(), "65".into())),
             ("99999999999999999999xnacos", {
                 SpecError::Count("99999999999999999999xnacos".into(), "99999999999999999999".into())
             }),
             ("nacos@", SpecError::Version("nacos@".into())),
-            ("nacos@../x", SpecError::Version("nacos@../x".into())),
+            ("nacos@../x", SpecError::Version("nacos@..".into())),
             ("docker:", SpecError::Image("docker:".into())),
             ("docker:a b", SpecError::Image("docker:a b".into())),
             ("url:", SpecError::Url(String::new())),
@@ -426,6 +464,23 @@ mod tests {
         ]
     }
 
+    #[test]
+    fn suffixes_name_a_protocol_and_tuned_timers() {
+        let spec = parse("3xnacos@2.3.2/tuned/grpc").unwrap();
+        assert_eq!((spec.protocol, spec.is_tuned, spec.node_count()), (Some(Protocol::Grpc), true, 3));
+        assert_eq!(spec.to_string(), "3xnacos@2.3.2/grpc/tuned");
+        for text in ["tandem/", "tandem/grcp", "tandem/tuned", "2xnacos+tandem/tuned", "tandem/v1/grpc"] {
+            assert_eq!(parse(text), Err(SpecError::Suffix(text.to_owned())));
+        }
+        assert!(matches!(parse("3xnacos/grpc"), Err(SpecError::Protocol(_))));
+        for text in ["http://host:8848/grpc", "docker:team/tuned"] {
+            assert_eq!(
+                parse(text).map(|it| (it.protocol, it.is_tuned, it.to_string())),
+                Ok((None, false, text.into()))
+            );
+        }
+    }
+
     proptest! {
         #[test]
         fn what_is_printed_reads_back(groups in proptest::collection::vec((1..=GROUP_NODES_MAX, any_kind()), 1..5)) {
@@ -433,7 +488,7 @@ mod tests {
                 .into_iter()
                 .map(|(count, kind)| Group { count: if matches!(kind, Kind::Url(_)) { 1 } else { count }, kind })
                 .collect();
-            let spec = TargetSpec { groups };
+            let spec = TargetSpec::of_groups(groups);
             prop_assert_eq!(parse(&spec.to_string()), Ok(spec));
         }
 

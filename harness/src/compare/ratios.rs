@@ -7,13 +7,14 @@ use crate::stats::{Distribution, Round, Stat, derived_seed, has_confidence, rati
 /// Kind of a node that is the reference.
 const REFERENCE_KIND: &str = "nacos";
 
-/// Pairs of targets to compare: a reference whose nodes are all real, and each target of the same size with at least
-/// one other node.
+/// Pairs of targets to compare: a reference whose nodes are all real, and each target of the same size and protocol with
+/// at least one other node.
 pub fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
     let is_real = |it: &Target| !it.nodes.is_empty() && it.nodes.iter().all(|node| node.kind == REFERENCE_KIND);
     let mut pairs = Vec::new();
     for below in targets.iter().filter(|it| is_real(it)) {
-        for above in targets.iter().filter(|it| !is_real(it) && it.nodes.len() == below.nodes.len()) {
+        let is_alike = |it: &Target| it.nodes.len() == below.nodes.len() && it.protocol == below.protocol;
+        for above in targets.iter().filter(|it| !is_real(it) && is_alike(it)) {
             pairs.push((above.target.as_str(), below.target.as_str()));
         }
     }
@@ -87,12 +88,13 @@ mod tests {
     }
 
     #[test]
-    fn only_clusters_of_one_size_are_compared_and_only_with_the_real_one() {
+    fn only_clusters_of_one_size_and_protocol_are_compared_and_only_with_the_real_one() {
         let targets = [
             target("3xtandem", &["tandem"; 3]),
             target("3xnacos", &["nacos"; 3]),
             target("2xnacos+tandem", &["nacos", "nacos", "tandem"]),
             target("tandem", &["tandem"]),
+            Target { protocol: "gRPC".into(), ..target("3xtandem/grpc", &["tandem"; 3]) },
         ];
         assert_eq!(pairs(&targets), [("3xtandem", "3xnacos"), ("2xnacos+tandem", "3xnacos")]);
     }

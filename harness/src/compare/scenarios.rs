@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::record::Record;
 use super::{Ending, Parts, Plan};
+use crate::client::Protocol;
 use crate::cluster::{Cluster, NodeKind, Progress, TargetSpec};
 use crate::results::Results;
 use crate::scenario::{self, JudgedRun, Scenario};
@@ -185,14 +186,8 @@ fn kinds(cluster: &Cluster) -> Vec<(NodeKind, bool)> {
 async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenario::Context<'_>) -> Done {
     let (name, target) = (scenario.name.clone(), seat.target.to_string());
     let skipped = |is_unsuitable, reason| Done::Skipped { scenario: name, target, is_unsuitable, reason };
-    if let Some(cluster) = &seat.cluster
-        && let Some(reason) =
-            scenario.unsuitable(scenario::shape_of(cluster), cluster.nodes.len(), seat.target.has_former())
-    {
+    if let Some(reason) = seat.cluster.as_ref().and_then(|it| unsuitable(&seat.target, it, parts, scenario)) {
         return skipped(true, reason);
-    }
-    if let Some(reason) = seat.cluster.as_ref().and_then(|it| parts.keeps_all(it)) {
-        return skipped(true, reason.to_owned());
     }
     let (stop, progress) = (context.stop, context.progress);
     if let Err(error) = usable(seat, parts, stop, progress).await {
@@ -202,6 +197,40 @@ async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenar
         Some(cluster) => judged(cluster, scenario, context).await,
         None => skipped(false, "there is no cluster".to_owned()),
     }
+}
+
+/// Runs a scenario side by side at clusters that have been measured. `tag` and `seed` are those of its context.
+pub(super) async fn at_running(
+    clusters: impl Iterator<Item = (&TargetSpec, &mut Cluster)>,
+    parts: &Parts,
+    scenario: &Scenario,
+    (tag, seed): (&str, u64),
+    stop: &CancellationToken,
+) -> Vec<Done> {
+    let (options, progress) = (&parts.options, parts.options.progress.as_ref());
+    let one = async |(target, cluster): (&TargetSpec, &mut Cluster)| {
+        if let Some(reason) = unsuitable(target, cluster, parts, scenario) {
+            let (scenario, target) = (scenario.name.clone(), target.to_string());
+            return Done::Skipped { scenario, target, is_unsuitable: true, reason };
+        }
+        progress.line(&format!("scenario {} at {target}", scenario.name));
+        judged(cluster, scenario, scenario::Context { tag: tag.to_owned(), seed, options, stop, progress }).await
+    };
+    futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(|it| one(it))).await
+}
+
+/// Why a scenario cannot run at a cluster, if so.
+fn unsuitable(target: &TargetSpec, cluster: &Cluster, parts: &Parts, scenario: &Scenario) -> Option<String> {
+    let access = &parts.options.access;
+    let limit = match cluster.access().api().protocol {
+        Protocol::V2 | Protocol::V3 => Some("scenarios speak gRPC or HTTP v1"),
+        _ if access.namespace.is_some() || access.rate_max.is_some() => {
+            Some("scenarios take neither --namespace nor --max-rate")
+        }
+        _ => parts.keeps_all(cluster),
+    };
+    let shape = scenario::shape_of(cluster);
+    scenario.unsuitable(shape, cluster.nodes.len(), target.has_former()).or(limit.map(str::to_owned))
 }
 
 /// Runs a scenario at a cluster and judges it.

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use indexmap::IndexMap;
+
 use super::figures::{self, Group};
 use super::html::headline::subjects;
 use super::score::{self, Score};
@@ -24,7 +26,7 @@ pub(super) type Headline = (&'static str, &'static str, Option<(&'static str, &'
 const SATURATION: Option<(&str, &str)> = Some(("mode", "saturation"));
 
 /// The headline figures; each is a median.
-pub(super) const HEADLINES: [Headline; 9] = [
+pub(super) const HEADLINES: [Headline; 11] = [
     ("Sync latency", "sync-latency", None),
     ("Push latency", "push-latency", None),
     ("Burst of registrations", "burst-convergence", Some(("from", "first request"))),
@@ -32,6 +34,8 @@ pub(super) const HEADLINES: [Headline; 9] = [
     ("Heartbeats", "load-beat", SATURATION),
     ("Queries", "load-query", SATURATION),
     ("Persistent writes", "load-persistent", SATURATION),
+    ("Publishes of configurations", "load-publish", SATURATION),
+    ("Reads of configurations", "load-read", SATURATION),
     ("Memory per node, idle", "memory", Some(("state", "idle and empty"))),
     ("Start-up time", "startup", Some(("clock", "wall"))),
 ];
@@ -49,8 +53,7 @@ pub fn brief(results: &Results, out: &Path) -> String {
     let score = Score::of(results);
     let mut lines = compatibility(results, score.as_ref());
     lines.push(String::new());
-    lines.extend(table(results));
-    lines.push(String::new());
+    lines.extend(tables(results));
 
     let failed = failures(results, score.as_ref());
     let nothing = failed.is_empty().then(|| "Failed: nothing".to_owned());
@@ -62,7 +65,7 @@ pub fn brief(results: &Results, out: &Path) -> String {
         .map(|it| format::one_line(&it, WIDTH_MAX))
         .collect();
     // Two lines remain for the number of further remarks, and for the report.
-    lines.extend(format::first_lines(&remarks, LINES_MAX - lines.len() - 2, 0));
+    lines.extend(format::first_lines(&remarks, LINES_MAX.saturating_sub(lines.len() + 2).max(1), 0));
     let report = format::one_line(&out.join("report.html").to_string_lossy(), usize::MAX);
     lines.push(format!("Report: {report} (--verbose prints every figure)"));
     lines.join("\n")
@@ -84,17 +87,29 @@ fn compatibility(results: &Results, score: Option<&Score<'_>>) -> Vec<String> {
     subjects(results, score).into_iter().take(SUBJECTS_MAX).map(line).collect()
 }
 
-fn table(results: &Results) -> Vec<String> {
-    let (groups, targets) = (figures::groups(results), figures::target_names(results));
-    let targets: Vec<_> = targets.iter().filter(|target| groups.iter().any(|it| it.of(target).is_some())).collect();
-    let names = targets.iter().map(|it| format::one_line(it, 60));
-    let rows = HEADLINES.iter().filter_map(|headline| {
-        let group = group_of(&groups, headline)?;
-        let cells = targets.iter().map(|target| group.cell(target, "p50"));
-        Some(std::iter::once(headline.0.to_owned()).chain(cells).collect())
-    });
-    let header = std::iter::once("Medians".to_owned()).chain(names).collect();
-    aligned(&std::iter::once(header).chain(rows).collect::<Vec<Vec<String>>>(), 1)
+/// A table for each protocol, and an empty line after each.
+fn tables(results: &Results) -> Vec<String> {
+    let groups = figures::groups(results);
+    let mut by_protocol: IndexMap<&str, Vec<&str>> = IndexMap::new();
+    for it in results.targets.iter().filter(|it| groups.iter().any(|group| group.of(&it.target).is_some())) {
+        by_protocol.entry(&it.protocol).or_default().push(&it.target);
+    }
+    let table = |(protocol, targets): (&&str, &Vec<&str>)| {
+        let title = if by_protocol.len() > 1 {
+            format!("Medians, {}", format::one_line(protocol, 20))
+        } else {
+            "Medians".into()
+        };
+        let mut rows = vec![std::iter::once(title).chain(targets.iter().map(|it| format::one_line(it, 60))).collect()];
+        for headline in &HEADLINES {
+            let Some(group) = group_of(&groups, headline) else { continue };
+            let cells = targets.iter().map(|target| group.cell(target, "p50"));
+            let is_measured = targets.iter().any(|it| group.of(it).is_some());
+            rows.extend(is_measured.then(|| std::iter::once(headline.0.to_owned()).chain(cells).collect()));
+        }
+        aligned(&rows, 1).into_iter().chain([String::new()])
+    };
+    by_protocol.iter().flat_map(table).collect()
 }
 
 /// Everything that failed or could not be judged.

@@ -388,6 +388,20 @@ pub(super) fn target_names(results: &Results) -> Vec<String> {
     names.into_iter().cloned().collect()
 }
 
+/// The real clusters that a target has ratios to, in the order of the targets.
+pub(super) fn references<'a>(results: &'a Results, target: &str) -> IndexSet<&'a str> {
+    results.ratios.iter().filter(|it| it.numerator == target).map(|it| it.denominator.as_str()).collect()
+}
+
+/// The first real cluster of the same protocol as a target, or else the [`reference`] of the run. `None` if that is
+/// the target itself.
+pub(super) fn reference_for(results: &Results, target: &str) -> Option<String> {
+    let protocol = results.targets.iter().find(|it| it.target == target).map(|it| &it.protocol);
+    let mut real = results.targets.iter().filter(|it| it.nacos_release().is_some() && Some(&it.protocol) == protocol);
+    let found = real.next().map(|it| it.target.clone()).or_else(|| reference(results));
+    found.filter(|it| it != target)
+}
+
 /// The target with which the others are compared: the conformance reference if it ran, otherwise the first cluster with
 /// only real Nacos, otherwise the last target. `None` for a single target.
 pub(super) fn reference(results: &Results) -> Option<String> {

@@ -41,9 +41,9 @@ pub(super) fn verdicts(results: &Results, groups: &[Group], score: Option<&Score
         .into_iter()
         .map(|target| {
             let is_reference = reference.as_deref() == Some(target.as_str());
-            let compared_with = reference.as_deref().filter(|_| !is_reference);
+            let compared_with = figures::reference_for(results, &target);
             let mut said: Vec<String> = [
-                speed(results, groups, &target, compared_with),
+                speed(results, groups, &target, compared_with.as_deref()),
                 answers(results, score, &target),
                 agreement(results, &target),
                 generated(results, &target),
@@ -211,7 +211,7 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
     let has_jvm = results.targets.iter().any(|it| it.nodes.iter().all(|node| node.kind == "nacos"));
     let cold: IndexSet<&str> = results.measurements.iter().filter(|it| it.not_warm).map(|it| &*it.target).collect();
     if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
-        warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile standard.".to_owned());
+        warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile warm.".to_owned());
     } else if !cold.is_empty() && results.targets.len() > 1 {
         let targets = format::one_line(&Vec::from_iter(cold).join(", "), 200);
         warnings.push(format!("Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}."));
@@ -240,7 +240,10 @@ pub(super) fn protocol(results: &Results) -> Option<String> {
         all if all == results.targets.len() => "with authentication".to_owned(),
         _ => format!("with authentication at {}", logins.join(", ")),
     };
-    Some(format::one_line(&format!("Clients speak {}, {login}.", first.protocol), 400))
+    let others = results.targets.iter().filter(|it| it.protocol != first.protocol);
+    let others: Vec<String> = others.map(|it| format!("{} at {}", it.protocol, it.target)).collect();
+    let others = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
+    Some(format::one_line(&format!("Clients speak {}{others}, {login}.", first.protocol), 400))
 }
 
 /// The state of the load generator and the machine on one line, with or without warnings.

@@ -94,7 +94,7 @@ impl MixedSession {
     /// Two real nodes and the subject.
     pub fn target(&self) -> TargetSpec {
         let real = Group { count: 2, kind: Kind::Nacos(Some(self.version.clone())) };
-        TargetSpec { groups: vec![real, Group { count: 1, kind: self.subject.clone() }] }
+        TargetSpec::of_groups(vec![real, Group { count: 1, kind: self.subject.clone() }])
     }
 
     async fn start(&self) -> Result<Cluster> {

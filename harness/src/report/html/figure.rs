@@ -76,15 +76,21 @@ pub(super) fn cards(results: &Results, groups: &[Group], colours: &Colours<'_>) 
 
 /// The distributions of all targets.
 pub(super) fn plot(results: &Results, group: &Group, colours: &Colours<'_>) -> anyhow::Result<Plot> {
-    let reference = figures::reference(results);
     let series: Vec<(usize, &Series)> = group.series.iter().map(|it| (colours.of(&it.target), it)).collect();
     let (wide, narrow) = draw(&series, group)?;
     let legend = series.iter().map(|(colour, series)| LegendRow {
         name: name(&series.target),
-        standing: standing(results, group, &series.target, reference.as_deref()),
+        standing: standing(results, group, &series.target),
         ..legend_row(*colour, series, &group.unit)
     });
-    Ok(Plot { title: group.title(), of: "Target", wide, narrow, legend: legend.collect(), notes: notes(&group.series) })
+    Ok(Plot {
+        title: group.title(),
+        of: "Target",
+        wide,
+        narrow,
+        legend: legend.collect(),
+        notes: notes(results, group),
+    })
 }
 
 /// The distributions of the single directions, for each target with several.
@@ -141,7 +147,6 @@ fn legend_row(colour: usize, series: &Series, unit: &str) -> LegendRow {
 
 /// Bars start at zero, because readers compare their lengths.
 pub(super) fn bars(results: &Results, group: &Group, colours: &Colours<'_>) -> Bars {
-    let reference = figures::reference(results);
     let stat = group.stat();
     let values = group.series.iter().filter_map(|it| it.stat(stat));
     let rounds = group.series.iter().flat_map(|it| it.rounds.iter().copied());
@@ -157,9 +162,9 @@ pub(super) fn bars(results: &Results, group: &Group, colours: &Colours<'_>) -> B
         marks: if series.rounds.len() > 1 { series.rounds.iter().map(|it| place(*it)).collect() } else { Vec::new() },
         value: series.shown(stat, &group.unit),
         errors: series.errors,
-        standing: standing(results, group, &series.target, reference.as_deref()),
+        standing: standing(results, group, &series.target),
     };
-    let mut notes = notes(&group.series);
+    let mut notes = notes(results, group);
     if larger_is_better(&group.unit) {
         notes.insert(0, "Longer is better.".to_owned());
     }
@@ -190,18 +195,25 @@ fn name(text: &str) -> String {
     format::one_line(text, 80)
 }
 
-fn notes(series: &[Series]) -> Vec<String> {
-    let noted = series.iter().flat_map(|it| it.notes.iter().map(move |note| (&it.target, note)));
-    noted.map(|(target, note)| format!("{}: {}", name(target), format::one_line(note, 300))).collect()
+/// The notes of all series. In a run with several real clusters, also each ratio with the cluster that it is to.
+fn notes(results: &Results, group: &Group) -> Vec<String> {
+    let has_several = results.targets.iter().filter(|it| it.nacos_release().is_some()).count() > 1;
+    let of_series = |it: &Series| {
+        let words = |to| Some(group.standing(results, group.stat(), &it.target, to)?.words(group, to));
+        let ratios = figures::references(results, &it.target).into_iter().filter(|_| has_several).filter_map(words);
+        let notes = ratios.chain(it.notes.iter().cloned());
+        notes.map(|note| format!("{}: {}", name(&it.target), format::one_line(&note, 300))).collect::<Vec<_>>()
+    };
+    group.series.iter().flat_map(of_series).collect()
 }
 
-fn standing(results: &Results, group: &Group, target: &str, reference: Option<&str>) -> StandingView {
+fn standing(results: &Results, group: &Group, target: &str) -> StandingView {
     if group.of(target).is_some_and(|it| it.not_warm) {
         return StandingView { words: "not warm".to_owned(), interval: "no ratio".to_owned(), kind: "even" };
     }
-    let Some(reference) = reference.filter(|it| *it != target) else { return StandingView::default() };
-    let Some(it) = group.standing(results, group.stat(), target, reference) else { return StandingView::default() };
-    view(&it, group)
+    let found =
+        figures::reference_for(results, target).and_then(|to| group.standing(results, group.stat(), target, &to));
+    found.map(|it| view(&it, group)).unwrap_or_default()
 }
 
 /// A ratio in words.

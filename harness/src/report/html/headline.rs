@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::figure;
+use crate::cluster::spec::TUNED;
 use crate::report::coverage::{self, coverage};
 use crate::report::figures::{self, Group};
 use crate::report::format;
@@ -78,8 +79,8 @@ fn compatible(results: &Results, score: &Score<'_>) -> Option<Tile> {
 
 /// The main figure of the first target, compared with the reference if there is one.
 pub(super) fn fast(results: &Results, groups: &[Group]) -> Option<Tile> {
-    let reference = figures::reference(results);
-    let subject = measured(results, reference.as_deref())?;
+    let subject = measured(results, figures::reference(results).as_deref())?;
+    let reference = figures::reference_for(results, subject);
     let mut standings = groups.iter().filter_map(|group| {
         let reference = reference.as_deref()?;
         let standing = group.standing(results, group.stat(), subject, reference)?;
@@ -92,6 +93,9 @@ pub(super) fn fast(results: &Results, groups: &[Group]) -> Option<Tile> {
         _ => standing.words.split_once(' ')?,
     };
     let reference = reference.as_deref().unwrap_or_default();
+    let tuned = format!("{reference}/{TUNED}");
+    let beside_tuned = group.standing(results, group.stat(), subject, &tuned);
+    let beside_tuned = beside_tuned.map(|it| format!("With tuned timers: {}", figure::view(&it, group).words));
     Some(Tile {
         label: "How fast",
         figure: factor.to_owned(),
@@ -106,7 +110,7 @@ pub(super) fn fast(results: &Results, groups: &[Group]) -> Option<Tile> {
             of(reference),
             format::one_line(reference, 80)
         ),
-        more: further(group, standings),
+        more: beside_tuned.into_iter().chain(further(group, standings)).collect(),
         link: if group.unit == "ms" { "#latency" } else { "#resources" },
     })
 }
@@ -153,8 +157,8 @@ fn noticed(results: &Results) -> Option<Tile> {
 /// Recovery after faults at the target of [`measured`]: the longest time from the end of a fault until all nodes agree.
 /// Most recoveries are instant, so an average would say little.
 fn again(results: &Results) -> Option<Tile> {
-    let reference = figures::reference(results);
-    let subject = measured(results, reference.as_deref())?;
+    let subject = measured(results, figures::reference(results).as_deref())?;
+    let reference = figures::reference_for(results, subject);
     let (times, never) = recoveries(results, subject);
     let value = |it: &f64| format::value(*it, "ms");
     let never_in = |never: usize| (never > 0).then(|| format!("no agreement in {}", format::count(never as u64)));
