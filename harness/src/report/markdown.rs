@@ -15,6 +15,7 @@ use super::random;
 use super::scaling::{is_in, scalings};
 use super::score::{self, Score};
 use super::table::Table;
+use super::upgrade::upgrades;
 use super::verdict;
 use super::window;
 use crate::conformance::hole;
@@ -59,6 +60,12 @@ pub(super) fn markdown(results: &Results, comparison: Option<&Comparison>) -> St
     wrong_together(&mut out, "Did not hold out", &attacks);
     if let Some(score) = &score {
         areas(&mut out, results, score);
+    }
+    for mut it in results.conformance.iter().flat_map(upgrades) {
+        it.table.columns =
+            &[("Endpoint", false), ("Used by", false), ("Requests that change", true), ("What changes", false)];
+        it.table.rows.iter_mut().for_each(|row| row.cells.push(row.wrong.join("; ")));
+        verdicts(&mut out, &escape(&it.title), &format!("{}\n\n", it.about), &it.table);
     }
     let clients = clients::table(&results.clients);
     let about = "Steps passed of those tried, and by what the subscriber was told of changes.\n\n";
@@ -187,7 +194,7 @@ fn areas(out: &mut String, results: &Results, score: &Score<'_>) {
     let reference = results.conformance.as_ref().map(|it| it.reference.as_str()).unwrap_or_default();
     let _ = writeln!(
         out,
-        "## API conformance\n\nCompared with {}. Passed of tried; a kept difference is
+        "## API conformance\n\nCompared with {}. Passed of tried; a kept difference is \
          one that `compat/DIFFERENCES.md` gives a reason for, verified here to be just what it says.\n",
         escape(reference)
     );
@@ -229,7 +236,8 @@ fn by_level(out: &mut String, results: &Results) {
         [target.clone(), who.to_owned()].into_iter().chain(cells).collect()
     };
     table(out, columns, rows.map(row));
-    for it in all.iter().filter(|it| !it.reasons.is_empty()) {
+    let is_judged = |target: &String| results.conformance.iter().all(|it| !it.informative.contains(target));
+    for it in all.iter().filter(|it| !it.reasons.is_empty() && is_judged(&it.target)) {
         let _ = writeln!(out, "### What to fix first at {}\n\n{}\n", escape(&it.target), levels::ORDER);
         let columns = [("Wins", true), ("Of", true), ("What differs", false), ("E.g.", false)];
         let row = |it: &levels::Reason| {

@@ -18,6 +18,7 @@
 //!   - `window`: whether changes of health came at the same time as on official nodes
 //!   - `random`: generated sequences of calls
 //!   - `clients`: runs of official clients
+//!   - `upgrade`: what breaks between two versions of Nacos
 //!   - `hostile`: attacks and their effect on a normal client
 //! - `verdict`: the sentences at the top
 //! - `baseline`: comparison with an earlier run
@@ -52,6 +53,7 @@ mod table;
 mod terminal;
 #[cfg(test)]
 pub(crate) mod tests;
+mod upgrade;
 mod verdict;
 mod window;
 
@@ -71,6 +73,7 @@ pub use schema::schema;
 pub use site::{Published, objections, publish, reservations};
 pub use store::{RESULTS_FILE, load, write_results};
 pub use terminal::summary;
+pub use upgrade::upgrade_text;
 
 use crate::results::Results;
 

@@ -13,6 +13,7 @@ use crate::report::coverage::{self, coverage};
 use crate::report::format;
 use crate::report::levels;
 use crate::report::score::{self, Score};
+use crate::report::upgrade::{Upgrade, upgrades};
 use crate::results::{Results, Target};
 
 #[derive(Debug, Serialize)]
@@ -20,6 +21,8 @@ pub(super) struct Page {
     #[serde(flatten)]
     frame: Frame,
     boards: Vec<BoardView>,
+    /// The newest answer for each pair of versions.
+    upgrades: Vec<Upgrade>,
 }
 
 #[derive(Debug, Serialize)]
@@ -76,7 +79,11 @@ struct Board<'a> {
 
 /// The data of the page.
 pub(super) fn page(runs: &[Results]) -> Page {
+    let mut upgrades: Vec<Upgrade> = live_first(runs).flat_map(|it| &it.conformance).flat_map(upgrades).collect();
+    upgrades.sort_by(|a, b| a.title.cmp(&b.title));
+    upgrades.dedup_by(|a, b| a.title == b.title);
     Page {
+        upgrades,
         frame: Frame::new(
             "Every API request, and whether its response equals that of real Nacos byte for byte.".to_owned(),
             Some(Site::page(VERSIONS)),

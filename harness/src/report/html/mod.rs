@@ -23,6 +23,7 @@ use super::random;
 use super::scaling::{is_in, scalings};
 use super::score::Score;
 use super::table::Table;
+use super::upgrade::{Upgrade, upgrades};
 use super::verdict;
 use super::window;
 use crate::experiment::about::Shape;
@@ -54,6 +55,7 @@ struct Page {
     directions: Vec<figure::Plot>,
     agreements: Table,
     random: Table,
+    upgrades: Vec<Upgrade>,
     hostile: Table,
     hostile_method: &'static str,
     pairs: Vec<(String, String, String)>,
@@ -146,6 +148,7 @@ fn page(results: &Results, comparison: Option<&Comparison>, site: Option<templat
         directions: figure::directions(&groups)?,
         agreements: agreement::table(results),
         random: random::table(results),
+        upgrades: results.conformance.iter().flat_map(upgrades).collect(),
         hostile: hostile::table(results),
         hostile_method: hostile::METHOD,
         pairs: agreement::pairs(results),
