@@ -20,7 +20,7 @@ use crate::cluster::spec::Kind;
 use crate::cluster::{TargetSpec, interrupted};
 use crate::compare::record::Record;
 use crate::compat;
-use crate::conformance::case::{CaseSet, GRPC, SEQUENCES, Topology};
+use crate::conformance::case::{CaseSet, GRPC, Topology, sequences_of};
 use crate::conformance::clients::sdk::Sdk;
 use crate::conformance::difference::is_known;
 use crate::conformance::hole;
@@ -35,7 +35,7 @@ use crate::spelling;
 /// Compare every recorded API request with real Nacos, byte by byte.
 ///
 /// Exits with 1 when an answer differs and the difference is not listed as intended. Real Nacos of another version than
-/// `--as` is shown beside the other targets to reveal changes between versions; it does not affect the exit code.
+/// `--as` shows what an upgrade breaks, and does not affect the exit code.
 ///
 /// A running server gets its switches back, and the data of the cases is removed. If it holds other data, it gets only the
 /// cases that concern their own services and configurations.
@@ -44,7 +44,7 @@ pub(super) struct Conform {
     /// Servers to judge, without a count. For example tandem, nacos@1.3.0, http://host:8848
     #[arg(value_name = "TARGET", default_value = "tandem")]
     targets: Vec<TargetSpec>,
-    /// Version of Nacos that the target is compared with
+    /// Version of Nacos that the target is compared with: 1.4.1, 2.3.2 or 3.1.0
     #[arg(long = "as", value_name = "VERSION", default_value = VERSION)]
     version: String,
     /// Topology: one server, a cluster of three, both, or one target between two real nodes
@@ -137,7 +137,7 @@ impl Conform {
 }
 
 pub(super) async fn run(args: Conform) -> Result<ExitCode> {
-    let is_special = grpc::asked_for(&args)?.is_some() || args.areas.iter().any(|it| it == hostile::AREA);
+    let is_special = grpc::is_asked_for(&args)? || args.areas.iter().any(|it| it == hostile::AREA);
     let at_used = match () {
         // The official clients use names of their own and change no switch.
         () if args.all_cases || !args.clients.is_empty() => AtUsed::All,
@@ -152,14 +152,14 @@ async fn judge(args: Conform, withheld: runner::Withheld) -> Result<ExitCode> {
     if !args.clients.is_empty() {
         return clients::run(&args, &args.clients).await;
     }
-    if let Some(cases) = grpc::asked_for(&args)? {
-        return grpc::run(&args, &cases).await;
+    if grpc::is_asked_for(&args)? {
+        return grpc::run(&args).await;
     }
     check_version(&args)?;
     if hostile::is_asked_for(&args)? {
         return hostile::run(&args).await;
     }
-    let mut sequences = SEQUENCES.to_vec();
+    let mut sequences = sequences_of(&args.version).to_vec();
     let is_filtered = !args.areas.is_empty() || !args.cases.is_empty();
     if is_filtered && args.topology != Shape::Mixed {
         sequences = sequences_with(&args)?;
@@ -279,7 +279,8 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
     if let Some(case) = differs.filter(|_| !args.json && args.clients.is_empty() && args.topology == Shape::Standalone)
     {
         let id = case.id.split('@').next().unwrap_or_default();
-        let flags = if args.recordings_only { " --recordings-only" } else { "" };
+        let version = if args.version == VERSION { String::new() } else { format!(" --as {}", args.version) };
+        let flags = version + if args.recordings_only { " --recordings-only" } else { "" };
         say!("repeat the first difference: tandem conform {} --case {id}{flags}", case.target);
     }
     Ok(ExitCode::from(u8::from(differs.is_some())))
@@ -322,8 +323,9 @@ fn sequences_with(args: &Conform) -> Result<Vec<&'static str>> {
     let mut unknown: BTreeSet<&str> = args.cases.iter().map(String::as_str).collect();
     let mut wanted = Vec::new();
     let folder = args.compat()?.join("cases");
-    for name in SEQUENCES {
-        let cases = CaseSet::load(&folder.join(name))?.cases;
+    for &name in sequences_of(&args.version) {
+        let mut cases = CaseSet::load(&folder.join(name))?.cases;
+        cases.retain(|case| case.applies_to(&args.version));
         let is_of_area = |area: &String| cases.iter().any(|case| case.area.contains(area.as_str()));
         if args.areas.iter().any(is_of_area) || cases.iter().any(|case| args.cases.contains(&case.id)) {
             wanted.push(name);
@@ -334,7 +336,7 @@ fn sequences_with(args: &Conform) -> Result<Vec<&'static str>> {
     let known: BTreeSet<&str> = known.iter().map(String::as_str).chain([hostile::AREA, GRPC]).collect();
     args.areas.iter().try_for_each(|area| check_area(area, &known))?;
     if let Some(id) = unknown.first() {
-        bail!("there is no case {id:?} in {}", folder.display());
+        bail!("there is no case {id:?} for Nacos {} in {}", args.version, folder.display());
     }
     Ok(wanted)
 }
@@ -373,7 +375,12 @@ fn print(verdicts: &Verdicts, verbose: bool) {
         holes.iter().for_each(|it| say!("  known security holes: {it}"));
         let Some(levels) = report::levels_of(target, &verdicts.conformance) else { continue };
         levels.text().iter().for_each(|it| say!("  {it}"));
-        levels.reasons.iter().take(REASONS_MAX).for_each(|it| say!("    {}", it.text()));
+        if is_informative {
+            let most = if verbose { usize::MAX } else { REASONS_MAX };
+            report::upgrade_text(&verdicts.conformance, target, most).iter().for_each(|it| say!("  {it}"));
+        } else {
+            levels.reasons.iter().take(REASONS_MAX).for_each(|it| say!("    {}", it.text()));
+        }
     }
     report::clients_text(&verdicts.clients).iter().for_each(|it| say!("{it}"));
     for case in &verdicts.conformance.cases {

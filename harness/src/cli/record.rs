@@ -8,10 +8,11 @@ use clap::Args;
 
 use super::LaunchArgs;
 use super::conform::guest::{AtUsed, guarded};
+use crate::cluster::spec::Kind;
 use crate::cluster::{TargetSpec, interrupted, launch};
-use crate::conformance::case::{CaseSet, SEQUENCES};
+use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
 use crate::conformance::record::{Recording, record};
-use crate::conformance::session::{VERSION, launch_options};
+use crate::conformance::session::{VERSION, launch_options_as};
 
 /// Record what a real server answers to every case.
 #[derive(Debug, Args)]
@@ -19,15 +20,15 @@ pub(super) struct RecordArgs {
     /// Target to record: one server or a cluster of three, for example nacos@1.4.1 or 3xnacos@1.4.1
     #[arg(value_name = "TARGET", default_value = "nacos@1.4.1")]
     target: TargetSpec,
-    /// Folder of `compat/cases` whose cases are sent: naming, field, config or auth
-    #[arg(long, value_name = "SEQUENCE", default_value = SEQUENCES[0], value_parser = SEQUENCES)]
+    /// Folder of `compat/cases` whose cases are sent
+    #[arg(long, value_name = "SEQUENCE", default_value = ALL_SEQUENCES[0], value_parser = ALL_SEQUENCES)]
     sequence: String,
     /// Ids of the cases whose responses are replaced; all cases are sent, since they build on each other
     #[arg(long = "case", value_name = "ID", value_delimiter = ',', alias = "only")]
     cases: Vec<String>,
-    /// Version the recordings are filed under
-    #[arg(long = "as", value_name = "VERSION", default_value = VERSION)]
-    version: String,
+    /// Version the recordings are filed under [default: that of the target if it is 2.x or later, else 1.4.1]
+    #[arg(long = "as", value_name = "VERSION")]
+    version: Option<String>,
     /// Folder with the conformance cases, which also takes the recordings
     #[arg(long, value_name = "DIR", default_value = "compat")]
     compat: PathBuf,
@@ -39,15 +40,21 @@ pub(super) struct RecordArgs {
 }
 
 pub(super) async fn run(args: RecordArgs) -> Result<ExitCode> {
-    let cases = CaseSet::load(&args.compat.join("cases").join(&args.sequence))?;
+    let of_target = args.target.node_kinds().find_map(|kind| match kind {
+        Kind::Nacos(version) if !kind.is_nacos_1() => version.as_deref(),
+        _ => None,
+    });
+    let version = args.version.as_deref().or(of_target).unwrap_or(VERSION);
+    let cases = CaseSet::load_as(&args.compat, &args.sequence, version)?;
     let unknown = args.cases.iter().find(|id| !cases.cases.iter().any(|case| case.id == **id));
     if let Some(id) = unknown {
         bail!("there is no case {id:?} in {}", args.sequence);
     }
-    let out = args.compat.join("recordings").join(&args.version);
-    let recording = Recording { sequence: &args.sequence, only: &args.cases, version: &args.version, folder: &out };
+    let out = args.compat.join("recordings").join(version);
+    let recording = Recording { sequence: &args.sequence, only: &args.cases, version, folder: &out };
+    let options = launch_options_as(&args.sequence, version, &args.compat, &args.launch.options())?;
     let work = async {
-        let cluster = launch(&args.target, &launch_options(&args.sequence, &args.launch.options())).await?;
+        let cluster = launch(&args.target, &options).await?;
         let answers = record(&cluster, &cases, &recording).await;
         cluster.shutdown().await?;
         answers

@@ -11,16 +11,19 @@ use serde::de::DeserializeOwned;
 use super::client_calls;
 use super::hole::Hole;
 use super::kept::Kept;
+use super::later::Later;
 use super::logins::AUTH;
 use super::members::case::{Scripted, WireRule};
 use super::raw::Step;
 use crate::compat;
 
-/// Folders of `compat/cases` with one sequence each. Every sequence starts with fresh servers.
+/// Folders of `compat/cases` with the sequences of every version. Every sequence starts with fresh servers.
 pub const SEQUENCES: [&str; 4] = ["naming", FIELD, CONFIG, AUTH];
 
-/// Folder with the conversations of gRPC clients. Nacos 1.x has no such port, so these cases are judged beside live
-/// [`GRPC_REFERENCES`] and have no recordings.
+/// [`SEQUENCES`], and those of Nacos 2.x and 3.x.
+pub const ALL_SEQUENCES: [&str; 7] = ["naming", FIELD, CONFIG, AUTH, "v2", "v3", GRPC];
+
+/// Folder with the conversations of gRPC clients.
 pub const GRPC: &str = "grpc";
 
 /// Versions of real Nacos that gRPC clients are compared with.
@@ -31,6 +34,16 @@ pub const CONFIG: &str = "config";
 
 /// Name of the sequence and of the area with cases from public bug reports.
 pub const FIELD: &str = "field";
+
+/// Whether a version of Nacos is before 2.0.
+pub fn is_first_generation(version: &str) -> bool {
+    version.starts_with("1.")
+}
+
+/// The sequences that may have cases for a version.
+pub fn sequences_of(version: &str) -> &'static [&'static str] {
+    if is_first_generation(version) { &SEQUENCES } else { &ALL_SEQUENCES }
+}
 
 /// All cases of a sequence.
 #[derive(Debug, Clone, Default)]
@@ -168,6 +181,12 @@ pub struct Case {
     /// Area of the file.
     #[serde(skip)]
     pub area: String,
+    /// Why the response is not judged for the version at hand.
+    #[serde(skip)]
+    pub unjudged: Option<String>,
+    /// Whether the version at hand lists the methods in `Allow` in no fixed order.
+    #[serde(skip)]
+    pub has_unordered_methods: bool,
 }
 
 /// Rules for judging a case in a cluster of three.
@@ -391,6 +410,20 @@ impl CaseSet {
             }
         }
         Ok(Self { cases })
+    }
+
+    /// Reads a sequence of the folder `compat`, with the exceptions of a version.
+    ///
+    /// # Errors
+    /// As for [`Self::load`].
+    pub fn load_as(compat: &Path, sequence: &str, version: &str) -> Result<Self> {
+        let folder = compat.join("cases");
+        let mut all = Self::load(&folder.join(sequence))?;
+        if !is_first_generation(version) {
+            let later = Later::load(&folder)?;
+            all.cases.iter_mut().for_each(|case| later.adapt(case, version));
+        }
+        Ok(all)
     }
 
     /// The cases for a version and a topology, up to the last one that is judged.

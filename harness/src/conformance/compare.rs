@@ -92,7 +92,7 @@ fn parts(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<Part> {
     let lines = |at: At<'_>, name: &str| {
         let lines = at.answer.headers.get(name)?;
         let text = if last_only { lines.last().cloned()? } else { lines.join(", ") };
-        Some(rules.normal(&text, at.place))
+        Some(rules.header(name, &text, at.place))
     };
     let names: std::collections::BTreeSet<_> = a.headers.keys().chain(b.headers.keys()).collect();
     for name in names {

@@ -29,7 +29,11 @@ const NAMESPACES: [&str; 4] = ["namespaceId", "tenant", "customNamespaceId", "na
 const WIDE: [&str; 9] = ["search", "export", "exportV2", "import", "clone", "ids", "id", "nid", "delType"];
 
 /// The paths that concern only what their parameters name.
-const PATHS: [&str; 6] = ["/ns/instance", "/ns/service", "/ns/cluster", "/ns/health", "/ns/api", "/cs/configs"];
+const PATHS: [&str; 7] =
+    ["/ns/instance", "/ns/service", "/ns/cluster", "/ns/health", "/ns/api", "/cs/configs", "/cs/config"];
+
+/// The families of paths.
+const FAMILIES: [&str; 4] = ["/nacos/v1", "/nacos/v2", "/nacos/v3/client", "/nacos/v3/admin"];
 
 /// A parameter in a query, a form or JSON, as its name and its value.
 static PARAMETER: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#"(\w+)(?:=|"\s*:\s*")([^&\s"]+)"#).ok());
@@ -100,7 +104,7 @@ fn is_global(case: &Case) -> bool {
 
 fn is_confined(case: &Case) -> bool {
     let is_plain = case.raw.is_empty() && case.raw_query.is_none() && case.body.is_none();
-    let path = case.path.strip_prefix("/nacos/v1").unwrap_or_default();
+    let path = FAMILIES.iter().find_map(|it| case.path.strip_prefix(it)).unwrap_or_default();
     let is_known =
         PATHS.iter().any(|it| path.strip_prefix(it).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')));
     let named = values(case, &NAMES);

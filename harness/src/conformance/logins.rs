@@ -21,6 +21,12 @@ pub fn properties() -> impl Iterator<Item = (String, String)> {
     PROPERTIES.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned()))
 }
 
+/// The key of [`PROPERTIES`] under the name that it has from 2.1 on.
+pub fn later_properties() -> impl Iterator<Item = (String, String)> {
+    let key = properties().filter(|it| it.0.ends_with("secret.key"));
+    key.map(|(_, value)| ("nacos.core.auth.plugin.nacos.token.secret.key".to_owned(), value))
+}
+
 /// Whether the harness can start such a server with [`PROPERTIES`].
 pub fn can_be_required(kind: &Kind) -> bool {
     matches!(kind, Kind::Tandem | Kind::Nacos(_) | Kind::Docker(_))

@@ -2,6 +2,7 @@
 //!
 //! - A call succeeds or fails. Status and text of a failed call do not count, because official clients try the next
 //!   server after any failure.
+//! - The same holds for a gRPC message, by its `resultCode`.
 //! - JSON is data. Order, white space and additional fields do not count. `"80"` equals `80`, and an absent field has
 //!   Java's default value: `null`, `false`, `0` or empty.
 //! - In calls of official clients, only the fields that these read count ([`super::client_calls`]).
@@ -35,11 +36,15 @@ pub(super) fn differs(
         found.insert("another number of answers".to_owned());
     }
     for (a, b) in expected.iter().zip(observed) {
+        let (a, b) = (&as_http(a), &as_http(b));
         match (class(a.status), class(b.status)) {
             (2, 2) | (0, 0) => bodies(&readable(&a.body), &readable(&b.body), call, &mut found),
             (a, b) if a == b || a.min(b) >= 4 => {}
             (_, 2) => {
                 found.insert("succeeds where the reference refuses".to_owned());
+            }
+            _ if b.status == 0 => {
+                found.insert("no answer".to_owned());
             }
             _ => {
                 found.insert(format!("fails with status {}", b.status));
@@ -47,6 +52,14 @@ pub(super) fn differs(
         }
     }
     found
+}
+
+/// A response to a gRPC client, `[TYPE] JSON`, as its `resultCode` and its JSON. Other answers stay as they are.
+fn as_http(answer: &BareAnswer) -> BareAnswer {
+    let json = answer.body.split_once("] ").filter(|_| answer.status == 0).map(|it| it.1);
+    let Some(json) = json.filter(|it| it.starts_with('{')) else { return answer.clone() };
+    let code = json.split_once("\"resultCode\":").and_then(|(_, rest)| rest.get(..3)?.parse().ok());
+    BareAnswer { status: code.unwrap_or(200), body: json.to_owned() }
 }
 
 /// 2 for a success, 3 for a redirection, 4 and above for a failure.
@@ -201,6 +214,17 @@ mod tests {
         for (expected, observed, text) in cases {
             assert_eq!(noticed((200, expected), (200, observed)), text, "{expected} {observed}");
         }
+    }
+
+    #[test]
+    fn a_grpc_message_is_read_as_a_client_reads_it() {
+        let failed = |text: &str| format!(r#"[ErrorResponse] {{"message":"{text}","resultCode":500}}"#);
+        let listed = |hosts: &str| format!(r#"[QueryServiceResponse] {{"resultCode":200,"hosts":[{hosts}]}}"#);
+        assert_eq!(noticed((0, &failed("a")), (0, &failed("b"))), "");
+        assert_eq!(noticed((0, &listed("1,2")), (0, &listed("2,1"))), "");
+        assert_eq!(noticed((0, &listed("1")), (0, &listed(""))), "another number of entries in `hosts`");
+        assert_eq!(noticed((0, &listed("1")), (0, &failed("a"))), "fails with status 500");
+        assert_eq!(noticed((0, r#"[Push] {"a":1}"#), (0, "[no Push]")), "no answer");
     }
 
     #[test]

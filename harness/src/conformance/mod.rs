@@ -1,6 +1,7 @@
 //! Conformance: sends the same cases to every target and compares the answers with those of a live reference.
 //!
 //! - [`case`]: the case files (`compat/cases`, format in its README)
+//! - `later`: adapts the cases of 1.x to 2.x and 3.x
 //! - [`group`]: endpoint and group of parameters of a case
 //! - [`recording`]: recorded answers of real servers (`compat/recordings`)
 //! - [`answer`]: the compared parts of an answer
@@ -40,6 +41,7 @@ mod grpc;
 pub mod hole;
 pub mod hostile;
 pub mod kept;
+mod later;
 pub mod logins;
 mod meaning;
 pub mod members;

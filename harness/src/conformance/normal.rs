@@ -18,6 +18,7 @@ pub struct Rules {
     unordered: Option<String>,
     unordered_keys: Vec<String>,
     own_ports: bool,
+    has_unordered_methods: bool,
     /// Whether the body is a conversation in raw bytes ([`super::raw`]).
     pub is_raw: bool,
     /// The call, when official clients make it.
@@ -37,6 +38,7 @@ impl Rules {
             unordered: rule.unordered.or_else(|| case.unordered.clone()),
             unordered_keys: case.unordered_keys.clone(),
             own_ports: case.own_ports,
+            has_unordered_methods: case.has_unordered_methods,
             is_raw: !case.raw.is_empty(),
             client_call: ClientCall::of(&group::endpoint(case)),
         }
@@ -45,6 +47,16 @@ impl Rules {
     /// Adds a volatile field.
     pub fn also_volatile(&mut self, field: &str) {
         self.volatile.push(field.to_owned());
+    }
+
+    /// The common form of a header's value.
+    pub(super) fn header(&self, name: &str, value: &str, place: &Place) -> String {
+        if name != "allow" || !self.has_unordered_methods {
+            return self.normal(value, place);
+        }
+        let mut methods: Vec<&str> = value.split(',').map(str::trim).collect();
+        methods.sort_unstable();
+        methods.join(",")
     }
 
     /// The common form of a body or header from a server at `place`.

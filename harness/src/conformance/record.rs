@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::answer::KEPT_BODY;
-use super::case::{Case, CaseSet, Topology};
+use super::case::{Case, CaseSet, Topology, is_first_generation};
 use super::place::Fixture;
 use super::play::{Pace, Player, described};
 use super::recording::{Line, RecordedWith, WITH_FILE, cases_file};
@@ -43,6 +43,10 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
     let (pace, settle) = match topology {
         // A real server reads a published configuration every 100 ms.
         Topology::Standalone if recording.sequence != "naming" => (Pace::standalone(), Duration::from_millis(500)),
+        // From 2.0 on, lists are renewed by a task that runs every 100 ms.
+        Topology::Standalone if !is_first_generation(recording.version) => {
+            (Pace::standalone(), Duration::from_millis(250))
+        }
         Topology::Standalone => (Pace::standalone(), Duration::from_millis(80)),
         Topology::Cluster3 => (Pace::cluster(), Duration::from_millis(2500)),
     };
@@ -66,7 +70,10 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
         if !case.may_repeat(topology) {
             settled = Instant::now() + settle;
         }
-        if case.judged(topology) && (recording.only.is_empty() || recording.only.contains(&case.id)) {
+        if case.judged(topology)
+            && case.unjudged.is_none()
+            && (recording.only.is_empty() || recording.only.contains(&case.id))
+        {
             let mut line = blank(case, topology);
             line.set_answer(&answer);
             lines.push(line);

@@ -17,8 +17,16 @@ use super::place::Place;
 use crate::client::wire::Framing;
 
 /// Files in ascending order of precedence.
-const FILES: [&str; 5] =
-    ["naming-api-observed.jsonl", CASES_FILE, "field-cases.jsonl", "config-cases.jsonl", "auth-cases.jsonl"];
+const FILES: [&str; 8] = [
+    "naming-api-observed.jsonl",
+    CASES_FILE,
+    "field-cases.jsonl",
+    "config-cases.jsonl",
+    "auth-cases.jsonl",
+    "v2-cases.jsonl",
+    "v3-cases.jsonl",
+    "grpc-cases.jsonl",
+];
 /// Recorded answers of the sequence `naming`. Each sequence has such a file.
 pub const CASES_FILE: &str = "naming-cases.jsonl";
 /// Name of the file with a sequence's answers.

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use tokio::sync::mpsc;
 
 use super::answer::Answer;
-use super::case::{Case, CaseSet, Topology};
+use super::case::{Case, CaseSet, Topology, is_first_generation};
 use super::difference::Differences;
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
@@ -224,6 +224,8 @@ impl<'a> Sequence<'a> {
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
         for (index, case) in asked.iter().enumerate() {
+            // The differences of Tandem in the cases of 1.x are differences from 1.x.
+            let known = known.filter(|_| is_first_generation(&case.since) == is_first_generation(&options.version));
             let verdict = Verdict { case, topology, target, known };
             if topology == Topology::Cluster3 && !options.destructive && is_destructive(case) {
                 let reason = "stops the Raft group of a real cluster for good; asked only of clusters started for it";
@@ -240,14 +242,17 @@ impl<'a> Sequence<'a> {
             }
             let expected = Expected::of(case, topology, recordings, live);
             let hopeless = known.is_some_and(|known| known.known(&case.result_id(topology)).is_some());
-            let settled = |answer: &Answer| verdict.is_settled(&expected, answer, &place);
+            let settled = |answer: &Answer| case.unjudged.is_some() || verdict.is_settled(&expected, answer, &place);
             let observed = player.ask(case, topology, hopeless, settled).await;
             for listener in &listeners {
                 // A subject that has ended needs no more answers.
                 let _ = listener.try_send((observed.clone(), place.clone()));
             }
             let older = before.entry(described(case)).or_default();
-            let mut result = verdict.judge(&expected, &observed, older, &place);
+            let mut result = match &case.unjudged {
+                Some(reason) => verdict.result(Outcome::Skip, reason),
+                None => verdict.judge(&expected, &observed, older, &place),
+            };
             if let Some(result) = result.as_mut().filter(|_| options.shown.contains(&case.id)) {
                 result.expected = expected.answer().map(Answer::to_result);
                 result.observed = observed.as_ref().ok().map(Answer::to_result);

@@ -4,12 +4,12 @@
 //! result says so.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use futures::future::{OptionFuture, join_all};
 
-use super::case::{CONFIG, CaseSet, FIELD, GRPC, SEQUENCES, Topology};
+use super::case::{CONFIG, CaseSet, FIELD, GRPC, SEQUENCES, Topology, is_first_generation};
 use super::difference::Differences;
 use super::logins::{self, AUTH};
 use super::recording::Recordings;
@@ -22,6 +22,9 @@ use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
 /// Version of the recorded real server. Targets must match it by default.
 pub const VERSION: &str = "1.4.1";
 
+/// The most sequences that run at the same time, each with servers of its own.
+const AT_ONCE: usize = 3;
+
 /// The subjects of a session, its requests, and the source of the expected answers.
 #[derive(Debug)]
 pub struct Session {
@@ -29,7 +32,7 @@ pub struct Session {
     pub subjects: Vec<Kind>,
     /// Whether real Nacos runs beside the subjects. Otherwise, the recordings are the expectation.
     pub live_reference: bool,
-    /// The [sequences](super::case::SEQUENCES) to run, or [`GRPC`] alone.
+    /// The [sequences](super::case::ALL_SEQUENCES) to run.
     pub sequences: Vec<&'static str>,
     /// The topologies to run, one after the other.
     pub topologies: Vec<Topology>,
@@ -70,13 +73,10 @@ impl Session {
     /// # Errors
     /// As for [`Self::run`].
     pub async fn run_without(&self, withheld: runner::Withheld) -> Result<Outcome> {
-        let folder = self.compat.join("cases");
-        let sequences = self.sequences.iter().map(|name| Ok((*name, CaseSet::load(&folder.join(name))?)));
+        let sequences =
+            self.sequences.iter().map(|name| Ok((*name, CaseSet::load_as(&self.compat, name, &self.version)?)));
         let sequences = sequences.collect::<Result<Vec<_>>>()?;
-        let recordings = match self.sequences.as_slice() {
-            [GRPC] => Recordings::default(),
-            _ => Recordings::load(&self.compat.join("recordings").join(&self.version))?,
-        };
+        let recordings = Recordings::load(&self.compat.join("recordings").join(&self.version))?;
         let progress = self.launch.progress.clone();
         let judged = runner::Options {
             version: self.version.clone(),
@@ -94,7 +94,7 @@ impl Session {
         // Sequences have servers of their own, unless the subject is a running one. Several versions of real Nacos would
         // be too many servers for all sequences at the same time.
         let has_versions = self.subjects.iter().filter(|kind| matches!(kind, Kind::Nacos(_))).count() > 1;
-        let at_once = if judged.destructive && !has_versions { sequences.len().max(1) } else { 1 };
+        let at_once = if judged.destructive && !has_versions { AT_ONCE } else { 1 };
         for topology in &self.topologies {
             let is_asked = |(name, cases): &&(&str, CaseSet)| {
                 let has_subject = self.subjects.iter().any(|kind| self.is_asked(name, kind));
@@ -127,7 +127,7 @@ impl Session {
         judged: &runner::Options,
     ) -> Result<Gathered> {
         let mut all = Gathered::default();
-        let options = &launch_options(name, &self.launch);
+        let options = &launch_options_as(name, &self.version, &self.compat, &self.launch)?;
         let kinds: Vec<&Kind> = self.subjects.iter().filter(|kind| self.is_asked(name, kind)).collect();
         let reference = self.live_reference.then(|| Kind::Nacos(Some(self.version.clone())));
         let started = |kind| start(kind, topology, options);
@@ -171,9 +171,11 @@ impl Session {
     fn is_asked(&self, sequence: &str, kind: &Kind) -> bool {
         let is_without = match (kind, sequence) {
             (Kind::Nacos(Some(version)), CONFIG) => is_naming_only(version),
-            (Kind::Nacos(version), GRPC) => version.as_deref().unwrap_or(VERSION).starts_with("1."),
-            // With logins, 2.x and 3.x refuse the calls that say whether they are ready.
-            (Kind::Nacos(Some(version)), AUTH) => is_naming_only(version) || !version.starts_with("1."),
+            (Kind::Nacos(_), GRPC) => kind.is_nacos_1(),
+            // With the properties of 1.x, later versions refuse the calls that say whether they are ready.
+            (Kind::Nacos(Some(version)), AUTH) => {
+                is_naming_only(version) || is_first_generation(&self.version) && !kind.is_nacos_1()
+            }
             _ => false,
         };
         !self.is_beside_itself(kind) && !is_without && (sequence != AUTH || logins::can_be_required(kind))
@@ -202,6 +204,36 @@ pub fn launch_options(sequence: &str, given: &LaunchOptions) -> LaunchOptions {
         options.properties.extend(logins::properties());
     }
     options
+}
+
+/// [`launch_options`] for servers that are compared with this version. `compat` has the certificate for gRPC.
+///
+/// # Errors
+/// When the certificate is missing.
+pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &LaunchOptions) -> Result<LaunchOptions> {
+    let mut options = launch_options(sequence, given);
+    if sequence == AUTH && !is_first_generation(version) {
+        options.properties.extend(logins::later_properties());
+        options.authenticate();
+    }
+    if [SEQUENCES[0], FIELD].contains(&sequence) && !is_first_generation(version) {
+        // A list shows a write only after the delay of a push. With 500 ms each, instances would expire between cases.
+        options.properties.entry("nacos.naming.push.pushTaskDelay".to_owned()).or_insert_with(|| "0".to_owned());
+    }
+    if sequence == GRPC {
+        // Official servers speak TLS on this port once they have a certificate.
+        let folder = compat.join("cases").join(GRPC).join("tls");
+        let folder = folder.canonicalize().with_context(|| format!("cannot find {}", folder.display()))?;
+        let file = |name: &str| format!("file:{}", folder.join(name).display());
+        let properties = [
+            ("enableTls", "true".to_owned()),
+            ("compatibility", "true".to_owned()),
+            ("certChainFile", file("certificate.pem")),
+            ("certPrivateKey", file("key.pem")),
+        ];
+        options.properties.extend(properties.map(|(key, value)| (format!("nacos.remote.server.rpc.tls.{key}"), value)));
+    }
+    Ok(options)
 }
 
 /// Starts fresh servers of a kind.

@@ -9,7 +9,7 @@ use crate::cli::access_args::URL_USERS;
 use crate::cli::clean::sentence;
 use crate::client::text::visible;
 use crate::cluster::{LaunchOptions, TargetSpec, launch};
-use crate::conformance::case::{CaseSet, GRPC, SEQUENCES};
+use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
 use crate::conformance::runner::Withheld;
 use crate::conformance::visit::Visit;
 
@@ -60,8 +60,8 @@ async fn begin(
             "the cases are sent byte for byte, so they need a server with plain HTTP and no authentication"
         );
         let mut cases = Vec::new();
-        for name in SEQUENCES.into_iter().chain([GRPC]) {
-            cases.extend(CaseSet::load(&compat.join("cases").join(name))?.cases);
+        for folder in ALL_SEQUENCES.map(|it| compat.join("cases").join(it)).iter().filter(|it| it.is_dir()) {
+            cases.extend(CaseSet::load(folder)?.cases);
         }
         let visit = Visit::begin(&launch(target, options).await?.nodes, &cases).await?;
         let (found, left_out) = (visit.found(), visit.withheld(&cases));
