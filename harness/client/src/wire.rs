@@ -3,7 +3,7 @@
 //! Ordinary clients correct their requests (`[`, `{`, `|`, `#`, broken percent sequences) and reject some answers of
 //! real Nacos (`HTTP/1.1 40301`, status lines without a reason phrase; `compat/spec/naming-api.md` §1.3). Conformance
 //! needs both. [`exchange`] opens a new connection for every request, so that a case cannot influence the next one. A
-//! [`Link`] gives full control over a connection.
+//! [`Link`] gives full control over a connection. [`Parser`] reads the messages, also for the recorder.
 
 use std::io;
 use std::time::Duration;
@@ -11,8 +11,10 @@ use std::time::Duration;
 use crate::Exchange;
 
 mod link;
+mod parse;
 
 pub use link::Link;
+pub use parse::{Message, Parser, Side};
 
 /// A request. Nothing is escaped, added or checked, except for `Host` as the first header and the length of the body.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -63,8 +65,12 @@ impl Response {
 
     /// Values of all lines of a header, in order.
     pub fn header_values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.headers.iter().filter(move |(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, v)| v.as_str())
+        values(&self.headers, name)
     }
+}
+
+fn values<'a>(headers: &'a [(String, String)], name: &'a str) -> impl Iterator<Item = &'a str> {
+    headers.iter().filter(move |(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
 }
 
 /// Limits of an exchange.
@@ -141,7 +147,7 @@ async fn exchange_once(address: &str, request: &Request, limits: &Limits) -> Res
 }
 
 fn encode(address: &str, request: &Request) -> Vec<u8> {
-    let named = |name: &str| request.headers.iter().any(|(n, _)| n.eq_ignore_ascii_case(name));
+    let named = |name: &str| values(&request.headers, name).next().is_some();
     let mut out = Vec::with_capacity(256 + request.target.len() + request.body.as_ref().map_or(0, Vec::len));
     out.extend_from_slice(request.method.as_bytes());
     out.push(b' ');

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
-use super::parse::Message;
+use super::Message;
 
 /// Maximum number of recorded exchanges. Older ones are dropped.
 const EXCHANGES_MAX: usize = 100_000;

@@ -6,15 +6,15 @@
 //! without the recorder. For a member that binds this port to one address, the bytes are forwarded without being
 //! parsed.
 //!
-//! - `parse`: parses HTTP/1.1 from a copy of the bytes
+//! - `reader`: reads HTTP/1.1 from a copy of the bytes
 //! - `relay`: forwards a connection
 //! - `sender`: finds the process that opened a connection
 //! - `passage`: forwards the consensus port
 //! - [`Exchange`]: a request with its answer
 
 mod log;
-mod parse;
 mod passage;
+mod reader;
 mod relay;
 mod sender;
 #[cfg(test)]
@@ -31,7 +31,9 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use log::Log;
 pub use log::{Exchange, Sender};
-pub use parse::{Message, Requests};
+pub use reader::Requests;
+
+pub use crate::client::wire::Message;
 
 /// Polling interval for a member that does not listen.
 const LOOK: Duration = Duration::from_millis(20);

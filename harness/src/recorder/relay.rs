@@ -1,6 +1,5 @@
 //! Forwards a connection: every byte is sent on at once and unchanged in both directions, and a copy is parsed.
 
-use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -11,7 +10,8 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 use super::log::{Log, Sender};
-use super::parse::{Message, Parser, Side};
+use super::reader::{Reader, Requests};
+use crate::client::wire::{Message, Side};
 
 /// Maximum number of bytes per read.
 const PIECE: usize = 64 * 1024;
@@ -22,8 +22,8 @@ struct Tap {
     log: Arc<Log>,
     sender: Arc<OnceLock<Sender>>,
     receiver: usize,
-    requests: Parser,
-    answers: Parser,
+    requests: Requests,
+    answers: Reader,
     /// Requests without an answer: number in the log and method.
     open: VecDeque<(u64, String)>,
     /// Answers that were complete before their requests.
@@ -32,9 +32,7 @@ struct Tap {
 
 impl Tap {
     fn request_bytes(&mut self, bytes: &[u8]) {
-        let mut complete = Vec::new();
-        self.requests.push(bytes, &mut String::new, &mut |message| complete.push(message));
-        for request in complete {
+        for request in self.requests.push(bytes) {
             let method = request.method().to_owned();
             let number = self.log.asked(self.sender.clone(), self.receiver, request);
             match self.early.pop_front() {
@@ -44,20 +42,19 @@ impl Tap {
         }
     }
 
-    fn answer_bytes(&mut self, bytes: &[u8]) {
-        let complete = RefCell::new(Vec::new());
-        let open = &self.open;
-        // A piece may contain several answers. The next answer belongs to the request after those that this piece has
-        // already answered.
-        let mut method = || open.get(complete.borrow().len()).map(|(_, method)| method.clone()).unwrap_or_default();
-        self.answers.push(bytes, &mut method, &mut |message| complete.borrow_mut().push(message));
-        complete.into_inner().into_iter().for_each(|answer| self.answered(answer));
+    fn answer_bytes(&mut self, mut bytes: &[u8]) {
+        while let Some(answer) = self.answers.next(&mut bytes, self.open.front().map_or("", |it| &it.1)) {
+            // Interim answers are not recorded.
+            if !(100..200).contains(&answer.status()) {
+                self.answered(answer);
+            }
+        }
     }
 
     fn answers_end(&mut self) {
-        let mut complete = Vec::new();
-        self.answers.close(&mut |message| complete.push(message));
-        complete.into_iter().for_each(|answer| self.answered(answer));
+        if let Some(answer) = self.answers.close() {
+            self.answered(answer);
+        }
     }
 
     fn answered(&mut self, answer: Message) {
@@ -79,7 +76,7 @@ pub(super) async fn relay(
 ) {
     let _ = client.set_nodelay(true);
     let _ = server.set_nodelay(true);
-    let (requests, answers) = (Parser::new(Side::Requests), Parser::new(Side::Answers));
+    let (requests, answers) = (Requests::default(), Reader::new(Side::Answers));
     let tap = Tap { log, sender, receiver, requests, answers, open: VecDeque::new(), early: VecDeque::new() };
     let tap = Mutex::new(tap);
     let (mut client_in, mut client_out) = client.into_split();

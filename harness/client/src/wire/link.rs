@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-use super::{Framing, Limits, Response, WireError};
+use super::{Limits, Parser, Response, Side, WireError};
 use crate::Exchange;
 
 /// A connection to a server.
@@ -24,9 +24,9 @@ pub struct Link {
     /// Queued bytes, and the number of those already sent.
     outgoing: Vec<u8>,
     sent: usize,
-    /// Received bytes. The part before `at` has been parsed.
+    /// Received bytes that are not parsed yet.
     incoming: Vec<u8>,
-    at: usize,
+    parser: Parser,
     /// Whether the server has closed its side.
     is_ended: bool,
 }
@@ -51,7 +51,8 @@ impl Link {
             let _ = stream.set_nodelay(true);
             let address = address.to_owned();
             let (outgoing, incoming) = (Vec::new(), Vec::new());
-            Ok(Self { address, limits, deadline, stream, outgoing, sent: 0, incoming, at: 0, is_ended: false })
+            let parser = Parser::new(Side::Answers, limits.head, limits.body);
+            Ok(Self { address, limits, deadline, stream, outgoing, sent: 0, incoming, parser, is_ended: false })
         })
     }
 
@@ -105,114 +106,22 @@ impl Link {
     }
 
     async fn next_answer(&mut self, method: &str) -> Result<Response, WireError> {
-        let mut response = self.head().await?;
-        if response.header_values("transfer-encoding").any(|v| v.to_ascii_lowercase().contains("chunked")) {
-            response.framing = Framing::Chunked;
-        } else if response.header_values("content-length").next().is_some() {
-            response.framing = Framing::Length;
-        }
-        if method == "HEAD" || response.is_interim() || matches!(response.status, 204 | 304) {
-            return Ok(response);
-        }
-        response.body = match response.framing {
-            Framing::Chunked => self.chunks().await?,
-            Framing::Length => {
-                let text = response.header_values("content-length").next().unwrap_or_default().trim().to_owned();
-                let length = text.parse().map_err(|_| self.protocol(format!("Content-Length `{text}`")))?;
-                self.check(length)?;
-                self.exactly(length).await?
-            }
-            Framing::None => self.rest().await?,
-        };
-        Ok(response)
-    }
-
-    async fn head(&mut self) -> Result<Response, WireError> {
-        let line = self.line(self.limits.head).await?;
-        let mut response = status_line(&line).ok_or_else(|| self.protocol(format!("status line `{line}`")))?;
-        let mut size = line.len();
         loop {
-            let line = self.line(self.limits.head).await?;
-            size += line.len();
-            if size > self.limits.head {
-                return Err(self.protocol(format!("more than {} bytes of headers", self.limits.head)));
+            let mut unread = self.incoming.as_slice();
+            let answer = self.parser.next(&mut unread, method).map_err(|what| self.protocol(what))?;
+            self.incoming.drain(..self.incoming.len() - unread.len());
+            if answer.as_ref().map_or(self.parser.body_bytes(), |it| it.body_bytes) > self.limits.body {
+                return Err(self.protocol(format!("a body of more than {} bytes", self.limits.body)));
             }
-            if line.is_empty() {
-                return Ok(response);
+            if let Some(answer) = answer {
+                return Ok(answer.into());
             }
-            let (name, value) = line.split_once(':').ok_or_else(|| self.protocol(format!("header line `{line}`")))?;
-            response.headers.push((name.to_owned(), value.trim().to_owned()));
-        }
-    }
-
-    async fn chunks(&mut self) -> Result<Vec<u8>, WireError> {
-        let mut body = Vec::new();
-        loop {
-            let line = self.line(1024).await?;
-            let digits = line.split(';').next().unwrap_or_default().trim().to_owned();
-            let size = usize::from_str_radix(&digits, 16).map_err(|_| self.protocol(format!("chunk size `{line}`")))?;
-            self.check(body.len().saturating_add(size))?;
-            if size == 0 {
-                while !self.line(self.limits.head).await?.is_empty() {}
-                return Ok(body);
+            if self.is_ended {
+                let early = || io::Error::new(io::ErrorKind::UnexpectedEof, "closed before the answer was complete");
+                return self.parser.close().map(Response::from).ok_or_else(|| self.broken(early()));
             }
-            body.extend(self.exactly(size).await?);
-            if !self.line(2).await?.is_empty() {
-                return Err(self.protocol("chunk without its line end".to_owned()));
-            }
-        }
-    }
-
-    async fn rest(&mut self) -> Result<Vec<u8>, WireError> {
-        while self.fill().await? {
-            self.check(self.incoming.len() - self.at)?;
-        }
-        Ok(self.incoming.split_off(self.at))
-    }
-
-    async fn exactly(&mut self, length: usize) -> Result<Vec<u8>, WireError> {
-        while self.incoming.len() - self.at < length {
-            self.fill_or_break().await?;
-        }
-        let taken = self.incoming.get(self.at..self.at + length).unwrap_or_default().to_vec();
-        self.at += length;
-        Ok(taken)
-    }
-
-    /// Reads a line of at most `limit` bytes, without its end.
-    async fn line(&mut self, limit: usize) -> Result<String, WireError> {
-        let mut from = self.at;
-        loop {
-            let unread = self.incoming.get(from..).unwrap_or_default();
-            if let Some(end) = unread.iter().position(|b| *b == b'\n').map(|i| from + i) {
-                let line = self.incoming.get(self.at..end).unwrap_or_default();
-                let line = line.strip_suffix(b"\r").unwrap_or(line);
-                let text = line.iter().map(|b| char::from(*b)).collect();
-                self.at = end + 1;
-                return Ok(text);
-            }
-            from = self.incoming.len();
-            if from - self.at > limit {
-                return Err(self.protocol(format!("a line of more than {limit} bytes")));
-            }
-            self.fill_or_break().await?;
-        }
-    }
-
-    async fn fill_or_break(&mut self) -> Result<(), WireError> {
-        if self.fill().await? {
-            return Ok(());
-        }
-        Err(self.broken(io::Error::new(io::ErrorKind::UnexpectedEof, "closed before the answer was complete")))
-    }
-
-    /// Receives more bytes. Returns false at the end of the stream.
-    async fn fill(&mut self) -> Result<bool, WireError> {
-        let before = self.incoming.len();
-        while !self.is_ended && self.incoming.len() == before {
             self.advance().await?;
         }
-        Ok(self.incoming.len() > before)
     }
 
     /// Sends or receives some bytes, whichever is possible first.
@@ -244,13 +153,6 @@ impl Link {
         Ok(())
     }
 
-    fn check(&self, length: usize) -> Result<(), WireError> {
-        if length <= self.limits.body {
-            return Ok(());
-        }
-        Err(self.protocol(format!("a body of more than {} bytes", self.limits.body)))
-    }
-
     fn broken(&self, source: io::Error) -> WireError {
         WireError::Broken { address: self.address.clone(), source }
     }
@@ -258,19 +160,4 @@ impl Link {
     fn protocol(&self, what: String) -> WireError {
         WireError::Protocol { address: self.address.clone(), what }
     }
-}
-
-/// Parses a status line into an answer without headers and body.
-fn status_line(line: &str) -> Option<Response> {
-    let (version, rest) = line.split_once(' ')?;
-    version.strip_prefix("HTTP/1.")?;
-    let (code, reason) = rest.split_once(' ').unwrap_or((rest, ""));
-    Some(Response {
-        version: version.to_owned(),
-        status: code.parse().ok()?,
-        reason: (!reason.is_empty()).then(|| reason.to_owned()),
-        headers: Vec::new(),
-        framing: Framing::None,
-        body: Vec::new(),
-    })
 }
