@@ -2,7 +2,7 @@
 //!
 //! | response to a publish | outcome |
 //! |---|---|
-//! | 200 `true` | acknowledged |
+//! | 200 `true`, or success over gRPC | acknowledged |
 //! | none: a timeout, or the connection broke | indefinite |
 //! | an error with one of the [`UNCERTAIN`] texts | indefinite |
 //! | another 5xx, unless all nodes are Tandem nodes | indefinite: official nodes do not say whether they committed |
@@ -13,12 +13,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
-use http::Method;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::ring::Server;
-use crate::client::call::Expect;
 use crate::client::{Call, ClientError, NacosClient, Reply};
 use crate::history::{ConfigRead, Event, Outcome, Publish, Recorder};
 
@@ -77,7 +75,7 @@ impl Configs {
         let all = async {
             for config in 0..self.count.load(Ordering::Relaxed) {
                 // A configuration that remains does no harm by itself.
-                let _ = self.send(client, Method::DELETE, config, None).await;
+                let _ = send(client, client.api().remove(&self.data_id(config))).await;
             }
         };
         let _ = timeout(CLEAR_LIMIT, all).await;
@@ -86,7 +84,7 @@ impl Configs {
     async fn publish(&self, (node, client): &Server, config: u32) -> Outcome {
         let content = format!("value={config}");
         let sent = self.recorder.now();
-        let answer = self.send(client, Method::POST, config, Some(&content)).await;
+        let answer = send(client, client.api().publish(&self.data_id(config), &content)).await;
         let done = self.recorder.now();
         let outcome = outcome(&answer, self.is_all_tandem);
         let response = match answer {
@@ -100,8 +98,9 @@ impl Configs {
 
     async fn read(&self, (node, client): &Server, config: u32) {
         let sent = self.recorder.now();
-        let content = match self.send(client, Method::GET, config, None).await {
-            Ok(reply) => Some(String::from_utf8_lossy(&reply.body).into_owned()),
+        let content = match client.config(&self.data_id(config)).await {
+            // A response without a readable content still says that the configuration exists.
+            Ok(content) => Some(content.unwrap_or_default()),
             Err(ClientError::Refused { status: 404, .. }) => None,
             Err(_) => return,
         };
@@ -109,24 +108,18 @@ impl Configs {
         self.recorder.add(Event::ConfigRead(ConfigRead { config, node: *node, sent, done, content }));
     }
 
-    async fn send(
-        &self,
-        client: &NacosClient,
-        method: Method,
-        config: u32,
-        content: Option<&str>,
-    ) -> Result<Reply, ClientError> {
-        let data_id = format!("{}-config-{config}", self.tag);
-        let mut query = vec![("dataId", data_id.as_str()), ("group", "DEFAULT_GROUP")];
-        query.extend(content.map(|it| ("content", it)));
-        let call = Call { method, expect: Expect::Any, ..Call::get(client.context(), "/v1/cs/configs", &query)? };
-        client.send(&call).await
+    fn data_id(&self, config: u32) -> String {
+        format!("{}-config-{config}", self.tag)
     }
+}
+
+async fn send(client: &NacosClient, call: Result<Call, ClientError>) -> Result<Reply, ClientError> {
+    client.send(&call?).await
 }
 
 fn outcome(answer: &Result<Reply, ClientError>, is_all_tandem: bool) -> Outcome {
     match answer {
-        Ok(reply) if reply.body == "true" => Outcome::Ok,
+        Ok(_) => Outcome::Ok,
         Err(ClientError::Refused { body, .. }) if UNCERTAIN.iter().any(|it| body.contains(it)) => Outcome::Indefinite,
         Err(ClientError::Refused { .. }) if is_all_tandem => Outcome::Failed,
         Err(error) if error.is_indefinite() => Outcome::Indefinite,
@@ -149,7 +142,7 @@ mod tests {
         let unreached = ClientError::Connect { address: address(), reason: String::new() };
         for (answer, at_tandem, elsewhere) in [
             (ok("true"), Outcome::Ok, Outcome::Ok),
-            (ok("false"), Outcome::Failed, Outcome::Failed),
+            (error(200, "false"), Outcome::Failed, Outcome::Failed),
             (error(404, ""), Outcome::Failed, Outcome::Failed),
             (error(500, "caused: the change is refused"), Outcome::Failed, Outcome::Indefinite),
             (error(500, "caused: the leader answered something else"), Outcome::Failed, Outcome::Indefinite),

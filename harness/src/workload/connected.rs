@@ -4,18 +4,23 @@
 //! A client that loses its connection goes to the next server of its list at once. It registers and subscribes there when
 //! its next regular check is due. The history has these operations with the loss as their due time, so their latency is
 //! the time for which the client was not served. A client that is due to leave meanwhile does so afterwards.
+//!
+//! A registration that has failed at every server of the list is a failed operation, as over HTTP. The client goes on
+//! trying.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use serde::Deserialize;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::load::Load;
 use super::ring::Server;
-use crate::client::grpc::{ASK_LIMIT, Stream};
+use crate::client::grpc::{ASK_LIMIT, Message, Stream};
+use crate::client::nacos::ListedHost;
 use crate::client::{Api, Call, ClientError, Connection, Protocol};
-use crate::history::{Ended, Event, Op, OpKind, Try};
+use crate::history::{Ended, Event, Op, OpKind, Push, Try};
 
 /// Interval at which clients check whether something must be registered again.
 const CHECKED_EVERY: Duration = Duration::from_secs(3);
@@ -53,6 +58,21 @@ struct Served {
     stream: Stream,
 }
 
+/// A `NotifySubscriberRequest`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Notification {
+    service_info: ServiceInfo,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ServiceInfo {
+    hosts: Vec<ListedHost>,
+    #[serde(default)]
+    last_ref_time: u64,
+}
+
 impl Connected {
     /// Creates the client of an instance, which connects to the server at position `first` of its list.
     pub(super) fn new(load: Arc<Load>, index: u32, servers: Arc<[Server]>, first: usize, due: Instant) -> Self {
@@ -67,8 +87,8 @@ impl Connected {
             let served = tokio::select! {
                 served = self.serve(lost) => served,
                 () = over.cancelled() => {
-                    // The history must show a client that nobody served until the end.
-                    return self.record(OpKind::Register, lost, Instant::now(), Vec::new(), Ended::Failed);
+                    // The history must show a client that nobody served until the end. Its wait is no lag of the generator.
+                    return self.record(OpKind::Register, lost, lost, Vec::new(), Ended::Failed);
                 }
             };
             tokio::select! {
@@ -99,6 +119,9 @@ impl Connected {
                 } else {
                     tries.push(Try { node: *node, took: self.us(began), status: None, unreached: true });
                 }
+            }
+            if tries.len() >= self.servers.len() {
+                self.record(OpKind::Register, lost, sent, std::mem::take(&mut tries), Ended::Failed);
             }
             failures = (failures + 1).min(PAUSES_MAX);
             sleep(PAUSE * failures).await;
@@ -147,7 +170,11 @@ impl Connected {
         let (end, dies) = self.load.end_of(self.index, self.began);
         // In the final phase, no client stops any more.
         let end = || end.filter(|_| !self.load.calm.load(Ordering::Relaxed));
-        let told = async { while stream.next().await.is_some() {} };
+        let told = async {
+            while let Some(message) = stream.next().await {
+                self.record_push(node, &message);
+            }
+        };
         let checks = async {
             let mut failures = 0;
             while failures < CHECKS_MAX {
@@ -194,6 +221,25 @@ impl Connected {
             Err(_) => None,
         };
         Try { node, took: self.us(began), status, unreached: false }
+    }
+
+    /// Records a pushed list. Every change is pushed to all clients of its service, so only the first of them record it:
+    /// as many as there are servers.
+    fn record_push(&self, node: usize, message: &Message) {
+        let Load { population, recorder, .. } = &*self.load;
+        let services = population.services().max(1);
+        if (self.index / services) as usize >= self.servers.len() {
+            return;
+        }
+        let Ok(Notification { service_info }) = serde_json::from_slice(&message.json) else { return };
+        recorder.add(Event::Push(Push {
+            at: recorder.now(),
+            node: Some(node),
+            subscriber: self.index,
+            service: self.index % services,
+            last_ref_time: service_info.last_ref_time,
+            present: population.read_hosts(&service_info.hosts),
+        }));
     }
 
     fn record(&self, kind: OpKind, due: Instant, sent: Instant, tries: Vec<Try>, ended: Ended) {

@@ -4,6 +4,8 @@
 //! request from its own registry, without forwarding it and without protection thresholds. An instance takes 22 bytes,
 //! where a list has 400 (`compat/spec/health-and-push.md` §3). A thousand instances are 22 kB per look at a whole node,
 //! so the observer costs a node less than the heartbeats of the same instances.
+//!
+//! gRPC has no such request. Over gRPC the observer reads the list, so that the checks judge what gRPC clients get.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::Population;
-use crate::client::{ClientError, NacosClient};
+use crate::client::{ClientError, NacosClient, Protocol};
 use crate::history::{Event, Look, Recorder, Us};
 
 /// Pause after a read without an answer. Frequent queries would slow down a node that is starting.
@@ -73,8 +75,8 @@ impl Observer {
     async fn look(&self, service: u32) -> bool {
         let name = self.population.service_name(service);
         let sent = self.recorder.now();
-        let shown = match self.client.statuses(name).await {
-            Ok(statuses) => Some(self.read(&statuses.ips)),
+        let shown = match self.read(name).await {
+            Ok(shown) => Some(shown),
             // A node without instances of the service reports it as not found, which is a valid answer.
             Err(ClientError::Refused { body, .. }) if body.contains("not found") => Some(Vec::new()),
             Err(_) => None,
@@ -94,10 +96,15 @@ impl Observer {
     }
 
     /// Numbers and health of the instances, ascending.
-    fn read(&self, statuses: &[String]) -> Shown {
-        let mut all: Vec<_> = statuses.iter().filter_map(|it| self.population.read_status(it)).collect();
+    async fn read(&self, service: &str) -> Result<Shown, ClientError> {
+        let mut all: Shown = if self.client.api().protocol == Protocol::Grpc {
+            let hosts = self.client.list(service).await?.hosts;
+            hosts.iter().filter_map(|it| Some((self.population.read_address(&it.ip, it.port)?, it.healthy))).collect()
+        } else {
+            self.client.statuses(service).await?.ips.iter().filter_map(|it| self.population.read_status(it)).collect()
+        };
         all.sort_unstable();
         all.dedup_by_key(|it| it.0);
-        all
+        Ok(all)
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::agreement::ring::service_of;
 use crate::client::Instance;
+use crate::client::nacos::ListedHost;
 
 /// How long the servers keep an instance of the harness without heartbeats. The value exceeds the duration of every
 /// profile, so that nothing expires during a measurement. Instances that a killed run leaves on an external server
@@ -83,6 +84,14 @@ impl Population {
         let (address, healthy) = text.rsplit_once('_')?;
         let (ip, port) = address.rsplit_once(':')?;
         Some((self.read_address(ip, port.parse().ok()?)?, healthy == "true"))
+    }
+
+    /// The numbers within their service of the instances in a list, ascending.
+    pub(crate) fn read_hosts(&self, hosts: &[ListedHost]) -> Vec<u32> {
+        let mut present: Vec<u32> = hosts.iter().filter_map(|it| self.read_address(&it.ip, it.port)).collect();
+        present.sort_unstable();
+        present.dedup();
+        present
     }
 
     /// The number within its service of the instance at this address.

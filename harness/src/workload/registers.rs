@@ -5,6 +5,8 @@
 //! deregistered. The other half are services with or without the value in their metadata. Each register has its own
 //! service. Official members write the instances of a service as one record, and may lose one of two concurrent writes,
 //! which is not tested here.
+//!
+//! gRPC has no request for the metadata of a service. Over gRPC, all registers are instances, and are read from lists.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -22,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::Population;
 use super::ring::Server;
 use crate::client::call::Expect;
-use crate::client::{Call, ClientError};
+use crate::client::{Api, Call, ClientError, Instance, Protocol};
 use crate::history::{Action, Event, Outcome, Persistent, Recorder};
 use crate::stats::derived_seed;
 
@@ -75,6 +77,18 @@ struct Held {
     metadata: Option<Metadata>,
 }
 
+/// A `QueryServiceResponse`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Listed {
+    service_info: Hosts,
+}
+
+#[derive(Deserialize)]
+struct Hosts {
+    hosts: Vec<Held>,
+}
+
 #[derive(Deserialize)]
 struct Metadata {
     #[serde(default)]
@@ -89,7 +103,7 @@ impl Registers {
     /// When no server creates them in time.
     pub(crate) async fn prepare(&self) -> Result<()> {
         let began = Instant::now();
-        for register in (0..self.plan.count).filter(|it| !is_instance(*it)) {
+        for register in (0..self.plan.count).filter(|it| !self.is_instance(*it)) {
             let name = self.population.service_name(register);
             let occupant = [("serviceName", name), ("ip", IP), ("port", PORT), ("ephemeral", "false")];
             for (path, query) in [("/v1/ns/service", &occupant[..1]), ("/v1/ns/instance", &occupant)] {
@@ -197,6 +211,11 @@ impl Registers {
         self.try_each(Method::DELETE, "/v1/ns/service", &instance[..1]).await
     }
 
+    /// Whether the register belongs to an instance; otherwise it belongs to a service.
+    fn is_instance(&self, register: u32) -> bool {
+        register.is_multiple_of(2) || self.servers.iter().all(|it| it.1.api().protocol == Protocol::Grpc)
+    }
+
     fn new_process(&self) -> u32 {
         self.processes.fetch_add(1, Ordering::Relaxed)
     }
@@ -204,7 +223,7 @@ impl Registers {
     async fn act(&self, process: u32, at: usize, register: u32, action: Action) -> Outcome {
         let Some((node, client)) = self.servers.get(at) else { return Outcome::Failed };
         let name = self.population.service_name(register);
-        let Ok(call) = rendered(client.context(), name, is_instance(register), action) else { return Outcome::Failed };
+        let Ok(call) = rendered(client.api(), name, self.is_instance(register), action) else { return Outcome::Failed };
         let sent = self.recorder.now();
         let answer = client.send(&call).await;
         let done = self.recorder.now();
@@ -214,10 +233,7 @@ impl Registers {
             Err(_) => None,
         };
         let outcome = match (answer, action) {
-            (Ok(reply), Action::Read) => match serde_json::from_slice::<Held>(&reply.body) {
-                Ok(held) => Outcome::Value(held.metadata.and_then(|it| it.value?.parse().ok())),
-                Err(_) => Outcome::Failed,
-            },
+            (Ok(reply), Action::Read) => value(client.api(), &reply.body).map_or(Outcome::Failed, Outcome::Value),
             // Nodes report an absent instance as an error (`compat/spec/naming-api.md` §6).
             (Err(ClientError::Refused { body, .. }), Action::Read) if says_absent(&body) => Outcome::Value(None),
             // A read changes nothing, so a lost answer is no uncertainty.
@@ -226,7 +242,7 @@ impl Registers {
             (Err(error), _) if error.is_indefinite() => Outcome::Indefinite,
             (Err(_), _) => Outcome::Failed,
         };
-        let on = if is_instance(register) { "instance" } else { "service" }.to_owned();
+        let on = if self.is_instance(register) { "instance" } else { "service" }.to_owned();
         let node = *node;
         self.recorder.add(Event::Persistent(Persistent {
             process,
@@ -243,9 +259,13 @@ impl Registers {
     }
 }
 
-/// Whether the register belongs to an instance; otherwise it belongs to a service.
-fn is_instance(register: u32) -> bool {
-    register.is_multiple_of(2)
+/// The value of a register in the response to a read.
+fn value(api: &Api, body: &[u8]) -> serde_json::Result<Option<u64>> {
+    let held = match api.protocol {
+        Protocol::Grpc => serde_json::from_slice::<Listed>(body)?.service_info.hosts.pop(),
+        _ => Some(serde_json::from_slice::<Held>(body)?),
+    };
+    Ok(held.and_then(|it| it.metadata?.value?.parse().ok()))
 }
 
 /// Whether the answer says that the object to create already exists, or that the object to remove does not.
@@ -258,12 +278,20 @@ fn says_absent(body: &str) -> bool {
     ["no service", "no ips found", "no matched ip"].iter().any(|it| body.contains(it))
 }
 
-fn rendered(context: &str, service: &str, is_instance: bool, action: Action) -> Result<Call, ClientError> {
+fn rendered(api: &Api, service: &str, is_instance: bool, action: Action) -> Result<Call, ClientError> {
     let value = match action {
         Action::Set(value) => format!(r#"{{"value":"{value}"}}"#),
         Action::Remove | Action::Read => String::new(),
     };
-    let mut query = vec![("serviceName", service)];
+    if api.protocol == Protocol::Grpc {
+        let port = PORT.parse().unwrap_or_default();
+        let instance = Instance { service: service.to_owned(), ip: IP.to_owned(), port, metadata: value };
+        return match action {
+            Action::Read => api.list(service, Expect::Any),
+            _ => Ok(Call::persistent_over_grpc(&instance, action == Action::Remove)),
+        };
+    }
+    let (context, mut query) = (api.context.as_str(), vec![("serviceName", service)]);
     if is_instance {
         query.extend([("ip", IP), ("port", PORT)]);
         let method = match action {
@@ -297,8 +325,9 @@ mod tests {
 
     #[test]
     fn an_operation_is_one_call() {
+        let api = Api { context: "/nacos".to_owned(), ..Api::default() };
         let text = |is_instance, action| {
-            let call = rendered("/nacos", "s", is_instance, action).unwrap();
+            let call = rendered(&api, "s", is_instance, action).unwrap();
             format!("{} {}", call.method, call.target)
         };
         assert_eq!(
@@ -307,7 +336,17 @@ mod tests {
         );
         assert_eq!(text(true, Action::Read), "GET /nacos/v1/ns/instance?serviceName=s&ip=127.0.0.1&port=9");
         assert_eq!(text(false, Action::Remove), "PUT /nacos/v1/ns/service?serviceName=s&protectThreshold=0&metadata=");
-        let held: Held = serde_json::from_str(r#"{"service":"s","metadata":{"value":"7"}}"#).unwrap();
-        assert_eq!(held.metadata.unwrap().value.as_deref(), Some("7"));
+        assert_eq!(value(&api, br#"{"service":"s","metadata":{"value":"7"}}"#).unwrap(), Some(7));
+    }
+
+    #[test]
+    fn over_grpc_a_register_is_read_from_the_list() {
+        let api = Api { protocol: Protocol::Grpc, ..Api::default() };
+        let names =
+            [Action::Set(7), Action::Remove, Action::Read].map(|it| rendered(&api, "s", true, it).unwrap().name());
+        assert_eq!(names, ["PersistentInstanceRequest", "PersistentInstanceRequest", "ServiceQueryRequest"]);
+        assert_eq!(value(&api, br#"{"serviceInfo":{"hosts":[{"metadata":{"value":"7"}}]}}"#).unwrap(), Some(7));
+        assert_eq!(value(&api, br#"{"serviceInfo":{"hosts":[]}}"#).unwrap(), None);
+        assert!(value(&api, br#"{"resultCode":200}"#).is_err(), "a response without a list is no absent value");
     }
 }

@@ -114,10 +114,7 @@ impl Subscribers {
         let service = number % self.population.services().max(1);
         loop {
             let Some(pushed) = socket.next(LISTEN).await else { continue };
-            let mut present: Vec<u32> =
-                pushed.listing.hosts.iter().filter_map(|it| self.population.read_address(&it.ip, it.port)).collect();
-            present.sort_unstable();
-            present.dedup();
+            let present = self.population.read_hosts(&pushed.listing.hosts);
             let from = pushed.from.to_string();
             // If several nodes share an address, the sender is unknown.
             let mut of_address = servers.iter().filter(|it| it.1.address().starts_with(&format!("{from}:")));
