@@ -20,9 +20,9 @@ pub(super) struct DoctorArgs {
     /// `lib/`
     #[arg(long, value_name = "VERSION", num_args = 0..=1, default_missing_value = DEFAULT_VERSION)]
     fetch: Option<String>,
-    /// Instead, plant one bug for every check in running Tandem nodes, and see each noticed by the check that should;
-    /// --selftest=TEXT does so for checks with this text in their name. Takes about a minute, and exits with 1 when a
-    /// check misses its bug, or complains about nodes without one
+    /// Instead, plant one bug for every check in running Tandem nodes, over HTTP v1 and over gRPC, and see each
+    /// noticed by the check that should; --selftest=TEXT does so for checks with this text in their name. Takes about
+    /// three minutes on two cores, and exits with 1 when a check misses its bug, or complains about nodes without one
     #[arg(
         long,
         value_name = "TEXT",
@@ -66,13 +66,21 @@ async fn test_checks(only: &str, verbose: bool) -> Result<ExitCode> {
         signal = interrupted() => bail!("{signal}: stopped before every bug was tried"),
     };
     for trial in &trials {
-        println!("{}", outcome(trial));
+        println!("{}: {}", trial.protocol.name(), outcome(trial));
         for complaint in trial.complaints.iter().filter(|_| verbose || !trial.is_right()) {
             println!("    {}", complaint.says);
         }
     }
-    let bugs = trials.iter().filter(|it| it.bug.is_some());
-    println!("{} of {} bugs caught", bugs.clone().filter(|it| it.is_right()).count(), bugs.count());
+    let untried = selftest::untried(only);
+    for (protocol, bug, reason) in &untried {
+        println!("{}: {} → NOT TRIED for {}: {reason}", protocol.name(), bug.what, bug.by);
+    }
+    for protocol in selftest::PROTOCOLS {
+        let bugs = trials.iter().filter(|it| it.protocol == protocol && it.bug.is_some());
+        let (caught, tried) = (bugs.clone().filter(|it| it.is_right()).count(), bugs.count());
+        let left = untried.iter().filter(|it| it.0 == protocol).count();
+        println!("{}: {caught} of {tried} bugs caught, {left} not tried", protocol.name());
+    }
     Ok(if trials.iter().all(Trial::is_right) { ExitCode::SUCCESS } else { ExitCode::from(NOT_HELD) })
 }
 

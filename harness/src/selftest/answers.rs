@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result};
 use super::bugs::{Bug, By};
 use super::relay::{Relays, behind_relays};
 use super::{Complaint, record};
+use crate::client::Protocol;
 use crate::cluster::Cluster;
 use crate::conformance::case::CaseSet;
 use crate::conformance::difference::Differences;
@@ -45,7 +46,7 @@ pub(super) async fn complaints(node: &Cluster, bugs: &[&'static Bug], compat: &P
     };
     let (mut subjects, mut relays): (Vec<Cluster>, Vec<Relays>) = (Vec::new(), Vec::new());
     for (number, bug) in std::iter::once(None).chain(bugs.iter().copied().map(Some)).enumerate() {
-        let (subject, its_relays) = behind_relays(node, &number.to_string(), bug, Duration::ZERO).await?;
+        let (subject, its_relays) = behind_relays(node, &number.to_string(), Protocol::V1, bug, Duration::ZERO).await?;
         subjects.push(subject);
         relays.push(its_relays);
     }

@@ -1,9 +1,11 @@
-//! The planted bugs, as data: one for every check.
+//! The planted bugs, as data: at least one for every check.
 
 use std::ops::Range;
 
+use super::operations::{self, Operation};
 use super::relay::Flaw;
 use crate::check::Check;
+use crate::client::Protocol;
 use crate::results::Level;
 
 /// The check that must notice a bug.
@@ -42,35 +44,45 @@ pub struct Bug {
     pub by: By,
     /// Positions of the nodes with the bug.
     pub(super) nodes: &'static [usize],
-    /// Texts that the start line of every affected request contains.
-    pub(super) requests: &'static [&'static str],
-    /// When the bug is there, in ms since the first such request.
+    /// The affected operation.
+    pub(super) operation: Operation,
+    /// When the bug is there, in ms since the first such operation.
     pub(super) when: Range<u64>,
     /// The wrong behaviour.
     pub(super) flaw: Flaw,
 }
 
+impl Bug {
+    /// The reason why the bug cannot be planted in a protocol; `None` if it can.
+    pub fn obstacle(&self, protocol: Protocol) -> Option<&'static str> {
+        self.operation.texts(protocol).err()
+    }
+}
+
 const ALL: &[usize] = &[0, 1, 2];
 const ALWAYS: Range<u64> = 0..u64::MAX;
 
-/// Writes of persistent values.
-const PERSISTENT_WRITES: &[&str] = &["-kept-", "metadata=%7B%22value"];
+/// Moves the instances of a gRPC list to a field that no client reads.
+const HIDE_HOSTS: Flaw = Flaw::Misreport(r#""hosts":["#, r#""hosts":[],"hidden":["#);
 
 /// All bugs. Times and names refer to the load in `scenario.toml`, and to the conformance cases of one instance.
-pub(super) static BUGS: [Bug; 20] = [
+pub(super) static BUGS: [Bug; 21] = [
     Bug {
         what: "one node shows living instances as unhealthy",
         by: By::History(Check::Agreement),
         nodes: &[2],
-        requests: &["/instance/statuses?"],
+        operation: operations::LOOKS,
         when: ALWAYS,
-        flaw: Flaw::Misreport("_true", "_false"),
+        flaw: Flaw::Either {
+            v1: &Flaw::Misreport("_true", "_false"),
+            grpc: &Flaw::Misreport(r#""healthy":true"#, r#""healthy":false"#),
+        },
     },
     Bug {
         what: "an instance is registered under another address",
         by: By::History(Check::NoLostInstance),
         nodes: ALL,
-        requests: &["-fault-", "127.16.0.9"],
+        operation: operations::OF_ONE_CLIENT,
         when: ALWAYS,
         flaw: Flaw::Misread("127.16.0.9", "127.16.9.9"),
     },
@@ -78,39 +90,47 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "registrations are executed again after 10 s",
         by: By::History(Check::NoResurrection),
         nodes: ALL,
-        requests: &["POST ", "-fault-"],
+        operation: operations::REGISTRATIONS,
         when: ALWAYS,
         flaw: Flaw::Repeat(10_000),
     },
     Bug {
-        what: "dead clients are noticed ten times later",
+        what: "dead clients are noticed after a minute",
         by: By::History(Check::NoZombie),
         nodes: ALL,
-        requests: &["-fault-", "%226000%22"],
+        operation: operations::DEATHS,
         when: ALWAYS,
-        flaw: Flaw::Misread("%226000%22", "%2260000%22"),
+        flaw: Flaw::Either { v1: &Flaw::Misread("%226000%22", "%2260000%22"), grpc: &Flaw::Linger(60_000) },
     },
     Bug {
-        what: "one node shows empty services for a second",
+        what: "one node shows empty services for two seconds",
         by: By::History(Check::NoEmptiedService),
         nodes: &[1],
-        requests: &["/instance/statuses?"],
-        when: 9_000..10_000,
-        flaw: Flaw::Pretend(200, r#"{"ips":[]}"#),
+        operation: operations::LOOKS,
+        when: 9_000..11_000,
+        flaw: Flaw::Either { v1: &Flaw::Pretend(200, r#"{"ips":[]}"#), grpc: &HIDE_HOSTS },
     },
     Bug {
-        what: "all nodes answer 500 to clients for two seconds",
+        what: "one node pushes empty services for two seconds",
+        by: By::History(Check::NoEmptiedService),
+        nodes: &[1],
+        operation: operations::PUSHES,
+        when: 9_000..11_000,
+        flaw: HIDE_HOSTS,
+    },
+    Bug {
+        what: "all nodes answer 500 to clients for three seconds",
         by: By::History(Check::Availability),
         nodes: ALL,
-        requests: &["-fault-", "127.16."],
-        when: 9_000..11_000,
+        operation: operations::OF_CLIENTS,
+        when: 9_000..12_000,
         flaw: Flaw::Pretend(500, ""),
     },
     Bug {
         what: "changes of other nodes appear up to two seconds later than before",
         by: By::History(Check::SyncLatency),
         nodes: &[1, 2],
-        requests: &["/instance/list?", "-probe-"],
+        operation: operations::PROBE_LISTS,
         when: 7_500..u64::MAX,
         flaw: Flaw::Cache(2_000),
     },
@@ -118,7 +138,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "persistent writes are acknowledged and forgotten",
         by: By::History(Check::NoLostWrite),
         nodes: ALL,
-        requests: PERSISTENT_WRITES,
+        operation: operations::PERSISTENT_WRITES,
         when: 8_000..u64::MAX,
         flaw: Flaw::Pretend(200, "ok"),
     },
@@ -126,7 +146,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "one node executes persistent writes after later ones",
         by: By::History(Check::LinearizableWrites),
         nodes: &[0],
-        requests: PERSISTENT_WRITES,
+        operation: operations::PERSISTENT_WRITES,
         when: ALWAYS,
         flaw: Flaw::Postpone(1_500),
     },
@@ -134,7 +154,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "persistent data are read from a cache",
         by: By::History(Check::LinearizableReads),
         nodes: ALL,
-        requests: &["GET ", "/ns/instance?", "-kept-"],
+        operation: operations::PERSISTENT_READS,
         when: ALWAYS,
         flaw: Flaw::Cache(3_000),
     },
@@ -142,7 +162,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "one node refuses every call for persistent data for six seconds",
         by: By::History(Check::WritePause),
         nodes: &[1],
-        requests: &["-kept-"],
+        operation: operations::PERSISTENT,
         when: 7_500..13_500,
         flaw: Flaw::Pretend(500, ""),
     },
@@ -150,7 +170,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "publishes are acknowledged and forgotten",
         by: By::History(Check::NoLostConfig),
         nodes: ALL,
-        requests: &["POST ", "/cs/configs?"],
+        operation: operations::PUBLISHES,
         when: 8_000..u64::MAX,
         flaw: Flaw::Pretend(200, "true"),
     },
@@ -158,15 +178,18 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "one node refuses publishes and executes them",
         by: By::History(Check::NoRefusedConfig),
         nodes: &[0],
-        requests: &["POST ", "/cs/configs?"],
+        operation: operations::PUBLISHES,
         when: ALWAYS,
-        flaw: Flaw::Misreport("true", "false"),
+        flaw: Flaw::Either {
+            v1: &Flaw::Misreport("true", "false"),
+            grpc: &Flaw::Misreport(r#""resultCode":200"#, r#""resultCode":500"#),
+        },
     },
     Bug {
         what: "one node serves configurations with another content",
         by: By::History(Check::EqualReplicas),
         nodes: &[2],
-        requests: &["GET ", "/cs/configs?"],
+        operation: operations::CONFIG_READS,
         when: ALWAYS,
         flaw: Flaw::Misreport("value=", "other="),
     },
@@ -174,7 +197,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "an instance has another weight",
         by: By::Answers(Level::Meaning),
         nodes: ALL,
-        requests: &["GET "],
+        operation: operations::cases(&["GET "]),
         when: ALWAYS,
         flaw: Flaw::Misreport(r#""weight":1.5"#, r#""weight":2.5"#),
     },
@@ -182,7 +205,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "a line end follows every ok",
         by: By::Answers(Level::Text),
         nodes: ALL,
-        requests: &["POST "],
+        operation: operations::cases(&["POST "]),
         when: ALWAYS,
         flaw: Flaw::Misreport("ok", "ok\n"),
     },
@@ -190,7 +213,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "the charset of answers is written in small letters",
         by: By::Answers(Level::Wire),
         nodes: ALL,
-        requests: &[],
+        operation: operations::cases(&[]),
         when: ALWAYS,
         flaw: Flaw::Misreport("charset=UTF-8", "charset=utf-8"),
     },
@@ -198,7 +221,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "a field of instances has another name",
         by: By::Expectations,
         nodes: ALL,
-        requests: &["GET "],
+        operation: operations::cases(&["GET "]),
         when: ALWAYS,
         flaw: Flaw::Misreport(r#""weight""#, r#""wait""#),
     },
@@ -206,7 +229,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "every call is answered with 500",
         by: By::Baseline,
         nodes: ALL,
-        requests: &[],
+        operation: operations::cases(&[]),
         when: ALWAYS,
         flaw: Flaw::Pretend(500, ""),
     },
@@ -214,7 +237,7 @@ pub(super) static BUGS: [Bug; 20] = [
         what: "a query takes the CPU time of three",
         by: By::ProcessorTime,
         nodes: ALL,
-        requests: &["GET "],
+        operation: operations::LISTS,
         when: ALWAYS,
         flaw: Flaw::Toil(3),
     },
@@ -224,13 +247,17 @@ pub(super) static BUGS: [Bug; 20] = [
 mod tests {
     use super::*;
 
+    fn has_bug(by: By, protocol: Protocol) -> bool {
+        BUGS.iter().any(|it| it.by == by && it.obstacle(protocol).is_none())
+    }
+
     #[test]
     fn every_check_has_a_bug() {
-        let histories = Check::ALL.map(By::History);
-        let answers = Level::ALL.map(By::Answers);
-        let others = [By::Expectations, By::Baseline, By::ProcessorTime];
-        for by in histories.iter().chain(&answers).chain(&others) {
-            assert_eq!(BUGS.iter().filter(|it| it.by == *by).count(), 1, "{by}");
+        for by in Check::ALL.map(By::History).into_iter().chain([By::ProcessorTime]) {
+            assert!(has_bug(by, Protocol::V1) && has_bug(by, Protocol::Grpc), "{by}");
+        }
+        for by in Level::ALL.map(By::Answers).into_iter().chain([By::Expectations, By::Baseline]) {
+            assert!(has_bug(by, Protocol::V1), "{by}");
         }
     }
 }

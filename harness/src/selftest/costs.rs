@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::bugs::{Bug, By};
 use super::relay::{Relays, behind_relays};
 use super::{Complaint, record};
-use crate::client::Call;
+use crate::client::Protocol;
 use crate::client::call::Expect;
 use crate::cluster::{Cluster, Silent};
 use crate::compare::record::Record;
@@ -33,8 +33,9 @@ const LOAD: LoadPlan = LoadPlan {
 
 /// Measures the node without a bug, again without one, and with `bug`. Returns the complaints about the last two,
 /// compared with the first.
-pub(super) async fn complaints(node: &Cluster, bug: &'static Bug) -> Result<Vec<Vec<Complaint>>> {
-    let mut runs = [Run::begin(node, None).await?, Run::begin(node, None).await?, Run::begin(node, Some(bug)).await?];
+pub(super) async fn complaints(node: &Cluster, protocol: Protocol, bug: &'static Bug) -> Result<Vec<Vec<Complaint>>> {
+    let begin = |bug| Run::begin(node, protocol, bug);
+    let mut runs = [begin(None).await?, begin(None).await?, begin(Some(bug)).await?];
     for round in 0..ROUNDS {
         for run in &mut runs {
             measure(&run.cluster, round, &mut run.record).await?;
@@ -58,8 +59,8 @@ struct Run {
 }
 
 impl Run {
-    async fn begin(node: &Cluster, bug: Option<&'static Bug>) -> Result<Self> {
-        let (cluster, relays) = behind_relays(node, &node.target, bug, Duration::ZERO).await?;
+    async fn begin(node: &Cluster, protocol: Protocol, bug: Option<&'static Bug>) -> Result<Self> {
+        let (cluster, relays) = behind_relays(node, &node.target, protocol, bug, Duration::ZERO).await?;
         let mut record = record();
         record.target(&cluster);
         Ok(Self { cluster, _relays: relays, record })
@@ -84,7 +85,7 @@ async fn measure(cluster: &Cluster, round: usize, record: &mut Record) -> Result
         out: None,
         progress: &Silent,
     };
-    let calls = vec![Call::list(session.context(), "cost", Expect::Any)?];
+    let calls = vec![cluster.access().api().list("cost", Expect::Any)?];
     for row in load::run(&session, load::QUERY.name, LOAD, calls.into()).await? {
         record.rows.add(&cluster.target, round, row);
     }

@@ -1,9 +1,10 @@
 //! Tests the checks of the harness: plants one bug for each in running Tandem nodes, and sees whether it is noticed.
 //!
 //! The server has no switches for faults. A relay before a node makes it look wrong to every client, in one way at a
-//! time. Runs without a bug show that a check does not complain about everything.
+//! time. Runs without a bug show that a check does not complain about everything. Each bug is tried over HTTP v1
+//! and over gRPC, unless [`untried`] gives a reason.
 //!
-//! - [`bugs`]: the table of bugs; `relay`: gives a node a bug
+//! - [`bugs`]: the table of bugs; `operations`: the messages that they affect; `relay`: gives a node a bug
 //! - `histories`: the checks of fault scenarios; `answers`: conformance, expectations and the baseline; `costs`:
 //!   processor time
 
@@ -11,15 +12,20 @@ mod answers;
 pub mod bugs;
 mod costs;
 mod histories;
+mod operations;
 mod relay;
 
 use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use crate::cluster::{LaunchOptions, launch};
+use crate::client::Protocol;
+use crate::cluster::{Cluster, LaunchOptions, launch};
 use crate::compare::record::Record;
 use bugs::{BUGS, Bug, By};
+
+/// The protocols of fault scenarios.
+pub const PROTOCOLS: [Protocol; 2] = [Protocol::V1, Protocol::Grpc];
 
 /// Something that a check finds wrong with a run.
 #[derive(Debug, Clone)]
@@ -33,6 +39,8 @@ pub struct Complaint {
 /// A planted bug and the complaints about it.
 #[derive(Debug)]
 pub struct Trial {
+    /// The protocol of the clients.
+    pub protocol: Protocol,
     /// The planted bug; `None` for the runs without a bug.
     pub bug: Option<&'static Bug>,
     /// All complaints.
@@ -49,42 +57,66 @@ impl Trial {
     }
 }
 
-/// Plants the bugs of all checks whose name contains `only`. The first trial is the one without a bug.
+/// Plants the bugs of all checks whose name contains `only`. The first trial of each protocol is the one without a bug.
 ///
 /// # Errors
 /// When there is no such check, a cluster cannot be started, or a run cannot take place.
 pub async fn run(compat: &Path, options: &LaunchOptions, only: &str) -> Result<Vec<Trial>> {
-    let of = |wanted: fn(By) -> bool| -> Vec<&'static Bug> {
-        BUGS.iter().filter(|it| wanted(it.by) && it.by.to_string().contains(only)).collect()
-    };
-    let costly = of(|by| by == By::ProcessorTime);
+    ensure!(chosen(only).next().is_some(), "there is no check {only:?}");
+    let node = launch(&"tandem".parse()?, options).await?;
+    let mut trials = Vec::new();
+    // One protocol after the other: the runs of both at once would overload two cores.
+    for protocol in PROTOCOLS {
+        let bugs: Vec<_> = chosen(only).filter(|it| it.obstacle(protocol).is_none()).collect();
+        if !bugs.is_empty() {
+            trials.extend(run_over(protocol, &bugs, &node, compat, options).await?);
+        }
+    }
+    node.shutdown().await?;
+    Ok(trials)
+}
+
+/// The bugs that [`run`] leaves out in a protocol, each with the reason.
+pub fn untried(only: &str) -> Vec<(Protocol, &'static Bug, &'static str)> {
+    let over = |protocol| chosen(only).filter_map(move |bug| Some((protocol, bug, bug.obstacle(protocol)?)));
+    PROTOCOLS.into_iter().flat_map(over).collect()
+}
+
+fn chosen(only: &str) -> impl Iterator<Item = &'static Bug> {
+    BUGS.iter().filter(move |it| it.by.to_string().contains(only))
+}
+
+async fn run_over(
+    protocol: Protocol,
+    bugs: &[&'static Bug],
+    node: &Cluster,
+    compat: &Path,
+    options: &LaunchOptions,
+) -> Result<Vec<Trial>> {
+    let of = |wanted: fn(By) -> bool| -> Vec<_> { bugs.iter().copied().filter(|it| wanted(it.by)).collect() };
     let answering = of(|by| matches!(by, By::Answers(_) | By::Expectations | By::Baseline));
     let replicating = of(|by| matches!(by, By::History(_)));
-    ensure!(!(costly.is_empty() && answering.is_empty() && replicating.is_empty()), "there is no check {only:?}");
-
-    let node = launch(&"tandem".parse()?, options).await?;
-    let mut trials = vec![Trial { bug: None, complaints: Vec::new() }];
+    let mut trials = vec![Trial { protocol, bug: None, complaints: Vec::new() }];
     // Processor time is measured alone, the rest side by side.
-    for bug in costly {
-        options.progress.status("measuring CPU time");
-        add(&mut trials, &[bug], costs::complaints(&node, bug).await?);
+    for bug in of(|by| by == By::ProcessorTime) {
+        options.progress.status(&format!("{}: measuring CPU time", protocol.name()));
+        add(&mut trials, &[bug], costs::complaints(node, protocol, bug).await?);
     }
-    options.progress.status("running all other bugs side by side");
-    let histories = histories::complaints(&replicating, options);
-    let (histories, answers) = futures::try_join!(histories, answers::complaints(&node, &answering, compat))?;
+    options.progress.status(&format!("{}: running all other bugs side by side", protocol.name()));
+    let histories = histories::complaints(protocol, &replicating, options);
+    let (histories, answers) = futures::try_join!(histories, answers::complaints(node, &answering, compat))?;
     add(&mut trials, &replicating, histories);
     add(&mut trials, &answering, answers);
-    node.shutdown().await?;
     Ok(trials)
 }
 
 /// Adds the complaints of a run without a bug to the first trial, and those of a run with each bug as a new one.
 fn add(trials: &mut Vec<Trial>, bugs: &[&'static Bug], complaints: Vec<Vec<Complaint>>) {
     let mut complaints = complaints.into_iter();
-    if let Some((first, without)) = trials.first_mut().zip(complaints.next()) {
-        first.complaints.extend(without);
-    }
-    trials.extend(bugs.iter().zip(complaints).map(|(bug, complaints)| Trial { bug: Some(*bug), complaints }));
+    let Some((first, without)) = trials.first_mut().zip(complaints.next()) else { return };
+    first.complaints.extend(without);
+    let protocol = first.protocol;
+    trials.extend(bugs.iter().zip(complaints).map(|(bug, complaints)| Trial { protocol, bug: Some(*bug), complaints }));
 }
 
 /// An empty record.
