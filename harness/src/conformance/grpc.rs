@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::normal::MASKED;
 use super::raw::Step;
@@ -120,11 +120,11 @@ impl Clients {
     /// The last request of this type. Tandem tells every change at once and official servers some of them together, so
     /// only the last one is the same.
     async fn told(&mut self, kind: &str) -> Result<String, String> {
-        let mut last = None;
+        let (mut last, mut deadline) = (None, Instant::now() + TOLD_LIMIT);
         if let Some((told, _)) = &mut self.connected()?.told {
-            while let Ok(Some(message)) = timeout(if last.is_some() { QUIET } else { TOLD_LIMIT }, told.recv()).await {
+            while let Ok(Some(message)) = timeout_at(deadline, told.recv()).await {
                 if message.kind == kind {
-                    last = Some(message);
+                    (last, deadline) = (Some(message), Instant::now() + QUIET);
                 }
             }
         }

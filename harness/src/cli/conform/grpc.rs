@@ -52,7 +52,8 @@ pub(super) async fn run(args: &Conform) -> Result<ExitCode> {
             signal = interrupted() => bail!("{signal}: stopped before the verdicts were in"),
         };
         let reference = judged.conformance.reference;
-        let of_subjects = judged.conformance.cases.into_iter().filter(|case| case.target != reference);
+        let is_subject = args.targets.iter().any(|it| it.to_string() == reference);
+        let of_subjects = judged.conformance.cases.into_iter().filter(|case| is_subject || case.target != reference);
         results.extend(of_subjects.filter(|case| args.asks_for(case)).map(|mut case| {
             case.id = format!("{}@{version}", case.id);
             case
