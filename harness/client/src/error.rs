@@ -15,6 +15,12 @@ pub enum ClientError {
         /// Error message of the system.
         reason: String,
     },
+    /// The TLS handshake failed at an unknown issuer, so the server did not receive the request.
+    #[error("the issuer of the certificate at {address} is not trusted; name its file with --cacert")]
+    Untrusted {
+        /// `host:port`.
+        address: String,
+    },
     /// The answer did not arrive in time. The server may have processed the request.
     #[error("{address} did not answer {target} within {} ms", waited.as_millis())]
     Timeout {
@@ -73,7 +79,7 @@ impl ClientError {
         match self {
             Self::Timeout { .. } | Self::Broken { .. } => true,
             Self::Refused { status, .. } => *status >= 500,
-            Self::Connect { .. } | Self::Denied { .. } | Self::Unsendable { .. } => false,
+            Self::Connect { .. } | Self::Untrusted { .. } | Self::Denied { .. } | Self::Unsendable { .. } => false,
         }
     }
 }

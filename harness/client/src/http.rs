@@ -72,8 +72,7 @@ impl Http {
             None => start(stream).await,
             Some(tls) => {
                 // Boxed, so that plain requests need no room for the handshake.
-                let stream = Box::pin(tls.for_http(&self.address, stream)).await;
-                Box::pin(start(stream.map_err(|error| refused(error.to_string()))?)).await
+                Box::pin(start(Box::pin(tls.for_http(&self.address, stream)).await?)).await
             }
         };
         (self.sender, self.socket) = (Some(sender.map_err(|error| refused(error.to_string()))?), Some(socket));

@@ -9,7 +9,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{CertificateError, ClientConfig, Error, RootCertStore};
+
+use crate::ClientError;
 
 /// The issuers that a client trusts.
 #[derive(Debug, Clone)]
@@ -47,19 +49,24 @@ impl Tls {
     }
 
     /// Makes the handshake for HTTP/1 with the server at `host:port`.
-    pub(crate) async fn for_http(&self, address: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        handshake(&self.http1, address, stream).await
+    pub(crate) async fn for_http(&self, address: &str, stream: TcpStream) -> Result<TlsStream<TcpStream>, ClientError> {
+        handshake(&self.http1, address, stream).await.map_err(|error| {
+            let address = address.to_owned();
+            match error.get_ref().and_then(|it| it.downcast_ref()) {
+                Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => ClientError::Untrusted { address },
+                _ => ClientError::Connect { address, reason: format!("TLS: {error}") },
+            }
+        })
     }
 
     /// Makes the handshake for gRPC with the server at `host:port`.
     pub(crate) async fn for_grpc(&self, address: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        handshake(&self.http2, address, stream).await
+        handshake(&self.http2, address, stream).await.map_err(|error| io::Error::other(format!("TLS: {error}")))
     }
 }
 
 async fn handshake(config: &Arc<ClientConfig>, address: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
     let host = address.rsplit_once(':').map_or(address, |it| it.0).trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-    let connected = TlsConnector::from(config.clone()).connect(name, stream).await;
-    connected.map_err(|error| io::Error::other(format!("TLS: {error}")))
+    TlsConnector::from(config.clone()).connect(name, stream).await
 }

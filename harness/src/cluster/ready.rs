@@ -140,7 +140,9 @@ impl Prober {
     async fn metrics_up(&self, node: &Node) -> Result<(), String> {
         let metrics = match self.get_json(node, METRICS_PATH).await {
             // A running server may keep this from the user. The first real request tells what the user lacks.
-            Err(error) if node.kind == NodeKind::Url && error.ends_with(" 403") => return Ok(()),
+            Err(_) if node.kind == NodeKind::Url && matches!(send(node, METRICS_PATH).await, Ok((403, _))) => {
+                return Ok(());
+            }
             metrics => metrics?,
         };
         match metrics["status"].as_str() {

@@ -42,9 +42,7 @@ pub async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>
         let mut connection = Connection::to(&node.address, &node.access, 0)?;
         match timeout(CONNECT_LIMIT, connection.open_http()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) if error.to_string().contains("UnknownIssuer") => {
-                bail!("the issuer of the certificate at {} is not trusted; name its file with --cacert", node.address);
-            }
+            Ok(Err(error @ ClientError::Untrusted { .. })) => return Err(error.into()),
             Ok(Err(ClientError::Connect { reason, .. })) => bail!("nothing answers at {}: {reason}", node.address),
             _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
         }
