@@ -90,7 +90,14 @@ pub async fn run(
         outcome = Err(anyhow!(denial));
     }
     if outcome.is_ok() && !plan.scenarios.is_empty() {
-        outcome = scenarios::play(plan, parts, &mut run.record, stop, progress, |_| {}).await.map(drop);
+        let (running, targets): (Vec<_>, _) = plan.targets.iter().cloned().partition(|it| it.urls().is_some());
+        for target in running {
+            run.record.skip(&format!("fault scenarios at {target}"), "they would disturb a running cluster");
+        }
+        let own = Plan { targets, ..plan.clone() };
+        if !own.targets.is_empty() {
+            outcome = scenarios::play(&own, parts, &mut run.record, stop, progress, |_| {}).await.map(drop);
+        }
     }
     let ended = run.record.end(&plan.out, stop)?;
     outcome.map(|()| ended)

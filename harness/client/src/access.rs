@@ -76,10 +76,14 @@ impl Access {
         self.pace.is_some()
     }
 
-    /// Whether this is the default access, which hand-written HTTP requests also have.
-    pub fn is_plain(&self) -> bool {
-        let is_usual = self.api.protocol == Protocol::V1 && self.api.namespace.is_empty();
-        is_usual && self.tls.is_none() && self.login.is_none() && self.pace.is_none()
+    /// The rate limit in requests per second.
+    pub fn rate_max(&self) -> Option<f64> {
+        self.pace.as_ref().map(|(interval, _)| interval.as_secs_f64().recip())
+    }
+
+    /// Whether a rendered request can be written to a socket as it is.
+    pub(crate) fn allows_raw_http(&self) -> bool {
+        self.api.protocol != Protocol::Grpc && self.tls.is_none() && self.login.is_none() && self.pace.is_none()
     }
 
     /// A token that is cancelled when a node forbids a request for the first time.
@@ -94,7 +98,7 @@ impl Access {
 
     /// Notes that a node answered a call with 403.
     pub(crate) fn deny(&self, address: &str, call: &Call) {
-        let namespace = if self.api.namespace.is_empty() { "public" } else { &self.api.namespace };
+        let namespace = self.api.naming_namespace();
         let cause = match self.user() {
             None => "it requires authentication; name a user with --user".to_owned(),
             Some(user) => format!(

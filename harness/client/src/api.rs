@@ -133,6 +133,18 @@ impl Api {
         }
     }
 
+    /// The true health of a service's instances at the asked node, by HTTP v1. Nacos 3 lacks this request.
+    pub fn statuses(&self, service: &str) -> Rendered {
+        let namespace = if self.namespace.is_empty() { String::new() } else { format!("{}##", self.namespace) };
+        Call::get(&self.context, "/v1/ns/instance/statuses", &[("key", &format!("{namespace}{GROUP}@@{service}"))])
+    }
+
+    /// The id of the namespace for the naming module.
+    #[must_use]
+    pub fn naming_namespace(&self) -> &str {
+        if self.namespace.is_empty() { "public" } else { &self.namespace }
+    }
+
     /// Subscribes a gRPC connection to a service.
     #[must_use]
     pub fn subscribe(&self, service: &str) -> Call {
@@ -212,7 +224,7 @@ impl Api {
 
     /// A gRPC request about a service, with these further fields.
     fn naming(&self, service: &str, mut fields: Value) -> Value {
-        fields["namespace"] = if self.namespace.is_empty() { "public" } else { &self.namespace }.into();
+        fields["namespace"] = self.naming_namespace().into();
         fields["groupName"] = GROUP.into();
         fields["serviceName"] = service.into();
         fields

@@ -58,6 +58,15 @@ impl Holders {
         self.lanes.lock().entry((address.to_owned(), number)).or_insert_with(new).clone()
     }
 
+    /// Closes the connections that are chosen by address and number, as soon as no request uses them.
+    pub(crate) fn close(&self, is_chosen: impl Fn(&str, usize) -> bool) {
+        self.lanes.lock().retain(|(address, number), _| !is_chosen(address, *number));
+        self.held.lock().retain(|_, held| {
+            held.retain(|(_, lane)| !is_chosen(&lane.address, lane.number));
+            !held.is_empty()
+        });
+    }
+
     /// Sends a request over `own`, unless it is about an instance that needs another connection.
     pub(crate) async fn send(
         &self,
@@ -81,10 +90,13 @@ impl Holders {
         if let Some((_, lane)) = held.iter().find(|(it, _)| is_same(it, instance)) {
             return lane.clone();
         }
-        let mut lane = own.clone();
-        while held.iter().any(|(_, it)| Arc::ptr_eq(it, &lane)) {
-            lane = self.lane(&own.address, lane.number + 1);
+        let mut is_taken = vec![false; held.len() + 1];
+        for (_, lane) in held.iter().filter(|(_, it)| it.address == own.address) {
+            if let Some(it) = lane.number.checked_sub(own.number).and_then(|it| is_taken.get_mut(it)) {
+                *it = true;
+            }
         }
+        let lane = self.lane(&own.address, own.number + is_taken.iter().take_while(|it| **it).count());
         held.push((instance.clone(), lane.clone()));
         lane
     }
@@ -119,5 +131,7 @@ mod tests {
         assert_eq!(holder("s", 2, "b"), "a 1", "a known instance stays with its connection");
         holders.release(&instance("s", 1));
         assert_eq!(holder("s", 3, "a"), "a 0");
+        holders.close(|_, number| number == 1);
+        assert_eq!(holder("s", 2, "b"), "b 0", "a closed connection holds nothing");
     }
 }

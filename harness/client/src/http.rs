@@ -28,9 +28,9 @@ use super::tls::Tls;
 /// whether a subscriber receives pushes (`compat/spec/naming-api.md` §7).
 const AGENT: HeaderValue = HeaderValue::from_static("Nacos-Java-Client:v1.4.1");
 
-/// Maximum size of a body in bytes. A larger body is an error. The list of a service with 10,000 instances has about 5
-/// MB.
-const BODY_BYTES_MAX: usize = 32 << 20;
+/// Maximum size of a body in bytes. A larger body is an error. All lists of a node with 10,000 services of ten instances
+/// have about 50 MB.
+const BODY_BYTES_MAX: usize = 128 << 20;
 
 const FORM: HeaderValue = HeaderValue::from_static("application/x-www-form-urlencoded;charset=UTF-8");
 

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::access::Access;
-use super::api::{Api, GROUP};
+use super::api::Api;
 use super::call::{Call, Expect, Instance};
 use super::connection::{Connection, Reply};
 use super::error::ClientError;
@@ -30,7 +30,7 @@ pub struct NacosClient {
     access: Arc<Access>,
     /// Idle connections. The lock is short and never held over an await.
     idle: Mutex<Vec<Connection>>,
-    /// Whether the server has no `instance/statuses`.
+    /// Whether the server has no `instance/statuses` for this user.
     lacks_statuses: AtomicBool,
 }
 
@@ -191,14 +191,12 @@ impl NacosClient {
     }
 
     /// Health of a service's instances on this node. Real Nacos fails when the node does not know the service. Servers
-    /// without `instance/statuses` are asked for the list of all instances instead.
+    /// that lack `instance/statuses`, or keep it from this user, are asked for the list of all instances instead.
     pub async fn statuses(&self, service: &str) -> Result<Statuses, ClientError> {
         let api = self.api();
         if !self.lacks_statuses.load(Ordering::Relaxed) {
-            let namespace = if api.namespace.is_empty() { String::new() } else { format!("{}##", api.namespace) };
-            let key = format!("{namespace}{GROUP}@@{service}");
-            match self.read(&Call::get(&api.context, "/v1/ns/instance/statuses", &[("key", &key)])?).await {
-                Err(ClientError::Refused { status: 404 | 410, .. }) => {
+            match self.read(&Call { expect: Expect::Answer, ..api.statuses(service)? }).await {
+                Err(ClientError::Refused { status: 403 | 404 | 410, .. }) => {
                     self.lacks_statuses.store(true, Ordering::Relaxed);
                 }
                 answer => return answer,

@@ -6,17 +6,18 @@
 //! the asked node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::checksum;
 use super::content::{Datum, InstanceKey, Metadata, NodeContent, Registered, Served, ServiceKey, Stored};
 use super::members::{self, Member};
-use crate::client::wire::{self, Limits, Request};
+use crate::client::call::Expect;
+use crate::client::{Call, ClientError, NacosClient, Reply, wire};
 
 /// Services per page.
 const PAGE: usize = 500;
@@ -24,8 +25,8 @@ const PAGE: usize = 500;
 /// Maximum number of pages per namespace: half a million services.
 const PAGES_MAX: usize = 1000;
 
-/// Limits of a request. A node with 10,000 services of ten instances sends some 50 MB of lists.
-const LIMITS: Limits = Limits { time: Duration::from_secs(20), head: 64 * 1024, body: 128 << 20 };
+/// Timeout of a request. A node with 10,000 services of ten instances sends some 50 MB of lists.
+const LIMIT: Duration = Duration::from_secs(20);
 
 /// Prefix of the keys of ephemeral lists (`compat/spec/distro.md` §2.1).
 const KEY_PREFIX: &str = "com.alibaba.nacos.naming.iplist.ephemeral.";
@@ -56,9 +57,20 @@ impl Scope {
 /// Why a node could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// No answer.
+    /// No answer to a raw request.
     #[error(transparent)]
     Wire(#[from] wire::WireError),
+    /// No answer, or a refusal.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    /// The server lacks the request, as Nacos 2.x and 3.x lack some.
+    #[error("{address} does not serve {target}")]
+    Absent {
+        /// `host:port`.
+        address: String,
+        /// Path and query.
+        target: String,
+    },
     /// An invalid answer.
     #[error("{address} answered {target} with {what}")]
     Answer {
@@ -71,7 +83,7 @@ pub enum ReadError {
     },
 }
 
-/// The address of a node for reading its data.
+/// The address of a node that is read without TLS and credentials.
 #[derive(Debug, Clone)]
 pub struct Source {
     /// `host:port`.
@@ -81,6 +93,36 @@ pub struct Source {
 }
 
 impl Source {
+    fn reader(&self) -> Reader {
+        Reader(Arc::new(NacosClient::new(&self.address, &self.context)))
+    }
+
+    /// See [`Reader::read_all`].
+    pub async fn read_all(sources: &[Self], scope: &Scope) -> Result<Vec<NodeContent>, ReadError> {
+        Reader::read_all(&sources.iter().map(Self::reader).collect::<Vec<_>>(), scope).await
+    }
+
+    /// See [`Reader::registry`].
+    pub async fn registry(&self, namespace: &str, part: &str) -> Result<BTreeMap<ServiceKey, Registered>, ReadError> {
+        self.reader().registry(namespace, part).await
+    }
+
+    /// See [`Reader::members`].
+    pub async fn members(&self) -> Result<Vec<Member>, ReadError> {
+        self.reader().members().await
+    }
+}
+
+/// Reads the data of a node through its client.
+#[derive(Debug, Clone)]
+pub struct Reader(pub Arc<NacosClient>);
+
+impl Reader {
+    /// `host:port`.
+    pub fn address(&self) -> &str {
+        self.0.address()
+    }
+
     /// Reads everything within `scope` from all nodes at the same time.
     ///
     /// # Errors
@@ -104,7 +146,7 @@ impl Source {
         let all = sources.iter().zip(stores).zip(rest);
         Ok(all
             .map(|((it, store), (registry, members))| NodeContent {
-                address: it.address.clone(),
+                address: it.address().to_owned(),
                 store,
                 registry,
                 members,
@@ -125,9 +167,7 @@ impl Source {
     }
 
     async fn store(&self, scope: &Scope) -> Result<BTreeMap<ServiceKey, Datum>, ReadError> {
-        let target = format!("{}/v1/ns/distro/datums", self.context);
-        let body = self.get(&target).await?;
-        parse_store(&body, scope).map_err(|error| self.unreadable(&target, &error))
+        self.get("/v1/ns/distro/datums", &[], |body| parse_store(body, scope)).await
     }
 
     /// Reads the services of one namespace whose grouped name contains `part`.
@@ -137,15 +177,15 @@ impl Source {
     pub async fn registry(&self, namespace: &str, part: &str) -> Result<BTreeMap<ServiceKey, Registered>, ReadError> {
         let mut all = BTreeMap::new();
         for page in 0..PAGES_MAX {
-            let target = format!(
-                "{}/v1/ns/catalog/services?withInstances=true&pageNo={page}&pageSize={PAGE}&namespaceId={}\
-                 &serviceNameParam={}",
-                self.context,
-                utf8_percent_encode(namespace, NON_ALPHANUMERIC),
-                utf8_percent_encode(part, NON_ALPHANUMERIC)
-            );
-            let body = self.get(&target).await?;
-            let services = parse_registry(&body, namespace).map_err(|error| self.unreadable(&target, &error))?;
+            let (page, size) = (page.to_string(), PAGE.to_string());
+            let query = [
+                ("withInstances", "true"),
+                ("pageNo", &page),
+                ("pageSize", &size),
+                ("namespaceId", namespace),
+                ("serviceNameParam", part),
+            ];
+            let services = self.get("/v1/ns/catalog/services", &query, |body| parse_registry(body, namespace)).await?;
             let (count, known) = (services.len(), all.len());
             all.extend(services);
             // Avoid an endless loop at servers that ignore the page number.
@@ -161,9 +201,7 @@ impl Source {
     /// # Errors
     /// See [`ReadError`].
     pub async fn members(&self) -> Result<Vec<Member>, ReadError> {
-        let target = format!("{}/v1/core/cluster/nodes", self.context);
-        let body = self.get(&target).await?;
-        members::parse(&body).map_err(|error| self.unreadable(&target, &error))
+        self.get("/v1/core/cluster/nodes", &[], members::parse).await
     }
 
     async fn namespaces(&self) -> Result<Vec<String>, ReadError> {
@@ -176,30 +214,32 @@ impl Source {
             #[serde(default)]
             namespace: String,
         }
-        let target = format!("{}/v1/console/namespaces", self.context);
-        let body = self.get(&target).await?;
-        let answer: Answer = serde_json::from_slice(&body).map_err(|error| self.unreadable(&target, &error))?;
+        let answer: Answer = self.get("/v1/console/namespaces", &[], |body| serde_json::from_slice(body)).await?;
         // The console shows the namespace `public` with an empty id.
         let id = |it: Entry| if it.namespace.is_empty() { "public".to_owned() } else { it.namespace };
         Ok(answer.data.into_iter().map(id).collect())
     }
 
-    async fn get(&self, target: &str) -> Result<Vec<u8>, ReadError> {
-        let request = Request { method: "GET".to_owned(), target: target.as_bytes().to_vec(), ..Request::default() };
-        let answer = wire::exchange(&self.address, &request, &LIMITS).await?;
-        if answer.status == 200 {
-            return Ok(answer.body);
-        }
-        let text: String = String::from_utf8_lossy(&answer.body).chars().take(200).collect();
-        Err(self.unexpected(target, format!("status {}: {text}", answer.status)))
-    }
-
-    fn unreadable(&self, target: &str, error: &serde_json::Error) -> ReadError {
-        self.unexpected(target, format!("something unreadable: {error}"))
-    }
-
-    fn unexpected(&self, target: &str, what: String) -> ReadError {
-        ReadError::Answer { address: self.address.clone(), target: target.to_owned(), what }
+    /// A 403 is an error like any other status: these requests may need more permissions than the rest of a run.
+    async fn get<T>(
+        &self,
+        path: &str,
+        query: &[(&str, &str)],
+        parse: impl Fn(&[u8]) -> serde_json::Result<T>,
+    ) -> Result<T, ReadError> {
+        let call = Call { expect: Expect::Answer, ..Call::get(self.0.context(), path, query)? };
+        let Reply { status, body } = self.0.send_within(&call, LIMIT).await?;
+        let (address, target) = (self.address().to_owned(), call.name());
+        let what = match status {
+            200 => match parse(&body) {
+                Ok(read) => return Ok(read),
+                Err(error) => format!("something unreadable: {error}"),
+            },
+            404 | 410 | 501 => return Err(ReadError::Absent { address, target }),
+            403 => "status 403: it requires an administrator; name one with --user".to_owned(),
+            status => format!("status {status}"),
+        };
+        Err(ReadError::Answer { address, target, what })
     }
 }
 

@@ -21,7 +21,7 @@ use crate::compare::{self, Ending, Parts, Plan};
 use crate::compat;
 use crate::doctor::is_reference_required;
 use crate::expect::{Expectations, Judged};
-use crate::experiment::KEEP;
+use crate::experiment::{KEEP, NEEDS_V1};
 use crate::profile::Profile;
 use crate::report;
 use crate::results::Results;
@@ -38,6 +38,14 @@ pub(super) struct MeasureArgs {
     pub(super) targets: Vec<TargetSpec>,
     #[command(flatten)]
     pub(super) run: RunArgs,
+}
+
+impl MeasureArgs {
+    /// Refuses every protocol but HTTP v1, for the benchmark of this name.
+    pub(super) fn only_v1(&self, bench: &str) -> Result<()> {
+        ensure!(matches!(self.run.protocol, None | Some(ProtocolName::V1)), "bench {bench} cannot run: {NEEDS_V1}");
+        Ok(())
+    }
 }
 
 /// Flags of every command that writes results.
@@ -162,10 +170,10 @@ pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun
     let asked = args.run.protocol;
     let mut begun = begin(args.targets, args.run, profile)?;
     begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);
-    let Profile { uniform, mixed, scenarios, .. } = &begun.plan.profile;
-    let is_portable = scenarios.is_empty() && uniform.iter().chain(mixed).all(|it| it.experiment.is_portable());
-    begun.parts.options.access.is_guest = is_portable;
-    begun.choose_protocol(asked, is_portable).await?;
+    begun.parts.options.access.is_guest = true;
+    let Profile { uniform, mixed, .. } = &begun.plan.profile;
+    let needs_v1 = uniform.iter().chain(mixed).any(|it| it.experiment.needs_v1());
+    begun.choose_protocol(asked, !needs_v1).await?;
     Ok(begun)
 }
 

@@ -3,8 +3,9 @@
 use tokio::time::Instant;
 
 use super::allowance::{Limits, RoundTime};
+use crate::client::Protocol;
 use crate::experiment::expiry::Seen;
-use crate::experiment::{NEEDS_PLAIN_ACCESS, Observation, Session, memory};
+use crate::experiment::{NEEDS_V1, Observation, Session, memory};
 use crate::profile::Planned;
 use crate::results::{Agreement, Skipped};
 
@@ -52,8 +53,8 @@ pub(super) async fn run(
             visit.skipped.push(skipped(part.name(), reason));
             continue;
         }
-        if !part.experiment.is_portable() && !session.cluster.access().is_plain() {
-            visit.skipped.push(skipped(part.name(), NEEDS_PLAIN_ACCESS));
+        if part.experiment.needs_v1() && session.api().protocol != Protocol::V1 {
+            visit.skipped.push(skipped(part.name(), NEEDS_V1));
             continue;
         }
         session.progress.status(&format!("{} at {}, round {}", part.name(), session.cluster.target, session.round + 1));

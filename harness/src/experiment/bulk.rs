@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -16,6 +17,9 @@ use crate::cluster::Node;
 
 /// Connections over all nodes for set-up and clean-up.
 pub(super) const CONNECTIONS: usize = 24;
+
+/// Open files that the harness needs besides the connections of an experiment.
+const OTHER_FILES: u64 = 200;
 
 /// Attempts per call.
 const ATTEMPTS: u32 = 3;
@@ -82,8 +86,8 @@ pub async fn place(session: &Session<'_>, instances: &[Instance]) -> Result<()> 
     Ok(())
 }
 
-/// Removes all instances of an experiment with the call `remove`, even if it failed. If some remain, every row gets a
-/// note.
+/// Removes all instances of an experiment with the HTTP v1 call `remove`, even if it failed. If some remain, every row
+/// gets a note.
 ///
 /// # Errors
 /// The error of the experiment, or when no connection can be opened.
@@ -93,7 +97,7 @@ pub async fn clean_up(
     instances: &[Instance],
     rows: Result<Vec<Observation>>,
 ) -> Result<Vec<Observation>> {
-    remove_all(session, |api: &Api, it: &Instance| remove(&api.context, it), instances, rows).await
+    remove_all(session, |api: &Api, it: &Instance| api.scoped(remove(&api.context, it)?), instances, rows).await
 }
 
 /// Like [`clean_up`], for any data and protocol.
@@ -110,6 +114,20 @@ pub(super) async fn remove_all<T>(
         rows.iter_mut().for_each(|it| it.notes.push(note.clone()));
     }
     Ok(rows)
+}
+
+/// Raises the limit of open files of this process as far as it may.
+///
+/// # Errors
+/// A sentence, when the limit does not allow `count` connections.
+pub(super) fn allow_connections(count: usize) -> Result<(), String> {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    // If this fails, the present limit counts.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    match getrlimit(Resource::Nofile).current.filter(|it| count as u64 + OTHER_FILES > *it) {
+        Some(limit) => Err(format!("{count} connections do not fit into the limit of {limit} open files (ulimit -n)")),
+        None => Ok(()),
+    }
 }
 
 /// Opens `count` connections, distributed round-robin over the nodes.

@@ -66,10 +66,6 @@ impl Experiment for Burst {
         &ABOUT
     }
 
-    fn is_portable(&self) -> bool {
-        true
-    }
-
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(run(session, *self))
     }

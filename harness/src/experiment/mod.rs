@@ -45,7 +45,7 @@ use rand::rngs::StdRng;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::agreement::read::Source;
+use crate::agreement::read::{Reader, Source};
 use crate::client::{Api, Instance, NacosClient};
 use crate::cluster::{Cluster, Node, Progress};
 use crate::results::Agreement;
@@ -58,9 +58,8 @@ use fixture::Fixture;
 /// sample, and a round without a sample says nothing about its target.
 const SAMPLES_MIN: usize = 3;
 
-/// The reason why an experiment that is not [portable](Experiment::is_portable) is left out.
-pub const NEEDS_PLAIN_ACCESS: &str =
-    "it speaks only plain HTTP v1 in the default namespace, without credentials and without a rate limit";
+/// Why an experiment that [needs HTTP v1](Experiment::needs_v1) takes no other protocol.
+pub const NEEDS_V1: &str = "it measures requests of HTTP v1, and takes no other --protocol";
 
 /// An experiment that runs once in each round. The value holds its size.
 pub trait Experiment: fmt::Debug + Send + Sync {
@@ -83,9 +82,8 @@ pub trait Experiment: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Whether the experiment sends only requests of [`Session::api`], so that it works with every protocol, namespace,
-    /// login and TLS. The others need [plain access](crate::client::Access::is_plain).
-    fn is_portable(&self) -> bool {
+    /// Whether the experiment is about requests that only HTTP v1 has. The others work with every protocol.
+    fn needs_v1(&self) -> bool {
         false
     }
 
@@ -171,6 +169,11 @@ impl Session<'_> {
         let source =
             |it: &Arc<NacosClient>| Source { address: it.address().to_owned(), context: it.context().to_owned() };
         self.clients.iter().map(source).collect()
+    }
+
+    /// A reader of every node's content, with the cluster's credentials.
+    pub fn readers(&self) -> Vec<Reader> {
+        self.clients.iter().cloned().map(Reader).collect()
     }
 
     /// Creates instance number `index` of the experiment in `service`.

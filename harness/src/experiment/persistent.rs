@@ -4,7 +4,7 @@
 //! concurrent changes of a service may undo each other (`compat/spec/jraft.md` §7). A comparison needs writes that take
 //! effect. The instances are registered beforehand. Every call then changes the weight of an instance, which is one
 //! entry of the log. Every answer is checked. Afterwards every node must hold all instances, each with one of the
-//! weights, and all nodes must hold the same data.
+//! weights, and all nodes must hold the same data. Nacos 3 lacks the catalogue for this, and must only list all instances.
 
 use std::fs;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::about::About;
 use super::load::{self, LoadPlan};
-use super::{Done, Experiment, Observation, Session, bulk, keep_first};
+use super::{Done, Experiment, Observation, Session, bulk, census, keep_first};
 use crate::agreement::content::{NodeContent, ServiceKey};
 use crate::agreement::differ::between;
 use crate::agreement::read::ReadError;
@@ -41,6 +41,10 @@ pub struct LoadPersistent(pub LoadPlan);
 impl Experiment for LoadPersistent {
     fn about(&self) -> &'static About {
         &ABOUT
+    }
+
+    fn needs_v1(&self) -> bool {
+        true
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
@@ -125,39 +129,52 @@ fn syncs(properties: &str) -> bool {
 
 fn calls(session: &Session<'_>, pool: &[Instance], weights: &[u32]) -> Result<Vec<Call>> {
     let all = weights.iter().flat_map(|weight| pool.iter().map(move |it| (it, *weight)));
-    Ok(all.map(|(it, weight)| Call::persist(session.context(), it, weight)).collect::<Result<_, _>>()?)
+    Ok(all
+        .map(|(it, weight)| session.api().scoped(Call::persist(session.context(), it, weight)?))
+        .collect::<Result<_, _>>()?)
 }
 
 /// Waits until all nodes hold the whole pool, and the same data. Returns the problems that remain after the limit.
 async fn problems(session: &Session<'_>, part: &str, pool: &[Instance]) -> Vec<String> {
-    let sources = session.sources();
+    let (readers, namespace) = (session.readers(), session.api().naming_namespace());
     let begun = Instant::now();
     loop {
-        let read = sources.iter().map(|it| async move {
-            let registry = it.registry("public", part).await?;
-            Ok::<_, ReadError>(NodeContent { address: it.address.clone(), registry, ..NodeContent::default() })
+        let read = readers.iter().map(|it| async move {
+            let registry = it.registry(namespace, part).await?;
+            Ok::<_, ReadError>(NodeContent { address: it.address().to_owned(), registry, ..NodeContent::default() })
         });
         let wrong = match try_join_all(read).await {
             // Each node checks its own instances, and reports their health at its own pace.
             Ok(nodes) => {
                 let differing = between(&nodes, false).into_iter().filter(|it| it.property != "healthy");
-                let missing = nodes.first().and_then(|it| missing(it, pool));
+                let missing = nodes.first().and_then(|it| missing(it, namespace, pool));
                 missing.into_iter().chain(differing.map(|it| it.to_string())).collect()
             }
+            Err(ReadError::Absent { .. }) => return unlisted(session, pool).await,
             Err(error) => vec![error.to_string()],
         };
-        if wrong.is_empty() || begun.elapsed() > ALIKE_LIMIT {
+        if wrong.is_empty() || session.stop.is_cancelled() || begun.elapsed() > ALIKE_LIMIT {
             return wrong;
         }
         sleep(LOOK).await;
     }
 }
 
+/// Says which nodes do not list the whole pool to clients.
+async fn unlisted(session: &Session<'_>, pool: &[Instance]) -> Vec<String> {
+    let (population, mut wrong) = (census::by_service(pool), Vec::new());
+    for client in session.clients {
+        let late = census::wait_complete(session, client, &population).await.len();
+        wrong.extend((late > 0).then(|| format!("{} does not list {late} acknowledged instances", client.address())));
+    }
+    wrong
+}
+
 /// Says how many instances of the pool a node does not hold with a weight that was written, if any.
-fn missing(node: &NodeContent, pool: &[Instance]) -> Option<String> {
+fn missing(node: &NodeContent, namespace: &str, pool: &[Instance]) -> Option<String> {
     let is_known = |weight: f64| WEIGHTS.iter().any(|it| f64::from(*it) == weight);
     let holds = |it: &&Instance| {
-        let key = ServiceKey { namespace: "public".to_owned(), name: format!("DEFAULT_GROUP@@{}", it.service) };
+        let key = ServiceKey { namespace: namespace.to_owned(), name: format!("DEFAULT_GROUP@@{}", it.service) };
         node.registry.get(&key).is_some_and(|it| it.instances.values().any(|it| is_known(it.weight)))
     };
     let missing = pool.len() - pool.iter().filter(holds).count();

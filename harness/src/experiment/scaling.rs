@@ -22,7 +22,7 @@ use super::about::{About, Shape};
 use super::load::{self, LoadPlan, PROCESSOR_TIME_OF, SERVERS, open_loop};
 use super::{Done, Experiment, Observation, Session, bulk, census};
 use crate::client::call::Expect;
-use crate::client::{Call, Instance};
+use crate::client::{Api, Call, Instance, Protocol};
 use crate::stats::Round;
 
 /// Number of curves, each of which needs a round.
@@ -132,7 +132,7 @@ async fn run(session: &Session<'_>, plan: Scaling) -> Result<Done> {
     if !session.outlives_the_run {
         return Ok(Done { left_behind: None, ..rows?.into() });
     }
-    Ok(bulk::clean_up(session, Call::deregister, &placed, rows).await?.into())
+    Ok(bulk::remove_all(session, Api::deregister, &placed, rows).await?.into())
 }
 
 async fn measure(session: &Session<'_>, plan: Scaling, placed: &mut Vec<Instance>) -> Result<Vec<Observation>> {
@@ -144,10 +144,15 @@ async fn measure(session: &Session<'_>, plan: Scaling, placed: &mut Vec<Instance
         let needed =
             Duration::from_secs_f64((missing as f64 / pace).min(1e6)) + plan.load.open_loop + plan.load.saturation;
         let left = session.deadline.saturating_duration_since(Instant::now());
-        if session.stop.is_cancelled() || needed > left {
-            let Size { services, per_service } = size;
-            let note =
-                format!("ended before {services} services of {per_service} instances: no time was left for them");
+        let Size { services, per_service } = size;
+        let obstacle = match session.api().protocol {
+            _ if session.stop.is_cancelled() || needed > left => Some("no time was left for them".to_owned()),
+            // A connection holds one instance of a service, and services spread unevenly over the nodes.
+            Protocol::Grpc => bulk::allow_connections(per_service + per_service / 2).err(),
+            _ => None,
+        };
+        if let Some(obstacle) = obstacle {
+            let note = format!("ended before {services} services of {per_service} instances: {obstacle}");
             session.progress.line(&format!("{}: {note}", session.cluster.target));
             rows.iter_mut().for_each(|it| it.notes.push(note.clone()));
             break;
@@ -179,15 +184,14 @@ async fn place(session: &Session<'_>, size: Size, placed: &mut Vec<Instance>) ->
 
 /// Measures all kinds of calls at one size.
 async fn point(session: &Session<'_>, plan: LoadPlan, size: Size, placed: &[Instance]) -> Result<Vec<Observation>> {
-    let context = session.context();
+    let api = session.api();
     let pool: Vec<&Instance> = placed.iter().step_by(placed.len().div_ceil(POOL).max(1)).collect();
     // Every registration changes the weight, so that it must be replicated.
-    let registrations =
-        [2, 1].into_iter().flat_map(|weight| pool.iter().map(move |it| Call::register(context, it, weight)));
+    let registrations = [2, 1].into_iter().flat_map(|weight| pool.iter().map(move |it| api.register(it, weight)));
     let kinds = [
         (REGISTER.name, registrations.collect::<Result<Vec<_>, _>>()?),
-        (BEAT.name, pool.iter().map(|it| Call::beat_light(context, it)).collect::<Result<_, _>>()?),
-        (LIST.name, pool.iter().map(|it| Call::list(context, &it.service, Expect::Hosts)).collect::<Result<_, _>>()?),
+        (BEAT.name, pool.iter().map(|it| api.heartbeat(it)).collect::<Result<_, _>>()?),
+        (LIST.name, pool.iter().map(|it| api.list(&it.service, Expect::Hosts)).collect::<Result<_, _>>()?),
     ];
     let mut rows = Vec::new();
     let [(_, registrations), ..] = &kinds;

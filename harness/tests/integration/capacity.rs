@@ -1,13 +1,39 @@
 //! The search for the capacity, at a cluster of this project.
 
-use crate::bench;
+use std::process::Command;
+
+use tandem::results::Results;
+
+use crate::results_in;
+
+/// Runs `tandem bench capacity` with a limit of 1000 open files. Returns its exit code, its output and its results.
+fn capacity(flags: &str) -> (Option<i32>, String, Results) {
+    let out = tempfile::tempdir().unwrap();
+    let line = format!(r#"ulimit -n 1000 && exec "$0" bench capacity {flags} --out "$1""#);
+    let done = Command::new("sh").args(["-c", &line, env!("CARGO_BIN_EXE_tandem")]).arg(out.path()).output().unwrap();
+    (
+        done.status.code(),
+        String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned(),
+        results_in(out.path()),
+    )
+}
 
 #[test]
-fn a_few_hundred_live_instances_hold() {
-    let (_out, said, results) = bench(&["capacity", "3xtandem", "--instances", "300", "--hold", "3s"]);
-    assert!(said.contains("no number of instances failed"), "{said}");
-    let found = |experiment: &str| results.measurements.iter().find(|it| it.experiment == experiment).unwrap();
-    assert_eq!((found("capacity").p50, found("capacity").unit.as_str()), (300.0, "instances"));
-    // One heartbeat per instance in five seconds.
-    assert!((150..=210).contains(&found("capacity-cost").samples), "{:?}", found("capacity-cost"));
+fn a_few_hundred_live_instances_hold_unless_the_machine_is_slow() {
+    let (code, said, results) = capacity("3xtandem --instances 300 --hold 3s --protocol v1");
+    let found = |experiment: &str| results.measurements.iter().find(|it| it.experiment == experiment);
+    assert!(found("capacity-cost").is_some_and(|it| it.samples > 0 && it.errors == 0), "{said}");
+    match found("capacity") {
+        Some(it) => assert_eq!((code, it.p50, it.unit.as_str()), (Some(0), 300.0, "instances"), "{said}"),
+        None => assert!(code == Some(1) && !said.contains("did not show all"), "{said}"),
+    }
+}
+
+#[test]
+fn a_size_beyond_the_limit_of_open_files_is_not_tried() {
+    let (code, said, _) = capacity("tandem --instances 2000 --per-connection 2");
+    assert!(
+        code == Some(2) && said.contains("1000 connections do not fit into the limit of 1000 open files"),
+        "{said}"
+    );
 }

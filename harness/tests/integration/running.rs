@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tandem::client::grpc::address_of;
-use tandem::cluster::{Cluster, launch};
+use tandem::cluster::{Cluster, Node, launch};
 use tandem::results::Outcome;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -79,7 +79,9 @@ async fn guarded() -> Cluster {
         ("permissions", [("role", "r"), ("resource", "mine:*:*"), ("action", "rw")]),
     ] {
         let call = tandem::client::Call::get("/nacos", &format!("/v1/auth/{path}"), &[]).unwrap().with_form(&form);
-        client.send(&tandem::client::Call { method: http::Method::POST, ..call }).await.unwrap();
+        // Hashing a password takes seconds on a busy machine.
+        let call = tandem::client::Call { method: http::Method::POST, ..call };
+        client.send_within(&call, Duration::from_secs(60)).await.unwrap();
     }
     cluster
 }
@@ -147,6 +149,28 @@ async fn benchmarks_log_in_over_tls_with_each_protocol_and_show_no_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn live_instances_log_in_over_tls_with_each_protocol() {
+    let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/cases/grpc/tls");
+    let measure = async |protocol: &str| {
+        let (cluster, user, certificate) = (guarded().await, User::new(), tls.join("certificate.pem"));
+        let ((address, _proxy), certificate) =
+            (tls_proxy(&cluster.nodes[0].address, &tls).await, certificate.display());
+        let at = format!("https://me:{PASSWORD}@{address} --cacert {certificate} --namespace mine --out out");
+        let (code, said) =
+            user.run(&format!("bench capacity --instances 40 --hold 2s --protocol {protocol} {at}")).await;
+        // Whether the size holds depends on the speed of the machine.
+        assert!(matches!(code, Some(0 | 1)), "{said}");
+        let results = results_in(&user.0.path().join("out"));
+        let is_timed = results.measurements.iter().any(|it| it.experiment == "capacity-cost" && it.samples > 0);
+        assert!(is_timed && !said.contains("did not show all"), "{said}");
+        let all = said + &all_text(&user.0.path().join("out"));
+        assert_eq!(all.lines().find(|it| it.contains("s3cret") || it.contains(TOKEN)), None);
+        cluster.shutdown().await.unwrap();
+    };
+    tokio::join!(measure("grpc"), measure("v1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_first_403_ends_the_run_and_names_its_cause() {
     let (cluster, user) = (guarded().await, User::new());
     let address = &cluster.nodes[0].address;
@@ -156,7 +180,13 @@ async fn the_first_403_ends_the_run_and_names_its_cause() {
         (format!("config http://me:{PASSWORD}@{address}"), r#"lacks a permission in the namespace "tandem-harness""#),
         (format!("push http://me:wrong@{address}"), r#"refuses the login of the user "me""#),
         (format!("push http://{address} --user me"), "needs a password in the variable NACOS_PASSWORD"),
-        (format!("capacity http://me:{PASSWORD}@{address}"), "it speaks only plain HTTP v1"),
+        (format!("capacity http://me:{PASSWORD}@{address}"), r#"InstanceRequest: the user "me" lacks a permission"#),
+        (format!("capacity http://{address} --protocol v1"), "/v1/ns/instance: it requires authentication"),
+        (format!("expiry http://{address}"), "it requires authentication"),
+        (format!("persistent http://{address}"), "it requires authentication"),
+        (format!("agreement http://{address} --protocol grpc"), "takes no other --protocol"),
+        (format!("expiry http://{address} --protocol v2"), "takes no other --protocol"),
+        (format!("persistent http://{address} --protocol v3"), "takes no other --protocol"),
     ] {
         let (code, said) = user.run(&format!("bench {line}")).await;
         assert!(code == Some(2) && said.contains(cause) && !said.contains("s3cret"), "{line}: {said}");
@@ -189,7 +219,11 @@ async fn the_text_of_a_server_reaches_the_terminal_without_control_characters() 
 
 /// A server with data and changed switches. Some of its names are also those of cases.
 async fn used() -> Cluster {
-    let cluster = launch(&"tandem".parse().unwrap(), &crate::options()).await.unwrap();
+    used_cluster("tandem").await
+}
+
+async fn used_cluster(target: &str) -> Cluster {
+    let cluster = launch(&target.parse().unwrap(), &crate::options()).await.unwrap();
     for line in [
         "PUT /v1/ns/operator/switches?entry=check&value=false",
         "PUT /v1/ns/operator/switches?entry=clientBeatInterval&value=7000",
@@ -209,7 +243,10 @@ async fn state(cluster: &Cluster) -> Vec<String> {
     let mut lines = vec!["GET /v1/ns/operator/switches".to_owned(), "GET /v1/console/namespaces".to_owned()];
     for namespace in ["", "theirs", "tandem-harness"] {
         let page = "pageNo=1&pageSize=1000";
-        lines.push(format!("GET /v1/ns/catalog/services?withInstances=true&namespaceId={namespace}&{page}"));
+        // Pages with instances are counted from 0.
+        lines.push(format!(
+            "GET /v1/ns/catalog/services?withInstances=true&namespaceId={namespace}&pageNo=0&pageSize=1000"
+        ));
         lines.push(format!("GET /v1/cs/configs?search=blur&dataId=&group=&tenant={namespace}&{page}"));
     }
     futures::future::join_all(lines.iter().map(|line| ask(cluster, line))).await
@@ -226,22 +263,70 @@ async fn signalled(cluster: &Cluster, user: &User, line: &str, shown: &str, sign
     ended(child).await
 }
 
+/// Runs a benchmark at a used cluster: to its end with the flags `short`, then with `long` until SIGINT and until SIGKILL.
+/// The signals come when the cluster shows the text `shown`.
+async fn leaves_nothing(target: &str, bench: &str, [short, long]: [&str; 2], shown: &str) {
+    let ends = async |signals: &[Option<Signal>]| {
+        let (cluster, user) = (used_cluster(target).await, User::new());
+        let url = cluster.nodes.iter().map(Node::base_url).collect::<Vec<_>>().join(",");
+        // The counts cover all namespaces, also those that nobody has created.
+        let counts = async || {
+            let metrics = cluster.nodes[0].client().metrics().await.unwrap();
+            (metrics.service_count.unwrap(), metrics.instance_count.unwrap())
+        };
+        let before = (state(&cluster).await, counts().await);
+        for signal in signals {
+            let (code, said) = match signal {
+                None => user.run(&format!("bench {bench} {url} {short} --out out")).await,
+                Some(it) => signalled(&cluster, &user, &format!("bench {bench} {url} {long}"), shown, *it).await,
+            };
+            // A verdict may depend on the speed of the machine. Exit code 2 says that nothing was measured.
+            assert!(signal.is_some() || matches!(code, Some(0 | 1)), "{bench}: {said}");
+            assert!(!said.contains("clean-up of"), "{bench}: {said}");
+            if *signal == Some(Signal::KILL) {
+                assert_ne!(state(&cluster).await, before.0, "{bench}");
+                let (code, said) = user.run(&format!("clean {url}")).await;
+                assert_eq!(code, Some(0), "{bench}: {said}");
+            }
+            assert_eq!((state(&cluster).await, counts().await), before, "{bench}, {signal:?}: {said}");
+        }
+        cluster.shutdown().await.unwrap();
+    };
+    // A whole run mostly waits.
+    tokio::join!(ends(&[None]), ends(&[Some(Signal::INT), Some(Signal::KILL)]));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_used_server_is_the_same_after_benchmarks_however_they_end() {
-    let (cluster, user) = (used().await, User::new());
-    let (before, url) = (state(&cluster).await, cluster.nodes[0].base_url());
-    for bench in ["push --samples 2", "burst --instances 50 --services 5", "config --samples 1"] {
-        let (code, said) = user.run(&format!("bench {bench} --rounds 1 {url}")).await;
-        assert_eq!((code, &state(&cluster).await), (Some(0), &before), "{bench}: {said}");
-    }
-    let load = format!("bench load --kind query --kind read --protocol v1 --max-rate 1000 --duration 2s {url}");
-    for signal in [Signal::INT, Signal::KILL] {
-        let (_, said) = signalled(&cluster, &user, &load, "-load-read-", signal).await;
-        assert_eq!(state(&cluster).await == before, signal == Signal::INT, "{said}");
-    }
-    let (code, said) = user.run(&format!("clean {url}")).await;
-    assert_eq!((code, state(&cluster).await), (Some(0), before), "{said}");
-    cluster.shutdown().await.unwrap();
+    let samples = ["--samples 2 --rounds 1", "--samples 10000 --rounds 1"];
+    let short_ones = async {
+        let load = "--kind query --kind read --protocol v1 --max-rate 1000 --rounds 1 --duration";
+        leaves_nothing("tandem", "load", [&format!("{load} 1s"), &format!("{load} 60s")], "-fixture-").await;
+        leaves_nothing("tandem", "push", samples, "-push-latency-").await;
+        leaves_nothing("tandem", "config", samples, "-config-").await;
+        let bursts = ["--instances 50 --services 5 --rounds 1", "--instances 50 --services 5 --rounds 1000"];
+        leaves_nothing("tandem", "burst", bursts, "-burst-").await;
+        let writes = ["--max-rate 2000 --rounds 1 --reads 1 --duration 1s --transfers 1", "--max-rate 2000 --reads 0"];
+        leaves_nothing("tandem", "persistent", writes, "-cp-").await;
+    };
+    let of_clusters = async {
+        leaves_nothing("2xtandem", "latency", samples, "-sync-latency-").await;
+        leaves_nothing("2xtandem", "agreement", ["--ops 60 --no-pairs --watch 1s", "--no-pairs"], "-agree-").await;
+    };
+    let of_sizes = async {
+        leaves_nothing("tandem", "capacity", ["--instances 30 --hold 1s", "--protocol v1 --from 30"], "-capacity-")
+            .await;
+        let curves = "--instances 1 --services 1 --protocol grpc --max-rate 2000 --duration";
+        leaves_nothing("tandem", "scaling", [&format!("{curves} 1s"), &format!("{curves} 60s")], "-scaling-").await;
+    };
+    // `c4` is the cluster of the first persistent instance that is observed.
+    let expiry = leaves_nothing(
+        "tandem",
+        "expiry",
+        ["--instances 1 --revived 0 --checked 0", "--instances 2 --revived 0 --checked 2"],
+        r#""c4""#,
+    );
+    tokio::join!(short_ones, of_clusters, of_sizes, expiry);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,23 +7,32 @@
 //! advance and share a few connections, each of which can have several requests in flight. So measured times are up to a
 //! millisecond too long.
 //!
+//! Over gRPC an instance lives as long as its connection, and sends nothing. Each connection sends a health check every
+//! 5 s instead. Servers may delay health checks (`compat/DIFFERENCES.md` G9), so the latency is that of the reads.
+//!
 //! - `pipe`: a connection with several requests in flight; `answer`: reads its answers
+//! - `relay`: takes the place of the pipes for gRPC, TLS, a login or a rate limit
 //! - [`tally`]: the counted results
 
 mod answer;
 mod pipe;
+mod relay;
 pub mod tally;
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashSet;
 use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use memchr::memmem;
 
-use crate::{Call, Instance};
+use crate::call::Expect;
+use crate::{Access, Api, Call, ClientError, Instance, Protocol};
 use pipe::{End, Kind, Pipe, Request};
+use relay::Relay;
 pub use tally::Tally;
 
 /// Interval between two heartbeats of an instance.
@@ -47,7 +56,7 @@ const STALL_LIMIT: Duration = Duration::from_secs(20);
 pub enum Look {
     /// `instance/statuses`, which a node answers from its own data.
     Statuses,
-    /// `instance/list`, for servers without the other one.
+    /// The list of the protocol, where the other request is not served.
     List,
 }
 
@@ -60,14 +69,16 @@ impl Look {
         }
     }
 
-    fn call(self, context: &str, service: &str) -> Result<Call> {
-        Ok(match self {
-            Self::Statuses => Call::statuses(context, service)?,
-            Self::List => {
-                let query = [("serviceName", service), ("healthyOnly", "false")];
-                Call::get(context, "/v1/ns/instance/list", &query)?
-            }
-        })
+    /// The request for a service.
+    ///
+    /// # Errors
+    /// When it is not valid HTTP.
+    pub fn call(self, api: &Api, service: &str) -> Result<Call, ClientError> {
+        match (self, api.protocol) {
+            (Self::Statuses, _) => api.statuses(service),
+            (Self::List, Protocol::V1) => api.list(service, Expect::Any)?.with(&[("healthyOnly", "false")]),
+            (Self::List, _) => api.list(service, Expect::Any),
+        }
     }
 }
 
@@ -102,8 +113,14 @@ enum State {
 /// Instances that send heartbeats while one of the methods runs.
 pub struct Fleet {
     plan: Plan,
-    /// The connections. Neighbours belong to different nodes.
+    access: Arc<Access>,
+    /// Instances that a gRPC connection holds; `None` over HTTP.
+    per_connection: Option<usize>,
+    /// Conditions for the success of a registration or deregistration, and of a heartbeat.
+    expects: [Expect; 2],
+    /// The connections, unless there is a relay. Neighbours belong to different nodes.
     pipes: Vec<Pipe>,
+    relay: Option<Relay>,
     /// End of each request, by node: headers that are the same for all requests.
     ends: Vec<Vec<u8>>,
     /// First lines of all heartbeats.
@@ -119,6 +136,8 @@ pub struct Fleet {
     changing: usize,
     /// Time of the last successful registration or deregistration.
     changed: Duration,
+    /// Why the last registration or deregistration failed, if it did.
+    refusal: Option<String>,
     /// Number of the next read. All services at all nodes take turns.
     next_read: usize,
     random: u64,
@@ -184,6 +203,16 @@ impl Fleet {
     /// # Errors
     /// When an address cannot be resolved.
     pub fn new(plan: Plan) -> Result<Self> {
+        let access = Access::new(Api { context: plan.context.clone(), ..Api::default() });
+        Self::through(plan, Arc::new(access), 1)
+    }
+
+    /// Like [`Self::new`], with the protocol, context path, namespace and credentials of a cluster. A gRPC connection holds
+    /// one instance each of `per_connection` services.
+    ///
+    /// # Errors
+    /// Also when the access needs a Tokio runtime and the caller is in none.
+    pub fn through(plan: Plan, access: Arc<Access>, per_connection: usize) -> Result<Self> {
         let resolve = |node: &String| -> Result<SocketAddr> {
             node.to_socket_addrs()?.next().with_context(|| format!("{node} has no address"))
         };
@@ -192,8 +221,18 @@ impl Fleet {
         let end = |node: &String| {
             format!("Host: {node}\r\nUser-Agent: Nacos-Java-Client:v1.4.1\r\nContent-Length: 0\r\n\r\n").into_bytes()
         };
+        let relay = match access.allows_raw_http() {
+            true => None,
+            false => Some(Relay::new(&plan, &access, tokio::runtime::Handle::try_current()?)),
+        };
+        let pipes = if relay.is_some() { 0 } else { addresses.len() * plan.connections };
+        let (api, first) = (access.api(), (plan.instance)(0));
         Ok(Self {
-            pipes: addresses.iter().cycle().take(addresses.len() * plan.connections).map(|it| Pipe::new(*it)).collect(),
+            per_connection: (api.protocol == Protocol::Grpc).then_some(per_connection.max(1)),
+            expects: [api.register(&first, 1)?.expect, api.heartbeat(&first)?.expect],
+            access,
+            pipes: addresses.iter().cycle().take(pipes).map(|it| Pipe::new(*it)).collect(),
+            relay,
             ends: plan.nodes.iter().map(end).collect(),
             plan,
             beats: Lines::default(),
@@ -204,6 +243,7 @@ impl Fleet {
             changes: Vec::new(),
             changing: 0,
             changed: Duration::ZERO,
+            refusal: None,
             next_read: 0,
             random: 1,
             window: None,
@@ -215,18 +255,44 @@ impl Fleet {
         self.states.len()
     }
 
+    /// Number of gRPC connections that hold so many instances; `None` over HTTP.
+    pub fn holders(&self, size: usize) -> Option<usize> {
+        let (per_service, block) = (self.plan.per_service, self.plan.per_service * self.per_connection?);
+        Some(size / block * per_service + (size % block).min(per_service))
+    }
+
+    /// The gRPC connection of an instance, and whether the instance is its first one; `None` over HTTP.
+    fn holder(&self, index: u32) -> Option<(usize, bool)> {
+        let (per_service, per_connection) = (self.plan.per_service, self.per_connection?);
+        let (service, position) = (index as usize / per_service, index as usize % per_service);
+        Some((service / per_connection * per_service + position, service % per_connection == 0))
+    }
+
+    /// How the instances of this size are connected, in words.
+    pub fn connections(&self, size: usize) -> String {
+        let each = self.plan.connections;
+        match (self.holders(size), &self.relay) {
+            (Some(holders), _) => format!("{holders} gRPC connections held the {size} instances"),
+            (None, Some(_)) => format!("each node had up to {each} connections with one request in flight"),
+            (None, None) => format!("each node had up to {each} connections with several requests in flight"),
+        }
+    }
+
     /// Registers or deregisters instances until there are `size`. The others go on sending heartbeats.
     ///
     /// # Errors
-    /// When no call succeeds for 20 s, or `is_over` ends the work.
+    /// When no call succeeds for 20 s, a node forbids one, or `is_over` ends the work.
     pub fn resize(&mut self, size: usize, is_over: &dyn Fn() -> bool) -> Result<()> {
         self.catch_up();
         let before = self.size();
         // An earlier call may have failed halfway.
+        let is_new = |it: &u32| self.states.get(*it as usize) == Some(&State::New);
+        let absent: HashSet<u32> = self.changes.iter().map(|it| it.1).filter(is_new).collect();
         self.changes.retain(|(kind, index)| (*kind == Kind::Register) == ((*index as usize) < size));
         for index in before..size {
-            let call = Call::beat_light(&self.plan.context, &(self.plan.instance)(index))?;
-            self.beats.push(&first_line(&call));
+            if self.relay.is_none() {
+                self.beats.push(&first_line(&self.call(Kind::Beat, index as u32)?));
+            }
             self.states.push(State::New);
         }
         self.beats.truncate(size);
@@ -234,12 +300,24 @@ impl Fleet {
         self.wheel.iter_mut().for_each(|it| it.retain(|index| (*index as usize) < size));
         // The last one is sent first.
         self.changes.extend((before..size).rev().map(|it| (Kind::Register, it as u32)));
-        self.changes.extend((size..before).rev().map(|it| (Kind::Deregister, it as u32)));
+        let surplus = (size as u32..before as u32).rev().filter(|it| !absent.contains(it));
+        self.changes.extend(surplus.map(|it| (Kind::Deregister, it)));
         self.changed = self.began.elapsed();
+        let done = self.change(is_over);
+        if let Some((holders, relay)) = self.holders(size).zip(self.relay.as_ref()) {
+            relay.keep_holders(holders);
+        }
+        done
+    }
+
+    /// Sends all registrations and deregistrations that are due.
+    fn change(&mut self, is_over: &dyn Fn() -> bool) -> Result<()> {
         while self.changing + self.changes.len() > 0 {
             self.turn();
             let stalled = self.began.elapsed().saturating_sub(self.changed);
-            ensure!(stalled < STALL_LIMIT, "no registration succeeded for {} s", STALL_LIMIT.as_secs());
+            let (limit, why) = (STALL_LIMIT.as_secs(), self.refusal.as_deref().unwrap_or("no answer"));
+            ensure!(stalled < STALL_LIMIT, "no registration succeeded for {limit} s: {why}");
+            ensure!(self.access.denial().is_none(), "a node forbade a request");
             ensure!(!is_over(), "the time was used up");
         }
         Ok(())
@@ -335,50 +413,66 @@ impl Fleet {
         self.send_to((self.random % self.ends.len() as u64) as usize, kind, index, due);
     }
 
-    /// Sends a request over the connection to a node with the fewest requests in flight.
+    /// Sends a request to a node, over its pipe with the fewest requests in flight. A gRPC request about an instance goes
+    /// over the connection of the instance, to whichever node.
     fn send_to(&mut self, node: usize, kind: Kind, index: u32, due: Duration) {
+        let request = Request { kind, index, node, due, sent: self.began.elapsed() };
+        if let Some(window) = self.window.as_mut().filter(|it| it.has(&request)) {
+            window.open += 1;
+        }
+        let is_rendered = kind == Kind::Beat && self.relay.is_none();
+        let call = (!is_rendered).then(|| self.call(kind, index));
+        let holder = self.holder(index).filter(|_| kind != Kind::Look);
         let rendered;
-        let line = match kind {
-            Kind::Beat => self.beats.get(index as usize),
-            _ => {
-                rendered = self.render(kind, index as usize);
+        let line = match (call, &self.relay, holder) {
+            (Some(call), Some(relay), Some((holder, _))) => return relay.send_over(holder, request, call),
+            (Some(call), Some(relay), None) => return relay.send_to(node, request, call),
+            (Some(call), None, _) => {
+                // The heartbeats of the same instances could be rendered.
+                rendered = call.map(|it| first_line(&it)).unwrap_or_default();
                 &rendered
             }
+            (None, ..) => self.beats.get(index as usize),
         };
-        let sent = self.began.elapsed();
-        let request = Request { kind, index, due, sent };
         let end = self.ends.get(node).map(Vec::as_slice).unwrap_or_default();
         let pipe = self.pipes.iter_mut().skip(node).step_by(self.ends.len()).min_by_key(|it| it.load());
         if let Some(pipe) = pipe {
             pipe.queue(request, [line, end]);
         }
-        if let Some(window) = self.window.as_mut().filter(|it| it.has(&request)) {
-            window.open += 1;
-        }
     }
 
-    /// The first line of a request that is rare.
-    fn render(&self, kind: Kind, index: usize) -> Vec<u8> {
-        let (context, instance) = (&self.plan.context, &self.plan.instance);
-        let call = match kind {
-            Kind::Register => Call::register(context, &instance(index), 1).map_err(anyhow::Error::from),
-            Kind::Deregister => Call::deregister(context, &instance(index)).map_err(anyhow::Error::from),
-            Kind::Beat => Call::beat_light(context, &instance(index)).map_err(anyhow::Error::from),
-            Kind::Look => self.plan.look.call(context, &instance(index * self.plan.per_service).service),
-        };
-        // The heartbeats of the same instances could be rendered.
-        call.map(|it| first_line(&it)).unwrap_or_default()
+    fn call(&self, kind: Kind, index: u32) -> Result<Call, ClientError> {
+        let (api, instance, index) = (self.access.api(), &self.plan.instance, index as usize);
+        match kind {
+            Kind::Register => api.register(&instance(index), 1),
+            Kind::Deregister => api.deregister(&instance(index)),
+            Kind::Beat => api.heartbeat(&instance(index)),
+            Kind::Look => self.plan.look.call(api, &instance(index * self.plan.per_service).service),
+        }
     }
 
     /// Sends and receives on all connections, and handles the answers.
     fn exchange(&mut self) {
         let mut ended = Vec::new();
-        let marks = self.plan.look.marks();
+        let (marks, expects) = (self.plan.look.marks(), self.expects);
+        let mut add = |request: Request, now, end: End<'_>| {
+            let is_forbidden = matches!(end, End::Answered(403, _));
+            ended.push((request, now, is_forbidden, Outcome::of(request.kind, &end, marks, expects)));
+        };
         for pipe in &mut self.pipes {
             let now = self.began.elapsed();
-            pipe.exchange(now, |request, end| ended.push((request, now, Outcome::of(request.kind, &end, marks))));
+            pipe.exchange(now, |request, end| add(request, now, end));
         }
-        for (request, now, outcome) in ended {
+        if let Some(relay) = &self.relay {
+            relay.collect(|request, end| add(request, self.began.elapsed(), end));
+        }
+        for (request, now, is_forbidden, outcome) in ended {
+            if is_forbidden
+                && let (Some(node), Ok(call)) =
+                    (self.plan.nodes.get(request.node), self.call(request.kind, request.index))
+            {
+                self.access.deny(node, &call);
+            }
             self.handle(request, now, outcome);
         }
     }
@@ -391,7 +485,7 @@ impl Fleet {
         let is_gone = index as usize >= size && kind != Kind::Look;
         match &outcome {
             Outcome::Done if is_change => {
-                self.changed = now;
+                (self.changed, self.refusal) = (now, None);
                 if kind == Kind::Register && !is_gone {
                     self.begin_beats(index);
                 }
@@ -399,10 +493,13 @@ impl Fleet {
             Outcome::Unknown => self.renew(index),
             Outcome::Failed(_) | Outcome::Unread if is_change && is_gone == (kind == Kind::Deregister) => {
                 self.changes.push((kind, index));
+                if let Outcome::Failed(reason) = &outcome {
+                    self.refusal = Some(reason.clone());
+                }
             }
             _ => {}
         }
-        let per_service = self.plan.per_service;
+        let (per_service, is_grpc) = (self.plan.per_service, self.per_connection.is_some());
         let Some(window) = self.window.as_mut().filter(|it| it.has(&request)) else {
             if outcome == Outcome::Unread && kind == Kind::Beat && !is_gone {
                 self.send(kind, index, due);
@@ -413,17 +510,21 @@ impl Fleet {
         let tally = &mut window.tally;
         match outcome {
             Outcome::Unread => self.send(kind, index, due),
+            Outcome::Done if is_grpc => {}
             Outcome::Done => tally.latency.add(now.saturating_sub(due)),
             Outcome::Unknown => {
                 tally.latency.add(now.saturating_sub(due));
                 tally.missing += 1;
                 let service = index as usize / per_service;
-                tally.first_wrong.get_or_insert_with(|| format!("a heartbeat in service {service} was answered 20404"));
+                tally.first_wrong.get_or_insert_with(|| format!("a heartbeat in service {service} found no instance"));
             }
             Outcome::Shown { healthy, unhealthy } => {
                 let first = index as usize * per_service;
                 let expected = size.saturating_sub(first).min(per_service) as u64;
                 let missing = expected.saturating_sub(healthy + unhealthy);
+                if is_grpc {
+                    tally.latency.add(now.saturating_sub(due));
+                }
                 tally.reads += 1;
                 tally.unhealthy += unhealthy;
                 tally.missing += missing;
@@ -439,10 +540,12 @@ impl Fleet {
         }
     }
 
-    /// Has a registered instance send heartbeats.
+    /// Has a registered instance send heartbeats. The first instance of a gRPC connection sends its health checks.
     fn begin_beats(&mut self, index: u32) {
+        let beats = self.holder(index).is_none_or(|(_, is_first)| is_first);
         let Some(state) = self.states.get_mut(index as usize) else { return };
         if std::mem::replace(state, State::Live) == State::New
+            && beats
             && let Some(slot) = self.wheel.get_mut(slot_of(index))
         {
             slot.push(index);
@@ -475,7 +578,7 @@ enum Outcome {
 }
 
 impl Outcome {
-    fn of(kind: Kind, end: &End<'_>, [healthy, unhealthy]: [&[u8]; 2]) -> Self {
+    fn of(kind: Kind, end: &End<'_>, [healthy, unhealthy]: [&[u8]; 2], [change, beat]: [Expect; 2]) -> Self {
         let (status, body) = match end {
             End::Answered(status, body) => (*status, *body),
             End::Unread => return Self::Unread,
@@ -484,9 +587,10 @@ impl Outcome {
         let has = |text: &str| memmem::find(body, text.as_bytes()).is_some();
         let count = |mark: &[u8]| memmem::find_iter(body, mark).count() as u64;
         match (status, kind) {
-            (200, Kind::Register | Kind::Deregister) if body == b"ok" => Self::Done,
-            (200, Kind::Beat) if has(r#""code":10200"#) => Self::Done,
-            (200, Kind::Beat) if has(r#""code":20404"#) => Self::Unknown,
+            (200, Kind::Register | Kind::Deregister) if change.holds(status, body) => Self::Done,
+            (200, Kind::Beat) if beat.holds(status, body) => Self::Done,
+            // The second code is that of HTTP v3.
+            (_, Kind::Beat) if has(r#""code":20404"#) || has(r#""code":21003"#) => Self::Unknown,
             // A node that does not know the service shows none of its instances.
             (200 | 404, Kind::Look) => Self::Shown { healthy: count(healthy), unhealthy: count(unhealthy) },
             _ => Self::Failed(format!("{status}: {}", crate::text::excerpt(&String::from_utf8_lossy(body)))),

@@ -32,6 +32,8 @@ pub(super) struct Request {
     pub(super) kind: Kind,
     /// Number of the instance or service.
     pub(super) index: u32,
+    /// Position of the node that was chosen for it.
+    pub(super) node: usize,
     pub(super) due: Duration,
     pub(super) sent: Duration,
 }

@@ -53,7 +53,7 @@ impl Times {
 /// The heartbeats that were due in a span of time, and what the nodes showed meanwhile.
 #[derive(Debug, Clone, Default)]
 pub struct Tally {
-    /// Time from due to answered, of all successful heartbeats.
+    /// Time from due to answered, of all successful heartbeats; over gRPC, of the reads.
     pub latency: Times,
     /// Time from due to sent: the generator's own delay.
     pub lag: Times,

@@ -117,6 +117,21 @@ fn registrations_end_when_the_time_is_over() {
     assert!(fleet.resize(50_000, &|| true).is_err());
 }
 
+#[tokio::test]
+async fn a_grpc_connection_holds_instances_of_different_services() {
+    let access = Access::new(Api { protocol: Protocol::Grpc, ..Api::default() });
+    let fleet = Fleet::through(start().0.plan, Arc::new(access), 3).unwrap();
+    let (mut held, mut firsts) = (BTreeSet::new(), 0);
+    for index in 0..100 {
+        let (holder, is_first) = fleet.holder(index).unwrap();
+        assert!(held.insert((holder, index / 10)), "{index}");
+        assert!(held.iter().filter(|it| it.0 == holder).count() <= 3, "{index}");
+        firsts += usize::from(is_first);
+        assert_eq!((fleet.holders(index as usize + 1), holder < firsts), (Some(firsts), true), "{index}");
+    }
+    assert_eq!(firsts, 40);
+}
+
 #[test]
 fn heartbeats_are_spread_evenly() {
     for count in [10_u32, 1000, 1234] {

@@ -18,8 +18,8 @@ const SET_UP: Duration = Duration::from_secs(300);
 
 /// Check that all nodes hold the same: after random operations, along every pair of nodes, and in their member lists.
 ///
-/// Works on services of its own and removes their instances again. Exits with 1 when the nodes of a target did not
-/// agree.
+/// Works on services of its own and removes them again. Exits with 1 when the nodes of a target did not agree. Speaks
+/// only HTTP v1.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct AgreementArgs {
     /// Random operations; 0 writes nothing and compares what the nodes hold
@@ -47,6 +47,7 @@ pub(in crate::cli) struct AgreementArgs {
 }
 
 pub(super) async fn run(args: AgreementArgs) -> Result<ExitCode> {
+    args.measure.only_v1("agreement")?;
     ensure!(args.ops == 0 || args.ops >= 60, "--ops {} is too few to mean anything; give 0 or at least 60", args.ops);
     let plan = AgreementPlan {
         operations: args.ops as usize,

@@ -7,7 +7,7 @@ use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
-use crate::experiment::capacity::{Capacity, NAME, Sizes};
+use crate::experiment::capacity::{Capacity, Connected, NAME, PER_CONNECTION, Sizes};
 use crate::profile::{Planned, Profile};
 use crate::results::Results;
 
@@ -19,6 +19,9 @@ const HOLD_MAX: Duration = Duration::from_secs(600);
 /// Each instance sends a heartbeat every 5 s, at its own moment. A number holds when 99 % of the heartbeats are answered
 /// within 100 ms, and no node ever shows a live instance as unhealthy or lacks it. With --instances, exits with 1 when
 /// the number does not hold.
+///
+/// Over gRPC, instances live by their connections. Each connection sends a health check every 5 s, and the 100 ms apply
+/// to list queries.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct CapacityArgs {
     /// Try this number of instances only
@@ -33,7 +36,10 @@ pub(in crate::cli) struct CapacityArgs {
     /// Instances per service
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     per_service: u32,
-    /// Connections to each node; each can have several requests in flight
+    /// Instances that each gRPC connection holds, all of different services
+    #[arg(long, default_value_t = PER_CONNECTION as u32, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    per_connection: u32,
+    /// HTTP connections to each node; with TLS, a login or --max-rate each has one request in flight, otherwise several
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1000))]
     connections: u32,
     /// Longest time for the search at a target
@@ -54,6 +60,7 @@ pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
         per_service: args.per_service as usize,
         connections: args.connections as usize,
     };
+    let capacity = Connected(capacity, args.per_connection as usize);
     let (wanted, targets) = (f64::from(args.instances.unwrap_or_default()), args.measure.targets.len());
     let held = move |results: &Results| {
         let found = results.measurements.iter().filter(|it| it.experiment == NAME);

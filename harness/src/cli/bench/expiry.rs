@@ -20,7 +20,7 @@ const LIMIT: Duration = Duration::from_secs(600);
 /// Every change is held to the time in which official nodes make it, or in which real Nacos made it in the same run.
 /// Exits with 1 when an instance at a node that is not real was outside of that, or could not be judged. Takes about
 /// a minute per target, and up to two and a half more for clusters: official nodes do not report health to each other
-/// in their first minute.
+/// in their first minute. Speaks only HTTP v1.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ExpiryArgs {
     /// Instances with default timeouts, and as many with their own
@@ -37,6 +37,7 @@ pub(in crate::cli) struct ExpiryArgs {
 }
 
 pub(super) async fn run(args: ExpiryArgs) -> Result<ExitCode> {
+    args.measure.only_v1("expiry")?;
     let plan = ExpiryPlan {
         instances: args.instances as usize,
         revived: args.revived as usize,

@@ -16,7 +16,8 @@ use crate::scenario::Scenario;
 
 /// Measure persistent writes under load, and how long nodes take to show them.
 ///
-/// With --transfers or --kills, exits with 1 when a target with a Tandem node fails the scenario.
+/// With --transfers or --kills, exits with 1 when a target with a Tandem node fails the scenario. A running cluster
+/// gets no scenario. Speaks only HTTP v1.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct PersistentArgs {
     /// Changes per second of the open loop
@@ -45,6 +46,7 @@ pub(in crate::cli) struct PersistentArgs {
 }
 
 pub(super) async fn run(args: PersistentArgs) -> anyhow::Result<ExitCode> {
+    args.measure.only_v1("persistent")?;
     let plan = load::plan(args.rate, args.connections, args.duration);
     let mut plan = vec![Planned::new(LoadPersistent(plan), args.duration * 3 / 2 + load::SET_UP)];
     if args.reads > 0 {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{anyhow, bail};
 use clap::Args;
 
+use crate::cli::access_args::ProtocolName;
 use crate::cli::measure::{self, MeasureArgs, RunArgs};
 use crate::cli::time::duration;
 use crate::cluster::{Network, TargetSpec};
@@ -21,7 +22,8 @@ const WARM_UP: Duration = Duration::from_secs(20);
 /// Measure how latency, CPU time and memory grow with instances per service, with services, and with nodes.
 ///
 /// Registrations, heartbeats and list queries are measured for each size. Every curve has a start of the cluster to
-/// itself. Name clusters of one kind with different numbers of nodes to see the growth over nodes.
+/// itself. Name clusters of one kind with different numbers of nodes to see the growth over nodes. The default protocol
+/// is v1, because gRPC needs a connection for each instance of a service.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ScalingArgs {
     /// Clusters to measure
@@ -49,7 +51,8 @@ pub(in crate::cli) struct ScalingArgs {
     run: RunArgs,
 }
 
-pub(super) async fn run(args: ScalingArgs) -> anyhow::Result<ExitCode> {
+pub(super) async fn run(mut args: ScalingArgs) -> anyhow::Result<ExitCode> {
+    args.run.protocol.get_or_insert(ProtocolName::V1);
     let load = LoadPlan {
         rate: args.rate,
         open_loop: args.duration,

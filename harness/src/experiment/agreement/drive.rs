@@ -149,7 +149,7 @@ impl Driver<'_> {
         for (position, operation) in lifetime.operations.iter().enumerate() {
             // Drawn first, so that every target gets the same choices.
             let node = random.random_range(0..self.session.clients.len().max(1));
-            sleep_until(self.began + operation.due).await;
+            self.session.stop.run_until_cancelled(sleep_until(self.began + operation.due)).await;
             if self.session.stop.is_cancelled() {
                 return end;
             }
@@ -219,7 +219,7 @@ impl Driver<'_> {
             };
             let place = self.places.acquire().await;
             let sent = self.began.elapsed();
-            let answer = send(client.address(), client.context(), subject, action).await;
+            let answer = send(client, subject, action).await;
             drop(place);
             let (method, target) = action.request(client.context(), subject);
             self.history.lock().push(Entry {

@@ -25,7 +25,7 @@ use super::{Done, Experiment, Observation, Session, keep_first};
 use crate::agreement::content::NodeContent;
 use crate::agreement::differ::{Difference, Expected, between, from_model};
 use crate::agreement::members::{self, Member};
-use crate::agreement::read::{Scope, Source};
+use crate::agreement::read::{Reader, Scope};
 use crate::cluster::NodeKind;
 use crate::history;
 use crate::results::{Agreement, Outcome};
@@ -93,6 +93,10 @@ impl Experiment for AgreementPlan {
         &ABOUT
     }
 
+    fn needs_v1(&self) -> bool {
+        true
+    }
+
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(run(session, *self))
     }
@@ -104,12 +108,14 @@ impl Experiment for AgreementPlan {
 /// When the cluster has a single node, a node cannot be read at all or the history cannot be written.
 async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
     ensure!(session.clients.len() > 1, "one node has nobody to agree with");
-    let sources = session.sources();
+    let readers = session.readers();
     let tag = format!("{}-agree", session.tag);
-    let namespaces = ["public".to_owned(), format!("{tag}-n1"), format!("{tag}-n2")];
-    let scope = Scope::Named { namespaces: namespaces.to_vec(), part: tag.clone() };
+    let mut namespaces = Vec::from([session.api().naming_namespace().to_owned()]);
+    namespaces.extend([format!("{tag}-n1"), format!("{tag}-n2")].into_iter().filter(|_| has_all_namespaces(session)));
+    let scope = Scope::Named { namespaces: namespaces.clone(), part: tag.clone() };
     // The first reading fails early if the nodes cannot be compared.
-    let before = Source::read_all(&sources, &scope).await.context("the nodes cannot be read")?;
+    let before = Reader::read_all(&readers, &scope).await;
+    let before = before.context("the nodes cannot be read by the API of Nacos 1.x and Tandem")?;
     let ring = ring_of(&before);
     let mut lifetimes = Vec::new();
     if plan.operations > 0 {
@@ -123,13 +129,14 @@ async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
         if plan.operations > 0 { (plan.watch, Duration::ZERO) } else { (Duration::ZERO, plan.watch) };
     let pairs = async {
         match plan.pairs {
-            true => pairs::run(session, &sources, &ring).await,
+            // The clean-up of the run removes what stopped pairs leave.
+            true => session.stop.run_until_cancelled(pairs::run(session, &readers, &ring)).await.unwrap_or_default(),
             false => pairs::Pairs::default(),
         }
     };
     let judging = async {
         let driven = drive::drive(session, &lifetimes).await;
-        let judged = Judge { session, sources: &sources, scope: &scope, expected: &driven.expected };
+        let judged = Judge { session, readers: &readers, scope: &scope, expected: &driven.expected };
         let last_ack = driven.last_ack.unwrap_or_else(Instant::now);
         let timed = driven.last_timed.map_or(Duration::ZERO, |it| (it + TIMED_WINDOW).duration_since(last_ack));
         let limit = AGREEMENT_LIMIT.max(timed);
@@ -137,18 +144,23 @@ async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
     };
     let ((mut verdict, driven), pairs) = tokio::join!(judging, pairs);
     if plan.all {
-        let lasting = lasting_differences(session, &sources, watch_all).await?;
+        let lasting = lasting_differences(session, &readers, watch_all).await?;
         verdict.breaks += u64::from(!lasting.is_empty());
         verdict.differences.extend(lasting);
-        verdict.stopped = session.stop.is_cancelled();
     }
-    let members = member_problems(&sources).await;
+    verdict.stopped = session.stop.is_cancelled();
+    let members = member_problems(&readers).await;
     clean_up(session, &driven, verdict.agreed_after.is_some() && verdict.breaks == 0).await;
     if let Some(out) = session.out {
         let file = format!("agreement/{}.jsonl", session.cluster.target.replace(['/', ':', ','], "_"));
         history::write(&out.join(file), &driven.history)?;
     }
     Ok(round(session, plan, driven, verdict, members, pairs))
+}
+
+/// Whether the experiment may make up namespaces. At a running cluster, and with `--namespace`, it stays in one.
+fn has_all_namespaces(session: &Session<'_>) -> bool {
+    !session.outlives_the_run && session.api().namespace.is_empty()
 }
 
 /// The members that share the services, according to the first node.
@@ -192,7 +204,7 @@ struct Verdict {
 
 struct Judge<'a> {
     session: &'a Session<'a>,
-    sources: &'a [Source],
+    readers: &'a [Reader],
     scope: &'a Scope,
     expected: &'a Expected,
 }
@@ -204,7 +216,6 @@ impl Judge<'_> {
         if verdict.agreed_after.is_some() {
             self.watch(watch, &mut verdict).await;
         }
-        verdict.stopped = self.session.stop.is_cancelled();
         verdict
     }
 
@@ -259,7 +270,7 @@ impl Judge<'_> {
     }
 
     async fn differences(&self) -> Result<Vec<Difference>> {
-        let nodes = Source::read_all(self.sources, self.scope).await?;
+        let nodes = Reader::read_all(self.readers, self.scope).await?;
         let mut all = from_model(&nodes, self.expected);
         all.extend(between(&nodes, true));
         Ok(all)
@@ -268,11 +279,11 @@ impl Judge<'_> {
 
 /// Compares everything that the nodes hold, for the given time and until it is the same. A change that is under way looks
 /// like a difference, so only differences that outlast the limit are returned.
-async fn lasting_differences(session: &Session<'_>, sources: &[Source], watch: Duration) -> Result<Vec<Difference>> {
+async fn lasting_differences(session: &Session<'_>, readers: &[Reader], watch: Duration) -> Result<Vec<Difference>> {
     let began = Instant::now();
     let mut last_alike = began;
     while !session.stop.is_cancelled() {
-        let differences = between(&Source::read_all(sources, &Scope::All).await?, false);
+        let differences = between(&Reader::read_all(readers, &Scope::All).await?, false);
         if differences.is_empty() {
             last_alike = Instant::now();
             if began.elapsed() >= watch {
@@ -288,14 +299,14 @@ async fn lasting_differences(session: &Session<'_>, sources: &[Source], watch: D
 }
 
 /// The problems of the member lists. Problems that pass within seconds are not counted.
-async fn member_problems(sources: &[Source]) -> Vec<String> {
+async fn member_problems(readers: &[Reader]) -> Vec<String> {
     let mut problems = Vec::new();
     for _ in 0..5 {
-        let lists = futures::future::try_join_all(sources.iter().map(Source::members)).await;
+        let lists = futures::future::try_join_all(readers.iter().map(Reader::members)).await;
         problems = match &lists {
             Ok(lists) => {
                 let lists: Vec<(&str, &[Member])> =
-                    sources.iter().map(|it| it.address.as_str()).zip(lists.iter().map(Vec::as_slice)).collect();
+                    readers.iter().map(Reader::address).zip(lists.iter().map(Vec::as_slice)).collect();
                 members::problems(&lists)
             }
             Err(error) => vec![error.to_string()],
@@ -322,7 +333,7 @@ async fn clean_up(session: &Session<'_>, driven: &Driven, agreed: bool) {
         async move {
             for client in asked {
                 let _place = places.acquire().await;
-                let _ = request::send(client.address(), client.context(), &subject, &request::Action::Deregister).await;
+                let _ = request::send(&client, &subject, &request::Action::Deregister).await;
             }
         }
     };

@@ -1,8 +1,8 @@
 //! Follows every kind of change from every node to every other node, with every kind of node responsible for the
 //! service, and checks that the change arrives in time.
 //!
-//! Each pair has its own instances, and all pairs share a separate namespace. So one request per node shows the state
-//! of all pairs. The clock of `unhealthy` and `expired` starts at the last acknowledged heartbeat.
+//! Each pair has its own instances, and the names of all their services begin alike. So one request per node shows the
+//! state of all pairs. The clock of `unhealthy` and `expired` starts at the last acknowledged heartbeat.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,11 +12,12 @@ use futures::future::{join_all, join3};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::has_all_namespaces;
 use super::plan::kept;
 use super::request::{Action, Outcome, Subject, send};
 use crate::agreement::content::{Metadata, Registered, Served, ServiceKey};
 use crate::agreement::differ::Wanted;
-use crate::agreement::read::Source;
+use crate::agreement::read::Reader;
 use crate::agreement::ring::service_of;
 use crate::experiment::about::About;
 use crate::experiment::{Observation, Session, is_mixed, loopback};
@@ -81,11 +82,12 @@ struct Followed {
 }
 
 /// Follows every change along every pair. The run takes little more than [`TIMED_LIMIT`].
-pub(super) async fn run(session: &Session<'_>, sources: &[Source], members: &[String]) -> Pairs {
-    let namespace = format!("{}-pairs", session.tag);
-    let channels: Vec<_> = sources.iter().map(|_| watch::channel(View::default())).collect();
-    let looking = join_all(sources.iter().zip(&channels).map(|(it, (sender, _))| look(it, &namespace, sender)));
-    let pairs: Vec<_> = pairs(session, sources.len(), members, &namespace);
+pub(super) async fn run(session: &Session<'_>, readers: &[Reader], members: &[String]) -> Pairs {
+    let (own, part) = (session.api().naming_namespace(), format!("{}-pairs", session.tag));
+    let namespace = if has_all_namespaces(session) { part.clone() } else { own.to_owned() };
+    let channels: Vec<_> = readers.iter().map(|_| watch::channel(View::default())).collect();
+    let looking = join_all(readers.iter().zip(&channels).map(|(it, (sender, _))| look(it, &namespace, &part, sender)));
+    let pairs: Vec<_> = pairs(session, readers.len(), members, &namespace);
     let following = join_all(pairs.iter().map(|pair| {
         let view = channels.get(pair.to).map(|(_, receiver)| receiver.clone());
         async move {
@@ -102,10 +104,10 @@ pub(super) async fn run(session: &Session<'_>, sources: &[Source], members: &[St
     summary(followed, is_mixed(&session.cluster.nodes))
 }
 
-async fn look(source: &Source, namespace: &str, sender: &watch::Sender<View>) {
+async fn look(reader: &Reader, namespace: &str, part: &str, sender: &watch::Sender<View>) {
     loop {
         // Failed reads are skipped; the next read may succeed.
-        if let Ok(view) = source.registry(namespace, "").await {
+        if let Ok(view) = reader.registry(namespace, part).await {
             sender.send_replace(Arc::new(view));
         }
         sleep(LOOK).await;
@@ -134,7 +136,7 @@ fn pairs(session: &Session<'_>, nodes: usize, members: &[String], namespace: &st
             let subject = |part: usize| {
                 let address = session.clients.get(owner).map(|it| it.address()).unwrap_or_default();
                 // If the members are unknown, any node may be responsible.
-                let name = service_of(address, &format!("{}-p{number}-{part}", session.tag), &members);
+                let name = service_of(address, &format!("{}-pairs-{number}-{part}", session.tag), &members);
                 Subject::new(namespace, "DEFAULT_GROUP", &name, loopback(2_000_000 + number * 3 + part), 80, "DEFAULT")
             };
             let direction = format!("{}→{}", kind(from), kind(to));
@@ -241,7 +243,7 @@ impl Pair {
         let Some(client) = session.clients.get(self.from) else { return Err("no such node".to_owned()) };
         let mut problem = String::new();
         for attempt in 1..=3u32 {
-            let answer = send(client.address(), client.context(), subject, action).await;
+            let answer = send(client, subject, action).await;
             if answer.outcome == Outcome::Done {
                 return Ok(Instant::now());
             }

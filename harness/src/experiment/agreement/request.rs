@@ -1,7 +1,4 @@
 //! The requests of this experiment and the interpretation of their answers.
-//!
-//! The requests are sent without an HTTP client library: an official node answers some failures with statuses that are
-//! not HTTP (40302, `compat/spec/naming-api.md` §1.3), and those must be distinguished from a broken connection.
 
 use std::time::Duration;
 
@@ -10,10 +7,8 @@ use serde_json::json;
 
 use crate::agreement::content::{InstanceKey, Metadata, ServiceKey};
 use crate::agreement::differ::Wanted;
-use crate::client::wire::{self, Limits, Request, WireError};
-
-/// Limits of a request; an official node gives up forwarding after two seconds.
-const LIMITS: Limits = Limits { time: Duration::from_secs(5), head: 64 * 1024, body: 1 << 20 };
+use crate::client::call::Expect;
+use crate::client::{Call, ClientError, NacosClient};
 
 /// Characters of an answer that are kept.
 const ANSWER_CHARS: usize = 200;
@@ -177,26 +172,26 @@ pub(super) struct Answer {
     pub(super) said: String,
 }
 
-/// Sends a request to `address` as an official client would.
-pub(super) async fn send(address: &str, context: &str, subject: &Subject, action: &Action) -> Answer {
-    let (method, target) = action.request(context, subject);
-    let headers = vec![("User-Agent".to_owned(), "Nacos-Java-Client:v1.4.1".to_owned())];
-    let request = Request { method: method.to_owned(), target: target.into_bytes(), headers, body: None };
-    match wire::exchange(address, &request, &LIMITS).await {
-        Ok(answer) => {
-            let outcome = match answer.status {
-                200 if action.succeeded(&answer.body, subject) => Outcome::Done,
-                // A node also answers 500 when it forwarded a write and got no answer.
-                status if status >= 500 => Outcome::Indefinite,
-                _ => Outcome::Refused,
-            };
-            let said = String::from_utf8_lossy(&answer.body).chars().take(ANSWER_CHARS).collect();
-            Answer { outcome, status: Some(answer.status), said }
+/// Sends a request to a node as an official client would.
+pub(super) async fn send(client: &NacosClient, subject: &Subject, action: &Action) -> Answer {
+    let (method, target) = action.request(client.context(), subject);
+    let sent =
+        async { client.send(&Call::new(method.parse().unwrap_or_default(), "", &target, &[], Expect::Any)?).await };
+    match sent.await {
+        Ok(reply) => {
+            let outcome = if action.succeeded(&reply.body, subject) { Outcome::Done } else { Outcome::Refused };
+            let said = String::from_utf8_lossy(&reply.body).chars().take(ANSWER_CHARS).collect();
+            Answer { outcome, status: Some(reply.status.into()), said }
         }
         Err(error) => {
-            let unsent = matches!(error, WireError::Connect { .. });
-            let outcome = if unsent { Outcome::Refused } else { Outcome::Indefinite };
-            Answer { outcome, status: None, said: error.to_string() }
+            // A status that is not HTTP is indefinite, too: official nodes send 40302 (`compat/spec/naming-api.md` §1.3).
+            let outcome = if error.is_indefinite() { Outcome::Indefinite } else { Outcome::Refused };
+            match error {
+                ClientError::Refused { status, body, .. } => {
+                    Answer { outcome, status: Some(status.into()), said: body }
+                }
+                error => Answer { outcome, status: None, said: error.to_string() },
+            }
         }
     }
 }

@@ -4,6 +4,9 @@
 //! - 99 % of the heartbeats are answered within 100 ms after they were due, and
 //! - no node ever shows a live instance as unhealthy or lacks it. Each service is read at every node.
 //!
+//! Over gRPC, instances live by their connections, which send a health check every 5 s. The 100 ms then apply to the
+//! reads, and a health check fails after the 3 s of official clients.
+//!
 //! The instances are registered while the others already send heartbeats, and their timeouts are the official ones. Then
 //! the cluster has time to settle, and only after that the measured time begins. `search` chooses the next size.
 //!
@@ -19,10 +22,11 @@ use futures::future::LocalBoxFuture;
 use tokio::time::Instant;
 
 use super::about::{About, Shape};
-use super::{Done, Experiment, Observation, Session, loopback};
+use super::{Done, Experiment, Observation, Session, bulk, loopback};
+use crate::client::call::Expect;
 use crate::client::fleet::tally::Times;
-use crate::client::fleet::{Fleet, Look, Plan, Tally};
-use crate::client::{Call, ClientError, Instance};
+use crate::client::fleet::{BEAT_INTERVAL, Fleet, Look, Plan, Tally};
+use crate::client::{Call, Instance, Protocol};
 use crate::cluster::procfs;
 use crate::stats::Round;
 use search::Search;
@@ -47,7 +51,8 @@ pub(crate) const ABOUT: About = About {
     method: "The highest number of instances that send a heartbeat every 5 s, each at its own moment, while 99 % of the \
         heartbeats are answered within 100 ms and no node shows a live instance as unhealthy or lacks it. The number is \
         doubled until it fails, then bisected to a tenth. The generator shares the machine and sends over a few \
-        connections with several requests in flight. Where the generator itself was too slow, the number is a lower bound.",
+        connections. Over gRPC, instances live by their connections, each connection sends a health check every 5 s, \
+        and the 100 ms apply to list queries. Where the generator itself was too slow, the number is a lower bound.",
     ..About::TIME
 };
 
@@ -55,12 +60,13 @@ pub(crate) const ABOUT: About = About {
 pub(crate) const ABOUT_AT_SIZE: About = About {
     name: AT_SIZE,
     title: "Live instances",
-    does: "has a heartbeat latency of",
+    does: "has a latency among live instances of",
     smaller: "less",
     larger: "more",
     stat: "p99",
-    method: "At each number of instances that the search for the capacity tried: latency of the heartbeats from the \
-        moment they were due, CPU time of all nodes together, and resident memory of each node.",
+    method: "At each number of instances that the search for the capacity tried: latency of the heartbeats (over \
+        gRPC, of list queries) from the moment they were due, CPU time of all nodes together, and resident memory of each \
+        node.",
     ..About::TIME
 };
 
@@ -81,6 +87,9 @@ const EXPIRY: Duration = Duration::from_secs(40);
 
 /// Within this time each service is read once at every node, also in a short measurement.
 const READ_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Instances that a gRPC connection holds by default.
+pub const PER_CONNECTION: usize = 10;
 
 /// The sizes to try.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,6 +113,24 @@ pub struct Capacity {
     pub connections: usize,
 }
 
+/// A search with another number of instances for each gRPC connection than [`PER_CONNECTION`].
+#[derive(Debug, Clone, Copy)]
+pub struct Connected(pub Capacity, pub usize);
+
+impl Experiment for Connected {
+    fn about(&self) -> &'static About {
+        &ABOUT
+    }
+
+    fn needs_expiry(&self) -> bool {
+        true
+    }
+
+    fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
+        Box::pin(run(session, self.0, self.1))
+    }
+}
+
 impl Experiment for Capacity {
     fn about(&self) -> &'static About {
         &ABOUT
@@ -114,7 +141,7 @@ impl Experiment for Capacity {
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
-        Box::pin(run(session, *self))
+        Box::pin(run(session, *self, PER_CONNECTION))
     }
 }
 
@@ -140,8 +167,14 @@ struct Step {
     cost: String,
 }
 
-async fn run(session: &Session<'_>, capacity: Capacity) -> Result<Done> {
-    let mut fleet = Some(fleet(session, capacity).await?);
+impl Step {
+    fn untried(obstacle: Obstacle) -> Self {
+        Self { obstacle: Some(obstacle), rows: Vec::new(), cost: String::new() }
+    }
+}
+
+async fn run(session: &Session<'_>, capacity: Capacity, per_connection: usize) -> Result<Done> {
+    let mut fleet = Some(fleet(session, capacity, per_connection).await?);
     let mut search = match capacity.sizes {
         Sizes::From(first) => Search::from(first),
         Sizes::Only(size) => Search::only(size),
@@ -149,14 +182,22 @@ async fn run(session: &Session<'_>, capacity: Capacity) -> Result<Done> {
     let (begun, mut is_overloaded) = (search, false);
     let (mut rows, mut cost, mut last_obstacle) = (Vec::new(), String::new(), None);
     while let Some(size) = search.next().filter(|_| !session.is_over()) {
-        let step = step(session, capacity, &mut fleet, size, is_overloaded).await?;
-        is_overloaded = step.obstacle.is_some();
+        let holders = fleet.as_ref().and_then(|it| it.holders(size));
+        let step = match beyond_limits(session, holders, size) {
+            Some(says) => Step::untried(Obstacle { says, is_generator: true }),
+            None => {
+                let step = step(session, capacity, &mut fleet, size, is_overloaded).await?;
+                is_overloaded = step.obstacle.is_some();
+                step
+            }
+        };
         if session.is_over() {
             // The measurement may have been cut short.
             break;
         }
         let says = step.obstacle.as_ref().map_or_else(|| format!("held; {}", step.cost), |it| it.says.clone());
-        session.progress.line(&format!("{}: {size} instances: {says}", session.cluster.target));
+        let over = holders.map(|it| format!(" on {it} gRPC connections")).unwrap_or_default();
+        session.progress.line(&format!("{}: {size} instances{over}: {says}", session.cluster.target));
         search.tried(size, step.obstacle.is_none());
         rows.extend(step.rows);
         match step.obstacle {
@@ -166,10 +207,14 @@ async fn run(session: &Session<'_>, capacity: Capacity) -> Result<Done> {
             }
         }
     }
-    if session.outlives_the_run {
-        on_thread(session, &mut fleet, |fleet, _| fleet.resize(0, &|| false)).await??;
-    }
-    ensure!(search != begun, "there was no time left for it");
+    let connections = search.held.zip(fleet.as_ref()).map(|(size, it)| it.connections(size));
+    // If instances remain, the clean-up of the run removes them.
+    let is_empty = session.outlives_the_run
+        && on_thread(session, &mut fleet, |fleet, _| fleet.resize(0, &|| false)).await?.is_ok();
+    ensure!(
+        search != begun,
+        if session.stop.is_cancelled() { "the run was stopped" } else { "there was no time left for it" }
+    );
     // Without a size that held there is no value, and the report says why.
     let mut row = Observation::new(NAME, UNIT, Round::of(search.held.map(|it| it as f64)));
     row.errors = u64::from(search.held.is_none());
@@ -177,8 +222,20 @@ async fn run(session: &Session<'_>, capacity: Capacity) -> Result<Done> {
     if let Some(found) = search.held {
         row.notes.push(format!("at {found} instances, {cost}"));
     }
+    row.notes.extend(connections);
     rows.insert(0, row);
-    Ok(Done { left_behind: (session.outlives_the_run).then_some(0), ..rows.into() })
+    Ok(Done { left_behind: is_empty.then_some(0), ..rows.into() })
+}
+
+/// Why the generator cannot try a size that needs so many gRPC connections, if so.
+fn beyond_limits(session: &Session<'_>, holders: Option<usize>, size: usize) -> Option<String> {
+    if let Some(Err(says)) = holders.map(bulk::allow_connections) {
+        return Some(format!("{says}; a higher --per-connection needs fewer"));
+    }
+    // The other half is for registrations and reads.
+    let beats = holders.unwrap_or(size) as f64 / BEAT_INTERVAL.as_secs_f64();
+    let is_limited = session.cluster.access().rate_max().is_some_and(|it| beats > it / 2.0);
+    is_limited.then(|| format!("{beats:.0} heartbeats per second are more than half of --max-rate"))
 }
 
 /// What ended the search, in words.
@@ -194,7 +251,7 @@ fn ending(search: Search, obstacle: Option<&(usize, Obstacle)>) -> String {
     }
 }
 
-async fn fleet(session: &Session<'_>, capacity: Capacity) -> Result<Fleet> {
+async fn fleet(session: &Session<'_>, capacity: Capacity, per_connection: usize) -> Result<Fleet> {
     let prefix = format!("{}-capacity", session.tag);
     let per_service = capacity.per_service.max(1);
     let instance = move |index: usize| Instance {
@@ -203,23 +260,28 @@ async fn fleet(session: &Session<'_>, capacity: Capacity) -> Result<Fleet> {
         port: 8080,
         metadata: String::new(),
     };
-    Fleet::new(Plan {
+    let plan = Plan {
         nodes: session.cluster.nodes.iter().map(|it| it.address.clone()).collect(),
         context: session.context().to_owned(),
         connections: capacity.connections,
         instance: Box::new(instance),
         per_service,
         look: look(session).await?,
-    })
+    };
+    let node = session.cluster.nodes.first().context("a cluster without nodes")?;
+    Fleet::through(plan, node.access.clone(), per_connection)
 }
 
 /// The request that shows health at this cluster. The key is wrong, so only a server without `instance/statuses` answers
-/// 404.
+/// 404. Servers with authentication keep it for administrators.
 async fn look(session: &Session<'_>) -> Result<Look> {
+    if session.api().protocol != Protocol::V1 {
+        return Ok(Look::List);
+    }
     let call = Call::get(session.context(), "/v1/ns/instance/statuses", &[("key", "x")])?;
     let client = session.clients.first().context("a cluster without nodes")?;
-    Ok(match client.send(&call).await {
-        Err(ClientError::Refused { status: 404, .. }) => Look::List,
+    Ok(match client.send(&Call { expect: Expect::Answer, ..call }).await.map(|it| it.status) {
+        Ok(403 | 404 | 410) => Look::List,
         _ => Look::Statuses,
     })
 }
@@ -260,26 +322,32 @@ async fn step(
     }
     status("registering");
     if let Err(error) = on_thread(session, fleet, move |fleet, is_over| fleet.resize(size, is_over)).await? {
-        let obstacle = Some(Obstacle::new(format!("{error:#}")));
-        return Ok(Step { obstacle, rows: Vec::new(), cost: String::new() });
+        return Ok(Step::untried(Obstacle::new(format!("{error:#}"))));
     }
     status("settling");
     on_thread(session, fleet, settle).await?;
     status("measuring");
     let (began, before) = (Instant::now(), processor_time(session));
+    let read_interval = capacity.hold.min(READ_INTERVAL);
+    let (timed, per_second) = match session.api().protocol {
+        Protocol::Grpc => {
+            let reads = size.div_ceil(capacity.per_service.max(1)) * session.clients.len();
+            ("list queries", reads as f64 / read_interval.as_secs_f64())
+        }
+        _ => ("heartbeats", size as f64 / BEAT_INTERVAL.as_secs_f64()),
+    };
+    let planned = per_second * capacity.hold.as_secs_f64();
     let tally = on_thread(session, fleet, move |fleet, is_over| {
-        fleet.beat(capacity.hold, capacity.hold.min(READ_INTERVAL), &|tally| {
-            is_over() || is_lost(tally, size, capacity.hold)
-        })
+        fleet.beat(capacity.hold, read_interval, &|tally| is_over() || is_lost(tally, planned))
     })
     .await?;
     let (time, after) = (began.elapsed().as_secs_f64(), processor_time(session));
     let [servers, generator] = [0, 1].map(|it| (after[it] - before[it]) / time * 100.0);
     let memory = Round::of(session.cluster.rss_bytes().into_iter().filter(|it| *it > 0).map(|it| it as f64));
     let latency = round(&tally.latency);
-    let mut cost = format!("heartbeats took {:.1} ms at p99", latency.quantile(0.99));
+    let mut cost = format!("{timed} took {:.1} ms at p99", latency.quantile(0.99));
     let row = |unit, values| Observation::new(AT_SIZE, unit, values).with("instances", size.to_string());
-    let mut rows = vec![Observation { errors: tally.failed, ..row("ms", latency).with("heartbeats", "latency") }];
+    let mut rows = vec![Observation { errors: tally.failed, ..row("ms", latency).with(timed, "latency") }];
     if servers > 0.0 {
         let mib = memory.quantile(0.5) / f64::from(1 << 20);
         cost += &format!(
@@ -288,7 +356,7 @@ async fn step(
         rows.push(row("% of a core", Round::of([servers])).with("processor", "of all nodes"));
         rows.push(row("bytes", memory).with("memory", "per node"));
     }
-    let obstacle = obstacle(&tally);
+    let obstacle = obstacle(&tally, timed);
     if obstacle.is_none() {
         rows.iter_mut().take(1).for_each(|it| it.generator_lag = Some(round(&tally.lag)));
     }
@@ -314,21 +382,20 @@ fn settle(fleet: &mut Fleet, is_over: &dyn Fn() -> bool) {
     let mut in_order = 0;
     for _ in 0..SETTLE_LIMIT.as_secs() / SETTLE_STEP.as_secs() {
         let tally = fleet.beat(SETTLE_STEP, READ_INTERVAL, &|_| is_over());
-        in_order = if obstacle(&tally).is_none() { in_order + 1 } else { 0 };
+        in_order = if obstacle(&tally, "requests").is_none() { in_order + 1 } else { 0 };
         if in_order == 2 || is_over() {
             return;
         }
     }
 }
 
-/// Whether a size cannot hold any more, whatever the rest of the measurement brings.
-fn is_lost(tally: &Tally, size: usize, hold: Duration) -> bool {
-    let planned = size as f64 * hold.as_secs_f64() / crate::client::fleet::BEAT_INTERVAL.as_secs_f64();
+/// Whether a size cannot hold any more, whatever becomes of the rest of the `planned` requests.
+fn is_lost(tally: &Tally, planned: f64) -> bool {
     tally.wrong() > 0 || tally.late(LATENCY_LIMIT) as f64 > planned * LATE_SHARE_MAX
 }
 
-/// Why the heartbeats do not meet the conditions, if so.
-fn obstacle(tally: &Tally) -> Option<Obstacle> {
+/// Why the conditions are not met, if so. `timed` names the requests whose latency counts.
+fn obstacle(tally: &Tally, timed: &str) -> Option<Obstacle> {
     if let Some(wrong) = &tally.first_wrong {
         return Some(Obstacle::new(format!("a node did not show all live instances as healthy: {wrong}")));
     }
@@ -337,14 +404,17 @@ fn obstacle(tally: &Tally) -> Option<Obstacle> {
     }
     let all = (tally.latency.len() + tally.failed).max(1) as f64;
     if tally.failed as f64 > all * LATE_SHARE_MAX {
-        let (share, first) = (tally.failed as f64 / all * 100.0, tally.first_failure.as_deref().unwrap_or_default());
-        return Some(Obstacle::new(format!("{share:.1} % of the heartbeats failed: {first}")));
+        let (failed, first) = (tally.failed, tally.first_failure.as_deref().unwrap_or_default());
+        return Some(Obstacle::new(format!(
+            "{failed} requests failed beside {} answered {timed}: {first}",
+            tally.latency.len()
+        )));
     }
     let [latency, lag] = [&tally.latency, &tally.lag].map(|it| round(it).quantile(0.99));
     let is_generator = lag * 2.0 > latency;
     let says = match is_generator {
-        true => format!("it sent heartbeats {lag:.0} ms late at p99"),
-        false => format!("heartbeats took {latency:.0} ms at p99"),
+        true => format!("it sent requests {lag:.0} ms late at p99"),
+        false => format!("{timed} took {latency:.0} ms at p99"),
     };
     Some(Obstacle { says, is_generator })
 }
@@ -385,17 +455,15 @@ mod tests {
             (0..100).for_each(|_| tally.lag.add(Duration::from_millis(lag)));
             tally
         };
+        let obstacle = |tally: &Tally| obstacle(tally, "heartbeats");
         assert_eq!(obstacle(&tally(99, 0)), None);
         let slow = obstacle(&tally(300, 0)).unwrap();
         assert!(slow.says.contains("took 300 ms") && !slow.is_generator, "{slow:?}");
         assert!(obstacle(&tally(300, 200)).unwrap().is_generator);
-        assert!(
-            obstacle(&Tally { failed: 5, ..tally(99, 0) }).unwrap().says.contains("4.8 % of the heartbeats failed")
-        );
+        assert!(obstacle(&Tally { failed: 5, ..tally(99, 0) }).unwrap().says.contains("5 requests failed beside 100"));
         let wrong = Tally { unhealthy: 1, first_wrong: Some("service 7".to_owned()), ..tally(1, 0) };
         assert!(obstacle(&wrong).unwrap().says.ends_with("service 7"));
-        // After 10 s of 100 instances, 200 heartbeats were due: two may be late.
-        let hold = Duration::from_secs(10);
-        assert!(!is_lost(&tally(300, 0), 100, hold) && is_lost(&tally(300, 0), 50, hold) && is_lost(&wrong, 100, hold));
+        // Of 200 heartbeats, two may be late.
+        assert!(!is_lost(&tally(300, 0), 200.0) && is_lost(&tally(300, 0), 100.0) && is_lost(&wrong, 200.0));
     }
 }

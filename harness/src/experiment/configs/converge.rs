@@ -44,10 +44,6 @@ impl Experiment for Converge {
         &ABOUT
     }
 
-    fn is_portable(&self) -> bool {
-        true
-    }
-
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             let ids = data_ids(&format!("{}-", session.tag));

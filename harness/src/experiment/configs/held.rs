@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use futures::future::join_all;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
@@ -12,6 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{LIMIT, publish};
 use crate::client::api::GROUP;
 use crate::cluster::Cluster;
+use crate::experiment::bulk::allow_connections;
 
 /// One listener of this many waits for the configuration that is changed first.
 const CONCERNED: usize = 1000;
@@ -38,7 +38,8 @@ pub struct Held {
 /// # Errors
 /// When a listener is answered early or not at all.
 pub async fn run(cluster: &Cluster, count: usize) -> Result<Held> {
-    allow_connections();
+    // Without more files, opening connections fails with a message of its own.
+    let _ = allow_connections(count);
     let node = cluster.node(0)?;
     let client = node.client();
     for data_id in ["few", "all"] {
@@ -95,11 +96,4 @@ async fn answered(mut stream: TcpStream) -> Result<Instant> {
     let at = Instant::now();
     ensure!(answer.get(..length).is_some_and(|it| it.starts_with(b"HTTP/1.1 200")), "a listener was refused");
     Ok(at)
-}
-
-/// Raises the limit of open files of this process as far as it may.
-fn allow_connections() {
-    let limit = getrlimit(Resource::Nofile);
-    // Without more files, opening connections fails with a message of its own.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
 }

@@ -48,10 +48,6 @@ impl Experiment for Notify {
         &ABOUT
     }
 
-    fn is_portable(&self) -> bool {
-        true
-    }
-
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             let (id, planned) = (format!("{}-{NAME}", session.tag), self.0 * session.clients.len());

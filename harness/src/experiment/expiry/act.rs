@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::board::{Board, Group, Subject};
 use super::track::State;
 use super::window::{Moment, Via};
-use crate::client::{Call, NacosClient};
+use crate::client::{Api, Call, NacosClient};
 
 /// Period over which last heartbeats are spread. It covers two server checks of a service, so that every phase of the
 /// check occurs.
@@ -88,9 +88,9 @@ struct Nodes {
 }
 
 impl Nodes {
-    /// The context path of all nodes.
-    fn context(&self) -> &str {
-        self.clients.first().map_or("", |it| it.context())
+    /// The requests for all nodes.
+    fn api(&self) -> Result<&Api> {
+        self.clients.first().map(|it| it.api()).context("a cluster without nodes")
     }
 
     fn next(&mut self) -> Result<&NacosClient> {
@@ -160,7 +160,7 @@ async fn acknowledged(board: &Board, nodes: &mut Nodes, call: &Call, pause: Dura
 
 /// Sends a heartbeat until it is acknowledged. Refused heartbeats changed nothing.
 async fn beat(board: &Board, nodes: &mut Nodes, subject: &Subject) -> Result<Duration> {
-    let call = Call::beat_light(nodes.context(), &subject.instance)?;
+    let call = nodes.api()?.heartbeat(&subject.instance)?;
     acknowledged(board, nodes, &call, BEAT_RETRY).await
 }
 
@@ -198,7 +198,8 @@ async fn ports(board: &Board, mut nodes: Nodes, index: usize, subject: &Subject,
     let port = OpenPort::listen(&address).await?;
     sleep(draw.begin).await;
     // An official cluster refuses some of many concurrent writes, and accepts them on retry.
-    let register = Call::register_checked(nodes.context(), instance, &cluster(index))?;
+    let api = nodes.api()?;
+    let register = api.scoped(Call::register_checked(&api.context, instance, &cluster(index))?)?;
     acknowledged(board, &mut nodes, &register, WRITE_RETRY).await?;
     sleep(STEADY + CLOSE_STAGGER.mul_f64(draw.stop)).await;
     let healthy = wait(board, index, &nodes, Via::Read, State::Healthy, board.now() + NOTICED).await;

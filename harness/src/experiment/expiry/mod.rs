@@ -88,6 +88,10 @@ impl Experiment for ExpiryPlan {
         true
     }
 
+    fn needs_v1(&self) -> bool {
+        true
+    }
+
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             let seen = run(session, *self).await?;
@@ -225,13 +229,13 @@ fn owned(session: &Session<'_>, what: &str) -> Vec<String> {
 /// The services for checked instances; empty when the cluster refuses persistent instances.
 async fn checkable(session: &Session<'_>, count: usize, not_done: &mut Vec<(String, String)>) -> Result<Vec<String>> {
     let Some(client) = session.clients.first().filter(|_| count > 0) else { return Ok(Vec::new()) };
-    let services = owned(session, "p");
+    let (api, services) = (session.api(), owned(session, "p"));
     let service = services.first().context("a cluster without nodes")?;
     let probe = Instance { metadata: String::new(), ..session.instance(service, 61_000) };
     let probe = Instance { ip: "127.0.0.1".to_owned(), ..probe };
-    match client.send(&Call::register_checked(session.context(), &probe, "probe")?).await {
+    match client.send(&api.scoped(Call::register_checked(&api.context, &probe, "probe")?)?).await {
         Ok(_) => {
-            client.send(&Call::deregister_checked(session.context(), &probe, "probe")?).await?;
+            client.send(&api.scoped(Call::deregister_checked(&api.context, &probe, "probe")?)?).await?;
             Ok(services)
         }
         Err(error) => {
@@ -245,9 +249,8 @@ async fn checkable(session: &Session<'_>, count: usize, not_done: &mut Vec<(Stri
 /// Waits until every node shows a health change of each responsible node. Returns the instances that were registered
 /// for this purpose.
 async fn reports_begin(session: &Session<'_>, services: &[String]) -> Result<Vec<Instance>> {
-    let keep = super::KEEP.as_millis();
     let probe = |(index, service): (usize, &String)| Instance {
-        metadata: format!(r#"{{"preserved.heart.beat.timeout":"1000","preserved.ip.delete.timeout":"{keep}"}}"#),
+        metadata: timeouts(Duration::from_secs(1), super::KEEP),
         ..session.instance(service, 62_000 + index)
     };
     let probes: Vec<Instance> = services.iter().enumerate().map(probe).collect();
@@ -278,6 +281,16 @@ async fn reports_begin(session: &Session<'_>, services: &[String]) -> Result<Vec
     Ok(probes)
 }
 
+/// Metadata with timeouts of at least a second. Nacos 2.x refuses a timeout below the interval of heartbeats.
+fn timeouts(beat: Duration, delete: Duration) -> String {
+    let [beat, delete] = [beat, delete].map(|it| it.as_millis().to_string());
+    let metadata = serde_json::json!({
+        "preserved.heart.beat.interval": "1000", "preserved.heart.beat.timeout": beat,
+        "preserved.ip.delete.timeout": delete,
+    });
+    metadata.to_string()
+}
+
 /// Creates all instances, distributed over the services.
 async fn subjects(plan: ExpiryPlan, services: &[String], checked: &[String]) -> Result<Vec<Subject>> {
     let mut subjects = Vec::new();
@@ -288,14 +301,7 @@ async fn subjects(plan: ExpiryPlan, services: &[String], checked: &[String]) -> 
             let owner = number % services.len().max(1);
             let service = services.get(owner).context("a cluster without nodes")?;
             let (beat, delete) = group.timeouts();
-            let metadata = match group {
-                Group::Own => format!(
-                    r#"{{"preserved.heart.beat.timeout":"{}","preserved.ip.delete.timeout":"{}"}}"#,
-                    beat.as_millis(),
-                    delete.as_millis()
-                ),
-                _ => String::new(),
-            };
+            let metadata = if group == Group::Own { timeouts(beat, delete) } else { String::new() };
             let instance = Instance { service: service.clone(), ip: loopback(index), port: 9000, metadata };
             subjects.push(Subject { instance, group, owner });
         }
@@ -414,7 +420,7 @@ async fn clean_up(session: &Session<'_>, board: &Board, mut left: Vec<Instance>)
     let Some(client) = session.clients.first() else { return Ok(()) };
     for (index, it) in board.subjects.iter().enumerate().filter(|(_, it)| it.group == Group::Checked) {
         let call = Call::deregister_checked(session.context(), &it.instance, &act::cluster(index))?;
-        client.send(&call).await.context("removing a persistent instance")?;
+        client.send(&session.api().scoped(call)?).await.context("removing a persistent instance")?;
     }
     Ok(())
 }

@@ -113,10 +113,6 @@ impl Experiment for Latency {
         true
     }
 
-    fn is_portable(&self) -> bool {
-        true
-    }
-
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             let mut left = Vec::new();

@@ -100,10 +100,6 @@ impl Experiment for Load {
         matches!(self.0, Calls::Beat | Calls::Query)
     }
 
-    fn is_portable(&self) -> bool {
-        true
-    }
-
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             let Self(calls, plan) = *self;
