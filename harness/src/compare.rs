@@ -90,8 +90,15 @@ pub async fn run(
         run.record.skip("the rest of the run", &denial);
         outcome = Err(anyhow!(denial));
     }
-    if outcome.is_ok() && plan.profile.one_at_a_time && !plan.scenarios.is_empty() {
-        outcome = scenarios::play(plan, parts, &mut run.record, stop, progress, |_| {}).await.map(drop);
+    if outcome.is_ok() && !plan.scenarios.is_empty() {
+        let (running, targets): (Vec<_>, _) = plan.targets.iter().cloned().partition(|it| it.urls().is_some());
+        for target in running {
+            run.record.skip(&format!("fault scenarios at {target}"), "they would disturb a running cluster");
+        }
+        let own = Plan { targets, ..plan.clone() };
+        if !own.targets.is_empty() && !plan.profile.breaks_measured_clusters() {
+            outcome = scenarios::play(&own, parts, &mut run.record, stop, progress, |_| {}).await.map(drop);
+        }
     }
     let ended = run.record.end(&plan.out, stop)?;
     outcome.map(|()| ended)
@@ -155,7 +162,7 @@ impl Runner<'_> {
         }
         for (turn, targets) in turns.values().enumerate() {
             self.rounds(targets).await?;
-            if turn == 0 {
+            if turn == 0 && self.plan.profile.breaks_measured_clusters() {
                 self.faults().await?;
             }
             self.give_back().await;

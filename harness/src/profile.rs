@@ -37,8 +37,8 @@ pub struct Profile {
     /// Whether [`Self::mixed`] measures nothing that depends on the speed of real nodes, which can then
     /// [start sooner](crate::cluster::LaunchOptions::quick_java).
     pub quick_mixed: bool,
-    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. Where clusters run side by
-    /// side, only those of the first protocol go through them.
+    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. In the profile `quick`,
+    /// only the targets of the first protocol go through them.
     pub scenarios: &'static [&'static str],
 }
 
@@ -265,6 +265,11 @@ impl Profile {
     /// One experiment, at one target after the other, while no other cluster runs.
     pub fn alone(name: &str, plan: Planned) -> Self {
         Self { one_at_a_time: true, ..Self::of(name, 1, vec![plan]) }
+    }
+
+    /// Whether [`Self::scenarios`] run at the clusters that were measured, which saves their start.
+    pub fn breaks_measured_clusters(&self) -> bool {
+        self.name == "quick"
     }
 
     /// Whether instances without heartbeats must expire as usual for all that is planned.

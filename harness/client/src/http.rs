@@ -28,9 +28,9 @@ use super::tls::Tls;
 /// whether a subscriber receives pushes (`compat/spec/naming-api.md` §7).
 const AGENT: HeaderValue = HeaderValue::from_static("Nacos-Java-Client:v1.4.1");
 
-/// Maximum size of a body in bytes. A larger body is an error. The list of a service with 10,000 instances has about 5
-/// MB.
-const BODY_BYTES_MAX: usize = 32 << 20;
+/// Maximum size of a body in bytes. A larger body is an error. All lists of a node with 10,000 services of ten instances
+/// have about 50 MB.
+const BODY_BYTES_MAX: usize = 128 << 20;
 
 const FORM: HeaderValue = HeaderValue::from_static("application/x-www-form-urlencoded;charset=UTF-8");
 
@@ -72,8 +72,7 @@ impl Http {
             None => start(stream).await,
             Some(tls) => {
                 // Boxed, so that plain requests need no room for the handshake.
-                let stream = Box::pin(tls.for_http(&self.address, stream)).await;
-                Box::pin(start(stream.map_err(|error| refused(error.to_string()))?)).await
+                Box::pin(start(Box::pin(tls.for_http(&self.address, stream)).await?)).await
             }
         };
         (self.sender, self.socket) = (Some(sender.map_err(|error| refused(error.to_string()))?), Some(socket));
