@@ -37,7 +37,7 @@ pub struct Profile {
     /// Whether [`Self::mixed`] measures nothing that depends on the speed of real nodes, which can then
     /// [start sooner](crate::cluster::LaunchOptions::quick_java).
     pub quick_mixed: bool,
-    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. In the profile `quick`,
+    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. Where clusters run side by side,
     /// only the targets of the first protocol go through them.
     pub scenarios: &'static [&'static str],
 }
@@ -269,7 +269,7 @@ impl Profile {
 
     /// Whether [`Self::scenarios`] run at the clusters that were measured, which saves their start.
     pub fn breaks_measured_clusters(&self) -> bool {
-        self.name == "quick"
+        !self.one_at_a_time && !self.scenarios.is_empty()
     }
 
     /// Whether instances without heartbeats must expire as usual for all that is planned.
