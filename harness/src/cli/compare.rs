@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::measure::{self, MeasureArgs, Output};
-use crate::profile::{Profile, ProfileName};
+use crate::compare::profile::{Profile, ProfileName};
 
 /// The targets of a command line that names none: the generation of today's clients first, then that of 1.x.
 const TARGETS: [&str; 6] =

@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 
 use super::measure::NOT_HELD;
+use crate::cluster::guard::Guard;
 use crate::cluster::reference::{ARTIFACTS, Artifact, DEFAULT_VERSION};
 use crate::cluster::{LaunchOptions, interrupted, stderr_progress};
-use crate::guard::Guard;
-use crate::selftest::{self, Trial};
+use crate::doctor::selftest::{self, Trial};
 use crate::{compat, doctor};
 
 /// Say what this machine has for each part of the harness, and test the harness itself

@@ -13,11 +13,11 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::agreement::members::parse;
 use crate::client::{Call, Instance, NacosClient};
 use crate::cluster::{Cluster, NodeKind};
 use crate::experiment::visibility::{Wanted, seen_everywhere};
 use crate::report::format;
+use crate::workload::replicas::members::parse;
 
 /// Between two looks.
 const LOOK_PERIOD: Duration = Duration::from_secs(2);

@@ -7,9 +7,9 @@ use clap::Args;
 
 use super::{LaunchArgs, live};
 use crate::cluster::access::AccessOptions;
+use crate::cluster::nemesis::Clocks;
+use crate::cluster::network;
 use crate::cluster::{Cluster, LaunchOptions, Network, TargetSpec, interrupted, launch};
-use crate::nemesis::Clocks;
-use crate::network;
 
 /// Seed of the network. It has no effect, because no link has a random rule.
 const SEED: u64 = 0;

@@ -16,7 +16,7 @@ use tandem_docker::Request;
 use super::options::LaunchOptions;
 use super::process::GRACE;
 use super::seat::{Seat, lines};
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 pub(crate) use image::{Contents, contents, official_tag};
 pub(crate) use sweep::{remove_containers_of, sweep};

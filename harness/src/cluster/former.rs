@@ -11,7 +11,7 @@ use super::progress::Progress;
 use super::reference::{cache_dir, lock};
 use super::spec::Commit;
 use super::tandem::{PROGRAM, build_with, checkout};
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 /// The cheapest build that behaves like a release: no optimisation and no debug assertions. Logins would take seconds
 /// without optimised password hashing.

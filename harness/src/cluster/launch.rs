@@ -20,10 +20,10 @@ use super::seat::{DISTRIBUTION_PROPERTIES, Seat};
 use super::spec::{Kind, TargetSpec};
 use super::tandem::Tandem;
 use super::{Cluster, Node, NodeKind, Slot, is_of_jraft, remote};
-use crate::guard::Guard;
-use crate::nemesis::{self, Clocks};
-use crate::network::{Endpoint, Fabric};
-use crate::recorder::{Recorder, Wire};
+use crate::cluster::guard::Guard;
+use crate::cluster::nemesis::{self, Clocks};
+use crate::cluster::network::{Endpoint, Fabric};
+use crate::cluster::recorder::{Recorder, Wire};
 
 /// Context path of everything this harness starts.
 pub(super) const CONTEXT_PATH: &str = "/nacos";

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::process::Running;
 use super::{LaunchOptions, launch};
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 /// The property that chooses the database of a node.
 pub const PLATFORM: &str = "spring.datasource.platform";

@@ -10,6 +10,9 @@
 //!   `nacos`
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
+//! - [`guard`]: releases everything when the harness itself is killed
+//! - [`network`]: a network between the nodes that the harness can break; [`nemesis`]: faults, each with a proof of its
+//!   effect; [`recorder`]: records the messages between members
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -24,6 +27,7 @@ pub mod access;
 mod control;
 pub(crate) mod docker;
 mod former;
+pub mod guard;
 pub mod guest;
 mod hang;
 mod interrupt;
@@ -32,6 +36,8 @@ mod launch;
 mod log_mark;
 pub mod mariadb;
 pub(crate) mod nacos;
+pub mod nemesis;
+pub mod network;
 pub mod options;
 mod ports;
 pub(crate) mod process;
@@ -39,6 +45,7 @@ pub(crate) mod procfs;
 pub mod progress;
 mod ready;
 mod reconfigure;
+pub mod recorder;
 pub(crate) mod reference;
 pub mod remote;
 mod rnacos;
@@ -60,9 +67,9 @@ pub(crate) use remote::remote_node;
 pub use spec::TargetSpec;
 
 use crate::client::{Access, NacosClient};
-use crate::guard::Guard;
-use crate::network::Fabric;
-use crate::recorder::Recorder;
+use crate::cluster::guard::Guard;
+use crate::cluster::network::Fabric;
+use crate::cluster::recorder::Recorder;
 use crate::results::{Target, TargetNode};
 use ports::Ports;
 use process::{CommandLine, Running};

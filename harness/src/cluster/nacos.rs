@@ -13,7 +13,7 @@ use super::options::LaunchOptions;
 use super::process::CommandLine;
 use super::reference::{ARTIFACTS, Artifact, DEFAULT_VERSION};
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat};
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 /// An official server that can be started any number of times.
 #[derive(Debug)]

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::nemesis::Clocks;
-use crate::network::ClientSide;
+use crate::cluster::nemesis::Clocks;
+use crate::cluster::network::ClientSide;
 
 use super::access::AccessOptions;
 use super::progress::{Progress, Silent};
@@ -54,7 +54,7 @@ pub enum Network {
     #[default]
     Loopback,
     /// Each in its own namespaces, with its own address and a data folder on its own file system, which faults can
-    /// affect. Works only [inside](crate::network::inside) a namespace, and only for processes.
+    /// affect. Works only [inside](crate::cluster::network::inside) a namespace, and only for processes.
     Own {
         /// The side of the network on which the harness runs.
         side: ClientSide,

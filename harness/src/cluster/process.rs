@@ -13,8 +13,8 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 
 use super::procfs;
 use super::seat::Seat;
-use crate::guard::Guard;
-use crate::network::Namespace;
+use crate::cluster::guard::Guard;
+use crate::cluster::network::Namespace;
 
 /// Time between SIGTERM and SIGKILL.
 pub(crate) const GRACE: Duration = Duration::from_secs(8);

@@ -15,8 +15,8 @@ use super::seat::{Seat, lines, write_lines};
 use super::spec::{Kind, TargetSpec};
 use super::wait::has_jraft;
 use super::{Cluster, NOT_OURS, Slot};
-use crate::guard::Guard;
-use crate::nemesis::{self, Action};
+use crate::cluster::guard::Guard;
+use crate::cluster::nemesis::{self, Action};
 
 /// Time limit until the official members are usable as a separate cluster.
 const GROUP_LIMIT: Duration = Duration::from_secs(180);

@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use super::java;
 use super::process::Running;
 use super::progress::Progress;
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 /// How long to wait for another run that is fetching the same version.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(900);

@@ -13,7 +13,7 @@ use super::progress::Progress;
 use super::reference::cache_dir;
 use super::seat::Seat;
 use crate::client::raft::PORT_OFFSET;
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 /// Version that is started when none is named.
 const VERSION: &str = "0.8.8";

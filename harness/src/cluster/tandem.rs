@@ -16,7 +16,7 @@ use super::process::{CommandLine, Running};
 use super::progress::Progress;
 use super::seat::Seat;
 use super::spec::Commit;
-use crate::guard::Guard;
+use crate::cluster::guard::Guard;
 
 /// Name of the server's executable.
 pub(super) const PROGRAM: &str = "tandem-server";

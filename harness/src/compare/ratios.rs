@@ -1,8 +1,8 @@
 //! Every target over the all-real one, row by row.
 
 use super::rows::{RowKey, Rows};
+use crate::results::stats::{Distribution, Round, Stat, derived_seed, has_confidence, ratio};
 use crate::results::{Ratio, Target};
-use crate::stats::{Distribution, Round, Stat, derived_seed, has_confidence, ratio};
 
 /// Kind of a node that is the reference.
 const REFERENCE_KIND: &str = "nacos";

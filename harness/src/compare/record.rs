@@ -15,8 +15,8 @@ use super::rows::{GENERATOR_LAG_P99_MS_MAX, Rows};
 use super::scenarios::Done;
 use crate::cluster::{Cluster, secrets};
 use crate::history;
-use crate::host::{self, LoadWatch};
 use crate::report;
+use crate::results::host::{self, LoadWatch};
 use crate::results::{Conformance, MachineLoad, Outcome, Results, Run, SCHEMA, Skipped, Target};
 use crate::scenario::JudgedRun;
 

@@ -7,8 +7,8 @@ use indexmap::IndexMap;
 use crate::experiment::Observation;
 use crate::experiment::keep_first;
 use crate::experiment::load::MEASURE;
+use crate::results::stats::{Distribution, Round, Variant};
 use crate::results::{Measurement, Skipped};
-use crate::stats::{Distribution, Round, Variant};
 
 /// The subject of a row.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -4,9 +4,9 @@ use tokio::time::Instant;
 
 use super::allowance::{Limits, RoundTime};
 use crate::client::Protocol;
+use crate::compare::profile::Planned;
 use crate::experiment::expiry::Seen;
 use crate::experiment::{NEEDS_V1, Observation, Session, memory};
-use crate::profile::Planned;
 use crate::results::{Agreement, Skipped};
 
 /// The results of a visit.

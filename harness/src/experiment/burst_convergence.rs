@@ -25,7 +25,7 @@ use super::about::{About, Shape};
 use super::census::{Population, counted, incomplete, settled};
 use super::{Done, Experiment, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Instance, NacosClient};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Name in the record.
 pub const NAME: &str = "burst-convergence";

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Observation, Session, is_mixed};
-use crate::agreement::ring::responsible;
 use crate::client::Instance;
-use crate::stats::Round;
+use crate::results::stats::Round;
+use crate::workload::replicas::ring::responsible;
 
 /// Group of a service whose name contains no group.
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
@@ -80,7 +80,10 @@ mod tests {
         }
         let rows: Vec<_> = directions.observations().map(|row| (row.variant, row.values.len(), row.errors)).collect();
         let variant = |pairs: &[(&str, &str)]| {
-            pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect::<crate::stats::Variant>()
+            pairs
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+                .collect::<crate::results::stats::Variant>()
         };
         let all = variant(&[("direction", "tandem→nacos")]);
         let own = variant(&[("direction", "tandem→nacos"), ("responsible", "writer")]);

@@ -4,7 +4,7 @@
 use super::Observation;
 use super::about::{About, Shape};
 use crate::cluster::Cluster;
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Name in the record.
 pub const NAME: &str = "memory";

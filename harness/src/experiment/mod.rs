@@ -45,11 +45,11 @@ use rand::rngs::StdRng;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::agreement::read::{Reader, Source};
 use crate::client::{Api, Instance, NacosClient};
 use crate::cluster::{Cluster, Node, Progress};
 use crate::results::Agreement;
-use crate::stats::{Round, Variant, derived_seed};
+use crate::results::stats::{Round, Variant, derived_seed};
+use crate::workload::replicas::read::{Reader, Source};
 pub(crate) use crate::workload::{KEEP, loopback};
 use about::About;
 use fixture::Fixture;

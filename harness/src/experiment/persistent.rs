@@ -17,11 +17,11 @@ use tokio::time::{Instant, sleep};
 use super::about::About;
 use super::load::{self, LoadPlan};
 use super::{Done, Experiment, Observation, Session, bulk, census, keep_first};
-use crate::agreement::content::{NodeContent, ServiceKey};
-use crate::agreement::differ::between;
-use crate::agreement::read::ReadError;
 use crate::client::{Call, Instance};
 use crate::cluster::{Node, NodeKind};
+use crate::workload::replicas::content::{NodeContent, ServiceKey};
+use crate::workload::replicas::differ::between;
+use crate::workload::replicas::read::ReadError;
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {

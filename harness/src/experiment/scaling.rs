@@ -23,7 +23,7 @@ use super::load::{self, LoadPlan, PROCESSOR_TIME_OF, SERVERS, open_loop};
 use super::{Done, Experiment, Observation, Session, bulk, census};
 use crate::client::call::Expect;
 use crate::client::{Api, Call, Instance, Protocol};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Number of curves, each of which needs a round.
 pub const CURVES: usize = 3;

@@ -9,8 +9,8 @@ use super::catalogue;
 use super::format;
 use crate::experiment::about::{About, Shape};
 use crate::experiment::load::{MEASURE, PROCESSOR_TIME_OF};
+use crate::results::stats::{Distribution, Round, Variant};
 use crate::results::{Measurement, Ratio, Results};
-use crate::stats::{Distribution, Round, Variant};
 
 /// The variant key for the direction of a write through a mixed cluster, e.g. `nacos→tandem`.
 pub(super) const DIRECTION: &str = "direction";

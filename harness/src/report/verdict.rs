@@ -7,7 +7,7 @@ use super::figures::{self, Group};
 use super::format;
 use super::levels;
 use super::score::{self, Score};
-use crate::host::BUSY_SHARE_MAX;
+use crate::results::host::BUSY_SHARE_MAX;
 use crate::results::{Outcome, Results};
 
 /// The verdict on one target.

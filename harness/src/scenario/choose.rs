@@ -6,8 +6,8 @@ use rand::rngs::StdRng;
 
 use super::file::Selector;
 use super::leader;
-use crate::agreement::ring::responsible;
 use crate::cluster::Cluster;
+use crate::workload::replicas::ring::responsible;
 
 /// Positions of the selected nodes, sorted and without duplicates. `services` are the service names of the load.
 ///

@@ -8,8 +8,8 @@ use super::file::{Action, Direction, Step};
 use super::leader;
 use super::run::Context;
 use crate::cluster::Cluster;
-use crate::nemesis::{self, Action as Deed, Applied};
-use crate::network::{Endpoint, Rule};
+use crate::cluster::nemesis::{self, Action as Deed, Applied};
+use crate::cluster::network::{Endpoint, Rule};
 
 /// How long to wait for the effect of a one-time fault.
 const EFFECT_LIMIT: Duration = Duration::from_secs(12);

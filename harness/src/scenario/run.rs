@@ -19,10 +19,10 @@ use super::inject;
 use super::leader;
 use super::timeline::Timeline;
 use crate::client::Protocol;
+use crate::cluster::network::Fabric;
 use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress};
 use crate::history::{Event, Header, Phase, Recorder, Us};
-use crate::network::Fabric;
-use crate::stats::derived_seed;
+use crate::results::stats::derived_seed;
 use crate::workload::{
     Configs, Load, Observer, Population, Probe, RegisterPlan, Registers, Server, Stay, Subscribers, all_show,
 };

@@ -14,9 +14,9 @@ use super::choose::chosen;
 use super::file::{Action, READY_WITHIN, Selector, Step};
 use super::inject::{self, Begun};
 use super::run::Context;
+use crate::cluster::nemesis::{Action as Deed, Applied};
 use crate::cluster::{Cluster, HangWatch};
 use crate::history::{Event, Fault, Recorder, Us};
-use crate::nemesis::{Action as Deed, Applied};
 use crate::workload::Observer;
 
 /// Precision of the end of faults.

@@ -25,7 +25,7 @@ use super::ring::{self, Server};
 use crate::client::call::Expect;
 use crate::client::{Call, ClientError};
 use crate::history::{Ended, Event, Op, OpKind, Recorder};
-use crate::stats::derived_seed;
+use crate::results::stats::derived_seed;
 
 /// Interval of heartbeats until a server sets another one.
 const BEAT_INTERVAL: Duration = Duration::from_secs(5);

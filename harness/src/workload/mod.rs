@@ -6,6 +6,7 @@
 //! - [`Configs`]: publishes of configurations
 //! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
 //! - [`PushSocket`]: the receiving end of pushes
+//! - [`replicas`]: reads the data of all nodes, and finds where they differ
 
 mod configs;
 mod connected;
@@ -15,6 +16,7 @@ mod population;
 mod probe;
 pub(crate) mod push_socket;
 mod registers;
+pub mod replicas;
 mod ring;
 mod subscribers;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::agreement::ring::service_of;
 use crate::client::Instance;
 use crate::client::nacos::ListedHost;
+use crate::workload::replicas::ring::service_of;
 
 /// How long the servers keep an instance of the harness without heartbeats. The value exceeds the duration of every
 /// profile, so that nothing expires during a measurement. Instances that a killed run leaves on an external server
@@ -117,7 +117,7 @@ fn index_of(ip: &str) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agreement::ring::responsible;
+    use crate::workload::replicas::ring::responsible;
 
     #[test]
     fn a_number_survives_the_wire() {

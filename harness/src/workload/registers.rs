@@ -26,7 +26,7 @@ use super::ring::Server;
 use crate::client::call::Expect;
 use crate::client::{Api, Call, ClientError, Instance, Protocol};
 use crate::history::{Action, Event, Outcome, Persistent, Recorder};
-use crate::stats::derived_seed;
+use crate::results::stats::derived_seed;
 
 /// Address of the instances. The harness does not listen on this port, and their health does not matter.
 const IP: &str = "127.0.0.1";

@@ -16,7 +16,7 @@ use super::ring::{self, Server};
 use super::{Population, PushSocket};
 use crate::client::Call;
 use crate::history::{Ended, Event, Op, OpKind, Push, Recorder};
-use crate::stats::derived_seed;
+use crate::results::stats::derived_seed;
 
 /// Pause before the first repeated query, and after an answer without instances or a failed query. It doubles with each
 /// failure.

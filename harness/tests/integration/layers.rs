@@ -5,20 +5,17 @@ use std::path::{Path, PathBuf};
 
 /// From the bottom up. A module imports only modules of earlier lines.
 const LAYERS: [&[&str]; 10] = [
-    &["client", "named", "network", "results", "spelling"],
-    &["agreement", "history", "host", "recorder", "stats"],
-    &["cluster", "guard", "nemesis"],
+    &["client", "named", "results", "spelling"],
+    &["history"],
+    &["cluster"],
     &["check", "compat", "workload"],
     &["scenario"],
     &["conformance", "experiment"],
-    &["doctor", "expect", "profile", "report"],
+    &["report"],
     &["compare"],
-    &["selftest"],
+    &["doctor"],
     &["cli"],
 ];
-
-/// One part in three folders: a cluster, what breaks it, and what releases it. These modules may import each other.
-const CLUSTER: &[&str] = LAYERS[2];
 
 fn layer(module: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| layer.contains(&module))
@@ -42,10 +39,7 @@ fn upward(path: &str, text: &str) -> Vec<String> {
     });
     let is_end = |letter: char| !letter.is_alphanumeric() && letter != '_';
     let others = lists.flat_map(|it| it.split(',').map(|it| it.trim().split(is_end).next().unwrap_or_default()));
-    let is_wrong = |other: &&str| {
-        let is_neighbour = CLUSTER.contains(&module) && CLUSTER.contains(other);
-        *other != module && !is_neighbour && layer(other).is_none_or(|it| it >= own)
-    };
+    let is_wrong = |other: &&str| *other != module && layer(other).is_none_or(|it| it >= own);
     others.filter(is_wrong).map(|other| format!("{path} imports {other}")).collect()
 }
 
@@ -71,11 +65,11 @@ fn no_import_points_upwards() {
 fn upward_imports_are_found() {
     let upwards = "use crate::history::Event;\nuse crate::scenario::Scenario;\n";
     assert_eq!(upward("check/lost.rs", upwards), ["check/lost.rs imports scenario"]);
-    assert_eq!(upward("check/lost.rs", "use crate::{cli, stats};"), ["check/lost.rs imports cli"]);
+    assert_eq!(upward("check/lost.rs", "use crate::{cli, results};"), ["check/lost.rs imports cli"]);
     assert_eq!(upward("news.rs", ""), ["news has no place in LAYERS"]);
     for good in ["#[cfg(test)]\nmod tests {\n    use crate::scenario;", "/// crate::cli", "use crate::results::Fault;"]
     {
         assert_eq!(upward("check/lost.rs", good), Vec::<String>::new(), "{good}");
     }
-    assert_eq!(upward("guard.rs", "use crate::cluster::interrupted;"), Vec::<String>::new());
+    assert_eq!(upward("cluster/guard/mod.rs", "use crate::cluster::interrupted;"), Vec::<String>::new());
 }

@@ -8,8 +8,8 @@ use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs, Output};
 use crate::cli::time::duration;
+use crate::compare::profile::{Planned, Profile};
 use crate::experiment::agreement::AgreementPlan;
-use crate::profile::{Planned, Profile};
 use crate::results::{Outcome, Results};
 
 /// Time for everything besides the operations and the watching: the first status reports of official nodes, the limit

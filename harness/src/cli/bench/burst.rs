@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs};
+use crate::compare::profile::{BURST, Planned, Profile};
 use crate::experiment::burst_convergence::Burst;
-use crate::profile::{BURST, Planned, Profile};
 
 /// Time for a round, including the clean-up.
 const LIMIT: Duration = Duration::from_secs(120);

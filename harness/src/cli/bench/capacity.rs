@@ -7,8 +7,8 @@ use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
+use crate::compare::profile::{Planned, Profile};
 use crate::experiment::capacity::{Capacity, Connected, NAME, PER_CONNECTION, Sizes};
-use crate::profile::{Planned, Profile};
 use crate::results::Results;
 
 /// The longest measurement of one size.

@@ -8,9 +8,9 @@ use anyhow::Result;
 use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs};
+use crate::compare::profile::{Planned, Profile};
 use crate::experiment::expiry::ExpiryPlan;
 use crate::experiment::expiry::verdicts::held;
-use crate::profile::{Planned, Profile};
 
 /// Longest time at one target.
 const LIMIT: Duration = Duration::from_secs(600);

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs, Samples};
+use crate::compare::profile::{Planned, Profile};
 use crate::experiment::latency::Change;
-use crate::profile::{Planned, Profile};
 
 /// Measure how long a registration takes until every node shows it.
 #[derive(Debug, Args)]

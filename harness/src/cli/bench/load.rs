@@ -7,8 +7,8 @@ use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
+use crate::compare::profile::{LOAD_CONNECTIONS, Planned, Profile, REGISTER_RATE, WARM_UP};
 use crate::experiment::load::{Calls, Load, LoadPlan};
-use crate::profile::{LOAD_CONNECTIONS, Planned, Profile, REGISTER_RATE, WARM_UP};
 
 /// Time for set-up and clean-up in a round.
 pub(super) const SET_UP: Duration = Duration::from_secs(90);

@@ -8,9 +8,9 @@ use clap::Args;
 use super::load;
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
+use crate::compare::profile::{LOAD_CONNECTIONS, PERSISTENT_RATE, Planned, Profile};
 use crate::experiment::latency::Change;
 use crate::experiment::persistent::LoadPersistent;
-use crate::profile::{LOAD_CONNECTIONS, PERSISTENT_RATE, Planned, Profile};
 use crate::results::Outcome;
 use crate::scenario::Scenario;
 

@@ -9,12 +9,12 @@ use clap::Args;
 use crate::cli::access_args::ProtocolName;
 use crate::cli::measure::{self, MeasureArgs, RunArgs};
 use crate::cli::time::duration;
+use crate::cluster::nemesis::Clocks;
+use crate::cluster::network;
 use crate::cluster::{Network, TargetSpec};
+use crate::compare::profile::{LOAD_CONNECTIONS, Planned, Profile};
 use crate::experiment::load::LoadPlan;
 use crate::experiment::scaling::{CURVES, Scaling};
-use crate::nemesis::Clocks;
-use crate::network;
-use crate::profile::{LOAD_CONNECTIONS, Planned, Profile};
 
 /// Longest warm-up of a cluster that has just started, for each kind of request.
 const WARM_UP: Duration = Duration::from_secs(20);

@@ -4,7 +4,7 @@
 //! containers of other machines are left alone.
 
 use super::{Engine, LABEL, PLACE_LABEL};
-use crate::guard;
+use crate::cluster::guard;
 
 /// Identifies this machine and its namespace of processes.
 pub(super) fn place() -> String {

@@ -16,10 +16,10 @@ use sha2::{Digest, Sha256};
 use super::sdk::Sdk;
 use super::toolchain;
 use crate::cluster::Progress;
+use crate::cluster::guard::Guard;
 use crate::cluster::java;
 use crate::cluster::process::{Running, tail};
 use crate::cluster::reference::{cache_dir, check_jars, lock};
-use crate::guard::Guard;
 
 /// Timeout of a tool that fetches or builds.
 const TOOL_LIMIT: Duration = Duration::from_secs(600);

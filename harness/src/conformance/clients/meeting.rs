@@ -11,8 +11,8 @@ use super::judge::Ran;
 use super::program::{self, Errand, Meet};
 use super::sdk::Sdk;
 use super::witness::count;
+use crate::cluster::guard::Guard;
 use crate::cluster::{Cluster, Node, NodeKind};
-use crate::guard::Guard;
 use crate::results::{CaseResult, ClientRun, ClientStep, Outcome};
 
 /// Maximum time from the acknowledgement of the registration until a query of the other client shows it. Official nodes

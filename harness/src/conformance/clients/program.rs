@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use super::install::Installed;
 use super::judge::Ran;
 use super::script;
+use crate::cluster::guard::Guard;
 use crate::cluster::process::{INHERITED, Running, tail};
-use crate::guard::Guard;
 
 /// Timeout of a program. A successful run takes 25 s. All waits of the script together are shorter than this limit, so
 /// only a hanging program exceeds it.

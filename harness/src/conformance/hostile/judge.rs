@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::neighbour::CALL_LIMIT;
 use crate::results::Outcome;
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Largest allowed 99th percentile of the normal client's calls, ms.
 pub const P99_MS_MAX: f64 = 250.0;

@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::case::Scripted;
-use crate::recorder::{Message, Requests};
+use crate::cluster::recorder::{Message, Requests};
 
 /// Maximum number of recorded requests per case.
 const KEPT_MAX: usize = 1000;

@@ -8,10 +8,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use crate::agreement::ring::service_of;
 use crate::client::raft::{GROUP, RaftPort};
 use crate::client::wire::{self, Limits, Request};
 use crate::cluster::{Cluster, Node};
+use crate::workload::replicas::ring::service_of;
 
 /// Pause between two queries for the leader.
 const LOOK: Duration = Duration::from_millis(20);

@@ -11,6 +11,7 @@ use super::request::{Sent, answer};
 use super::roles::{Assignment, Role};
 use crate::client::wire::{self, Limits};
 use crate::cluster::Cluster;
+use crate::cluster::recorder::{Exchange, Message, Recorder, Sender};
 use crate::conformance::answer::{Answer, kept};
 use crate::conformance::case::{Case, Topology};
 use crate::conformance::compare::{At, differences};
@@ -19,7 +20,6 @@ use crate::conformance::normal::Rules;
 use crate::conformance::place::Place;
 use crate::conformance::play::request;
 use crate::conformance::verdict;
-use crate::recorder::{Exchange, Message, Recorder, Sender};
 use crate::results::{CaseResult, Outcome};
 
 /// Time in which a read must show the expected answer.

@@ -7,10 +7,10 @@ use percent_encoding::percent_decode_str;
 
 use super::roles::Assignment;
 use crate::client::wire::{Framing, Response};
+use crate::cluster::recorder::Message;
 use crate::conformance::answer::Answer;
 use crate::conformance::normal::Rules;
 use crate::conformance::place::Place;
-use crate::recorder::Message;
 
 /// Maximum length of a text in messages, in characters.
 const SHOWN_MAX: usize = 400;

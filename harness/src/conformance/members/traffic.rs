@@ -9,9 +9,9 @@ use super::play::{Stage, decide, differ, open_result, place};
 use super::request::{Sent, answer};
 use super::roles::{Assignment, Role};
 use crate::client::wire::{self, Limits, Request};
+use crate::cluster::recorder::{Exchange, Sender};
 use crate::conformance::case::{Case, Topology};
 use crate::conformance::normal::Rules;
-use crate::recorder::{Exchange, Sender};
 use crate::results::CaseResult;
 
 /// Time until all traffic is regular. Real nodes send service statuses only from 60 s after their start

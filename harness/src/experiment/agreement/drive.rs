@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::plan::{Lifetime, Operation};
 use super::request::{Action, Answer, Outcome, Subject, send};
-use crate::agreement::differ::{Expected, Wanted};
 use crate::experiment::{Session, keep_first};
+use crate::workload::replicas::differ::{Expected, Wanted};
 
 /// Concurrent requests. Official nodes on two cores would only queue more.
 const AT_ONCE: usize = 12;

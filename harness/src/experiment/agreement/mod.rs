@@ -22,14 +22,14 @@ use tokio::time::{Instant, sleep};
 
 use super::about::{About, Shape};
 use super::{Done, Experiment, Observation, Session, keep_first};
-use crate::agreement::content::NodeContent;
-use crate::agreement::differ::{Difference, Expected, between, from_model};
-use crate::agreement::members::{self, Member};
-use crate::agreement::read::{Reader, Scope};
 use crate::cluster::NodeKind;
 use crate::history;
+use crate::results::stats::Round;
 use crate::results::{Agreement, Outcome};
-use crate::stats::Round;
+use crate::workload::replicas::content::NodeContent;
+use crate::workload::replicas::differ::{Difference, Expected, between, from_model};
+use crate::workload::replicas::members::{self, Member};
+use crate::workload::replicas::read::{Reader, Scope};
 use drive::Driven;
 pub(crate) use pairs::ABOUT as ABOUT_PAIRS;
 

@@ -15,14 +15,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::has_all_namespaces;
 use super::plan::kept;
 use super::request::{Action, Outcome, Subject, send};
-use crate::agreement::content::{Metadata, Registered, Served, ServiceKey};
-use crate::agreement::differ::Wanted;
-use crate::agreement::read::Reader;
-use crate::agreement::ring::service_of;
 use crate::experiment::about::About;
 use crate::experiment::{Observation, Session, is_mixed, loopback};
 use crate::results::PairCheck;
-use crate::stats::Round;
+use crate::results::stats::Round;
+use crate::workload::replicas::content::{Metadata, Registered, Served, ServiceKey};
+use crate::workload::replicas::differ::Wanted;
+use crate::workload::replicas::read::Reader;
+use crate::workload::replicas::ring::service_of;
 
 /// Name of the measurement.
 pub(super) const NAME: &str = "change-latency";

@@ -11,9 +11,9 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
 use super::request::{Action, Subject};
-use crate::agreement::content::Metadata;
-use crate::agreement::differ::Wanted;
 use crate::experiment::{KEEP, loopback};
+use crate::workload::replicas::content::Metadata;
+use crate::workload::replicas::differ::Wanted;
 
 /// Minimum time between two operations of an instance.
 const GAP: Duration = Duration::from_millis(600);

@@ -5,10 +5,10 @@ use std::time::Duration;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
-use crate::agreement::content::{InstanceKey, Metadata, ServiceKey};
-use crate::agreement::differ::Wanted;
 use crate::client::call::Expect;
 use crate::client::{Call, ClientError, NacosClient};
+use crate::workload::replicas::content::{InstanceKey, Metadata, ServiceKey};
+use crate::workload::replicas::differ::Wanted;
 
 /// Characters of an answer that are kept.
 const ANSWER_CHARS: usize = 200;

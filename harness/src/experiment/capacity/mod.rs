@@ -28,7 +28,7 @@ use crate::client::fleet::tally::Times;
 use crate::client::fleet::{BEAT_INTERVAL, Fleet, Look, Plan, Tally};
 use crate::client::{Call, Instance, Protocol};
 use crate::cluster::procfs;
-use crate::stats::Round;
+use crate::results::stats::Round;
 use search::Search;
 
 /// Name in the record.

@@ -15,7 +15,7 @@ use crate::client::{Api, Call, NacosClient};
 use crate::cluster::Cluster;
 use crate::experiment::about::{About, Shape};
 use crate::experiment::{Done, Experiment, Observation, Session, bulk};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {

@@ -21,7 +21,7 @@ use crate::client::{Api, Connection, NacosClient, Protocol};
 use crate::cluster::{Cluster, Node};
 use crate::experiment::about::About;
 use crate::experiment::{Done, Experiment, Observation, Session, bulk, is_mixed};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Name in the record.
 pub const NAME: &str = "config-notify";

@@ -35,10 +35,10 @@ use self::window::{Moment, Seat, Via};
 use super::about::About;
 use super::visibility::{Wanted, seen_everywhere};
 use super::{Done, Experiment, Observation, Session, bulk, is_mixed, loopback};
-use crate::agreement::ring::service_of;
 use crate::client::{Call, Instance};
 use crate::cluster::NodeKind;
-use crate::stats::Round;
+use crate::results::stats::Round;
+use crate::workload::replicas::ring::service_of;
 
 pub use self::board::Group;
 

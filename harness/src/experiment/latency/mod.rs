@@ -31,7 +31,7 @@ use super::persistent::fsync_note;
 use super::visibility::{Wanted, seen_everywhere};
 use super::{Done, Experiment, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Call, Instance, NacosClient, Protocol};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Texts of the reports, one per [`Change`].
 pub(crate) const SYNC: About = About {

@@ -31,7 +31,7 @@ use super::{Done, Experiment, Observation, Session, bulk, keep_first};
 use crate::client::call::Expect;
 use crate::client::{Api, Call, Instance};
 use crate::cluster::procfs;
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Texts that all kinds of load share in reports.
 pub(super) const ABOUT: About = About {

@@ -17,7 +17,7 @@ use super::LoadPlan;
 use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
 use crate::experiment::{Session, bulk};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Time between opening the connections and the first call.
 const LEAD: Duration = Duration::from_millis(20);

@@ -12,7 +12,7 @@ use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
 use crate::cluster::{NodeKind, procfs};
 use crate::experiment::{Session, bulk};
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Duration of a rate sample.
 pub const SLICE: Duration = Duration::from_millis(250);

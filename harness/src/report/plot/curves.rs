@@ -5,7 +5,7 @@ use plotters::prelude::*;
 
 use super::{Drawn, GRID, Size, colour, svg, ticks};
 use crate::report::format;
-use crate::stats::Round;
+use crate::results::stats::Round;
 
 /// Maximum number of points per curve. More would be indistinguishable.
 const COLUMNS: f64 = 360.0;

@@ -6,12 +6,12 @@ use std::sync::LazyLock;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+use crate::results::stats::Round;
 use crate::results::{
     Agreement, Answer, CaseResult, ClientRun, ClientStep, Conformance, Fault, FaultCheck, FaultEvidence, FaultFigure,
     FaultViolation, Host, Hostile, MachineLoad, Measurement, Outcome, PairCheck, Random, RandomDifference, Ratio,
     Results, RoundStats, Run, SCHEMA, Skipped, Target, TargetNode, TimelineEvent, TimelineSample, WindowCheck,
 };
-use crate::stats::Round;
 
 pub(crate) const TANDEM: &str = "3xtandem";
 pub(crate) const NACOS: &str = "3xnacos@1.4.1";

@@ -22,7 +22,7 @@ pub(crate) use clock::{variables as clock_variables, write as set_clock};
 pub(crate) use disk::mount as mount_data;
 
 use crate::cluster::Cluster;
-use crate::network::{Endpoint, Rule};
+use crate::cluster::network::{Endpoint, Rule};
 
 /// An action on a cluster. Nodes are identified by their index in the cluster.
 #[derive(Debug, Clone, PartialEq)]
@@ -340,7 +340,7 @@ fn needs_own_network(cluster: &Cluster) -> Result<(), String> {
     }
 }
 
-fn own_network(cluster: &Cluster) -> anyhow::Result<&crate::network::Fabric> {
+fn own_network(cluster: &Cluster) -> anyhow::Result<&crate::cluster::network::Fabric> {
     match cluster.fabric() {
         Some(fabric) => Ok(fabric),
         None => bail!("{} has no network of its own", cluster.target),

@@ -32,8 +32,9 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::client::text::visible;
+use crate::cluster::guard;
+use crate::cluster::network;
 use crate::cluster::secrets;
-use crate::{guard, network};
 
 pub use launch_args::LaunchArgs;
 

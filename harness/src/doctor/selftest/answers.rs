@@ -10,12 +10,12 @@ use super::relay::{Relays, behind_relays};
 use super::{Complaint, record};
 use crate::client::Protocol;
 use crate::cluster::Cluster;
+use crate::compare::expect::Expectations;
 use crate::conformance::case::CaseSet;
 use crate::conformance::difference::Differences;
 use crate::conformance::play::Pace;
 use crate::conformance::recording::Recordings;
 use crate::conformance::runner;
-use crate::expect::Expectations;
 use crate::report;
 use crate::results::{CaseResult, Level, Outcome, Results};
 

@@ -6,9 +6,13 @@
 //! the others idle while one is measured. Fault scenarios come last. `results.json` is written after every visit,
 //! so an interrupted run keeps its results. Skipped experiments are listed in `skipped` with their reason: a failing
 //! experiment costs one figure, not the run.
+//!
+//! - [`profile`]: the amount of each experiment in a run; [`expect`]: expectations on a run, for use as a gate
 
 pub mod allowance;
+pub mod expect;
 pub mod parts;
+pub mod profile;
 pub mod ratios;
 pub mod record;
 pub mod rows;
@@ -28,10 +32,10 @@ use tokio_util::sync::CancellationToken;
 use crate::client::NacosClient;
 use crate::cluster::guest::sweep_runs;
 use crate::cluster::{Cluster, Progress, TargetSpec};
+use crate::compare::profile::{Planned, Profile};
 use crate::experiment::expiry::{Seen, verdicts};
 use crate::experiment::fixture::Fixture;
 use crate::experiment::{Session, bulk, census, is_mixed, memory, startup};
-use crate::profile::{Planned, Profile};
 use crate::results::{Counts, Results};
 use crate::scenario::Scenario;
 use allowance::{Limits, RoundTime};

@@ -20,7 +20,7 @@ use crate::client::Protocol;
 use crate::client::grpc::{GrpcClient, Message, STREAM_PATH, Stream};
 
 /// The text by which bugs recognise the end of a client's connection.
-pub(in crate::selftest) const CLOSED: &str = "connection closed";
+pub(in crate::doctor::selftest) const CLOSED: &str = "connection closed";
 
 /// Bytes before each message: a flag for compression, and the length.
 const PREFIX: usize = 5;

@@ -3,6 +3,8 @@
 //! Everything a report shows is read from here and from nowhere else, so a report can be rendered again, compared
 //! with a baseline or read by another program. Times are milliseconds, sizes bytes, rates per second, unless a field
 //! says otherwise.
+//!
+//! - [`stats`]: distributions, and ratios with an interval; [`host`]: describes the machine and its load
 
 use std::collections::BTreeMap;
 
@@ -10,6 +12,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod fault;
+pub mod host;
+pub mod stats;
 
 pub use fault::{
     Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, TimelineEvent, TimelineSample, unseen_bugs,

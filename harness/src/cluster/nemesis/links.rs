@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::{Proof, own_network};
 use crate::cluster::Cluster;
-use crate::network::{Counts, Endpoint, Rule};
+use crate::cluster::network::{Counts, Endpoint, Rule};
 
 /// Sender and receiver.
 pub(super) type Direction = (Endpoint, Endpoint);

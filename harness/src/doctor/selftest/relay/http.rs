@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{Relay, Upstream, replaced};
 use crate::client::Protocol;
 use crate::client::wire::{Framing, Limits, Link, Response};
-use crate::recorder::{Message, Requests};
+use crate::cluster::recorder::{Message, Requests};
 
 /// Maximum number of bytes per read.
 const PIECE: usize = 16 * 1024;

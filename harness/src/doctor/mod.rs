@@ -1,4 +1,8 @@
 //! Checks which tools a run may need are present, and where real Nacos would come from.
+//!
+//! - [`selftest`]: plants bugs in running nodes, and sees each noticed by its check
+
+pub mod selftest;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -8,11 +12,12 @@ use anyhow::bail;
 use clap::Args;
 use serde::Serialize;
 
+use crate::cluster::nemesis;
+use crate::cluster::network;
 use crate::cluster::reference::{ARTIFACTS, CacheState, DEFAULT_VERSION, cache_dir};
 use crate::cluster::{docker, java, nacos};
 use crate::conformance::clients::sdk::Sdk;
 use crate::conformance::clients::toolchain;
-use crate::{nemesis, network};
 
 /// Environment variable: with `1`, a missing reference is an error and not a skip.
 pub const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_REFERENCE";
