@@ -216,7 +216,7 @@ pub(super) async fn at_running(
         progress.line(&format!("scenario {} at {target}", scenario.name));
         judged(cluster, scenario, scenario::Context { tag: tag.to_owned(), seed, options, stop, progress }).await
     };
-    futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(|it| one(it))).await
+    futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(&one)).await
 }
 
 /// Why a scenario cannot run at a cluster, if so.

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::case::{CaseSet, SEQUENCES, Topology};
+use super::case::{ALL_SEQUENCES, CaseSet, GRPC_REFERENCES, SEQUENCES, Topology};
+use super::later::Later;
 use super::recording::{CASES_FILE, Recordings};
 
 fn compat() -> PathBuf {
@@ -35,6 +36,28 @@ fn every_recorded_answer_has_one_case_and_every_case_its_answer() {
     assert_eq!(recorded.difference(&judged).collect::<Vec<_>>(), Vec::<&(String, Topology)>::new());
     let count = |topology| judged.iter().filter(|(_, t)| *t == topology).count();
     assert_eq!((count(Topology::Standalone), count(Topology::Cluster3)), (1919, 318));
+}
+
+#[test]
+fn later_versions_have_an_answer_for_every_case_that_is_judged() {
+    let mut ids = BTreeSet::new();
+    for version in GRPC_REFERENCES {
+        let mut judged = Vec::new();
+        for sequence in ALL_SEQUENCES {
+            let all = CaseSet::load_as(&compat(), sequence, version).expect("cases");
+            let cases = all.select(version, Topology::Standalone);
+            ids.extend(cases.iter().map(|it| it.id.clone()));
+            judged.extend(cases.iter().filter(|it| it.unjudged.is_none()).map(|it| it.id.clone()));
+        }
+        let recordings = Recordings::load(&compat().join("recordings").join(version)).expect("recordings");
+        let mut recorded: Vec<_> = recordings.keys().map(|it| it.0.clone()).collect();
+        judged.sort();
+        recorded.sort();
+        assert!(judged == recorded, "{version}: {} cases, {} answers", judged.len(), recorded.len());
+    }
+    let later = Later::load(&compat().join("cases")).expect("exceptions");
+    let unknown: Vec<_> = later.unjudged.iter().flat_map(|it| &it.cases).filter(|id| !ids.contains(*id)).collect();
+    assert!(unknown.is_empty(), "{unknown:?}");
 }
 
 #[test]

@@ -11,11 +11,13 @@ use super::case::{Case, is_first_generation, read_file};
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Later {
-    /// Added to [`Case::volatile`] of every case.
+    /// Added to [`Case::volatile`] of every case of 1.x.
     volatile: Vec<String>,
-    /// Added to [`Case::patterns`] of every case.
+    /// Added to [`Case::patterns`] of every case of 1.x.
     patterns: Vec<String>,
-    /// [`Case::unordered`] of every case that has none.
+    /// Added to [`Case::unordered_keys`] of every case of 1.x.
+    unordered_keys: Vec<String>,
+    /// [`Case::unordered`] of every case of 1.x that has none.
     unordered: String,
     #[serde(default)]
     pub(super) unjudged: Vec<Unjudged>,
@@ -48,6 +50,7 @@ impl Later {
         if is_first_generation(&case.since) {
             case.volatile.extend(self.volatile.iter().cloned());
             case.patterns.extend(self.patterns.iter().cloned());
+            case.unordered_keys.extend(self.unordered_keys.iter().cloned());
             case.unordered.get_or_insert_with(|| self.unordered.clone());
         }
         case.has_unordered_methods = true;
