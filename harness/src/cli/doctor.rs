@@ -22,7 +22,7 @@ pub(super) struct DoctorArgs {
     fetch: Option<String>,
     /// Instead, plant one bug for every check in running Tandem nodes, over HTTP v1 and over gRPC, and see each
     /// noticed by the check that should; --selftest=TEXT does so for checks with this text in their name. Takes about
-    /// three minutes on two cores, and exits with 1 when a check misses its bug, or complains about nodes without one
+    /// four minutes on two cores, and exits with 1 when a check misses its bug, or complains about nodes without one
     #[arg(
         long,
         value_name = "TEXT",

@@ -1,4 +1,7 @@
 //! The checks of histories: runs a small scenario without faults at nodes with a bug.
+//!
+//! A run has only the part of the load that its checks judge, which saves most of the CPU time. Each part also runs
+//! without a bug.
 
 use std::time::Duration;
 
@@ -19,8 +22,57 @@ use crate::scenario::{self, Context, Scenario};
 /// one of them look twice as slow as the other.
 const LATENCY: Duration = Duration::from_millis(100);
 
-/// Number of simultaneous runs with a bug for each core. More would overload the machine, and the checks would judge that.
+/// Number of simultaneous runs for each core. More would overload the machine, and the checks would judge that.
 const RUNS_PER_CORE: u32 = 3;
+
+/// A part of the scenario's load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Instances,
+    Probe,
+    Registers,
+    Publishes,
+}
+
+impl Part {
+    const ALL: [Self; 4] = [Self::Probe, Self::Instances, Self::Registers, Self::Publishes];
+
+    fn judged_by(check: Check) -> Self {
+        match check {
+            Check::Agreement
+            | Check::NoLostInstance
+            | Check::NoResurrection
+            | Check::NoZombie
+            | Check::NoEmptiedService
+            | Check::Availability => Self::Instances,
+            Check::SyncLatency => Self::Probe,
+            Check::NoLostWrite | Check::LinearizableWrites | Check::LinearizableReads | Check::WritePause => {
+                Self::Registers
+            }
+            Check::NoLostConfig | Check::NoRefusedConfig | Check::EqualReplicas => Self::Publishes,
+        }
+    }
+
+    fn of(bug: &Bug) -> Option<Self> {
+        if let By::History(check) = bug.by { Some(Self::judged_by(check)) } else { None }
+    }
+
+    /// The scenario with this part of its load, and with the checks of that part.
+    fn scenario(self) -> Result<Scenario> {
+        let mut scenario = Scenario::parse("selftest", include_str!("scenario.toml"))?;
+        scenario.hold.checks.retain(|it| Check::of_name(it).map(Self::judged_by) == Some(self));
+        let (whole, load) = (scenario.load.clone(), &mut scenario.load);
+        (load.instances, load.rate, load.sweeps, load.registers, load.publishes) = (1, 0, 0.3, 0, 0);
+        load.probe.clear();
+        match self {
+            Self::Instances => (load.instances, load.rate, load.sweeps) = (whole.instances, whole.rate, whole.sweeps),
+            Self::Probe => load.probe = whole.probe,
+            Self::Registers => load.registers = whole.registers,
+            Self::Publishes => load.publishes = whole.publishes,
+        }
+        Ok(scenario)
+    }
+}
 
 /// Runs the scenario without a bug and with each of `bugs`, side by side at one cluster. Returns the complaints in this
 /// order.
@@ -29,20 +81,24 @@ pub(super) async fn complaints(
     bugs: &[&'static Bug],
     options: &LaunchOptions,
 ) -> Result<Vec<Vec<Complaint>>> {
-    if bugs.is_empty() {
+    let with: Vec<_> = bugs.iter().filter_map(|bug| Some((Part::of(bug)?, Some(*bug)))).collect();
+    if with.is_empty() {
         return Ok(Vec::new());
     }
+    let without = Part::ALL.into_iter().filter(|part| with.iter().any(|it| it.0 == *part)).map(|part| (part, None));
     let cluster = launch(&"3xtandem".parse()?, options).await?;
-    let runs = std::iter::once(None).chain(bugs.iter().copied().map(Some)).enumerate();
-    let turns = Semaphore::new(RUNS_PER_CORE as usize * std::thread::available_parallelism().map_or(1, usize::from));
-    let run = async |(number, bug): (usize, Option<_>)| {
-        // The run without a bug has the whole load, and takes a core of its own.
-        let _turn = turns.acquire_many(if bug.is_some() { 1 } else { RUNS_PER_CORE }).await?;
-        of_run(&cluster, number, protocol, bug, options).await
+    let cores = std::thread::available_parallelism().map_or(1, |it| u32::try_from(it.get()).unwrap_or(1));
+    let turns = Semaphore::new((RUNS_PER_CORE * cores) as usize);
+    let run = async |(number, (part, bug)): (usize, (Part, Option<&'static Bug>))| {
+        // Over gRPC the probe needs a connection for each pending change, so its load grows when the machine is slow.
+        let is_heavy = part == Part::Probe && protocol == Protocol::Grpc;
+        let _turn = turns.acquire_many(if is_heavy { RUNS_PER_CORE * cores.min(2) } else { 1 }).await?;
+        of_run(&cluster, number, protocol, part, bug, options).await
     };
-    let complaints = try_join_all(runs.map(run)).await?;
+    let mut complaints = try_join_all(without.chain(with.iter().copied()).enumerate().map(run)).await?;
     cluster.shutdown().await?;
-    Ok(complaints)
+    let of_bugs = complaints.split_off(complaints.len() - with.len());
+    Ok(std::iter::once(complaints.concat()).chain(of_bugs).collect())
 }
 
 /// `number` tells apart the runs at a cluster.
@@ -50,44 +106,20 @@ async fn of_run(
     cluster: &Cluster,
     number: usize,
     protocol: Protocol,
+    part: Part,
     bug: Option<&'static Bug>,
     options: &LaunchOptions,
 ) -> Result<Vec<Complaint>> {
-    let mut scenario = Scenario::parse("selftest", include_str!("scenario.toml"))?;
-    if let Some(By::History(check)) = bug.map(|it| it.by) {
-        narrow(&mut scenario, check);
-    }
     let (mut cluster, _relays) = behind_relays(cluster, "3xtandem", protocol, bug, LATENCY).await?;
     let stop = CancellationToken::new();
     let context = Context { tag: format!("bug{number}"), seed: 1, options, stop: &stop, progress: &Silent };
-    let events = scenario::run(&mut cluster, &scenario, context).await?;
+    let events = scenario::run(&mut cluster, &part.scenario()?, context).await?;
     let judgement = judge(&events).context("the history has no beginning")?;
     let unready = judgement.unready.iter().map(|it| Complaint { by: None, says: it.clone() });
-    let findings = judgement.findings.iter().filter_map(|it| {
+    let findings = judgement.findings.iter().filter(|it| Part::judged_by(it.check) == part).filter_map(|it| {
         // A check that could not judge has not noticed anything.
         let by = (it.verdict == Verdict::Fail && judgement.unready.is_empty()).then_some(By::History(it.check));
         Some(Complaint { by, says: format!("{}: {}", it.check.name(), it.says()?) })
     });
     Ok(unready.chain(findings).collect())
-}
-
-/// Leaves only the part of the load that `check` judges, which saves most of the CPU time.
-fn narrow(scenario: &mut Scenario, check: Check) {
-    scenario.hold.checks = vec![check.name().to_owned()];
-    let (whole, load) = (scenario.load.clone(), &mut scenario.load);
-    (load.instances, load.rate, load.sweeps, load.registers, load.publishes) = (1, 0, 0.3, 0, 0);
-    load.probe.clear();
-    match check {
-        Check::Agreement
-        | Check::NoLostInstance
-        | Check::NoResurrection
-        | Check::NoZombie
-        | Check::NoEmptiedService
-        | Check::Availability => (load.instances, load.rate, load.sweeps) = (whole.instances, whole.rate, whole.sweeps),
-        Check::SyncLatency => load.probe = whole.probe,
-        Check::NoLostWrite | Check::LinearizableWrites | Check::LinearizableReads | Check::WritePause => {
-            load.registers = whole.registers;
-        }
-        Check::NoLostConfig | Check::NoRefusedConfig | Check::EqualReplicas => load.publishes = whole.publishes,
-    }
 }
