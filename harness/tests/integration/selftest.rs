@@ -1,5 +1,5 @@
 //! Bugs that a relay plants in a running node, and the comparison of answers that must notice them. `tandem doctor
-//! --selftest` does this for every check and over gRPC too. Those runs depend on timing, so `.ci/nightly` has them.
+//! --selftest` does this for every check. Those runs depend on timing, so `.ci/nightly` has them.
 
 use std::path::Path;
 
@@ -12,9 +12,9 @@ use crate::options;
 async fn wrong_answers_of_a_running_node_are_noticed() {
     let compat = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat");
     let trials = selftest::run(&compat, &options(), "conformance").await.unwrap();
-    assert_eq!(trials.len(), 4, "one without a bug, and one for each level");
+    let over = |protocol| trials.iter().filter(|it| it.protocol == protocol).count();
+    assert_eq!((over(Protocol::V1), over(Protocol::Grpc)), (4, 2), "one without a bug, and one for each level");
     assert!(trials.iter().all(Trial::is_right), "{trials:#?}");
-    assert!(trials.iter().all(|it| it.protocol == Protocol::V1));
     let untried: Vec<_> = selftest::untried("conformance").iter().map(|it| it.0).collect();
-    assert_eq!(untried, [Protocol::Grpc; 3], "a bug that is not tried over gRPC is reported as such");
+    assert_eq!(untried, [Protocol::Grpc; 2], "a bug that is not tried over gRPC is reported as such");
 }

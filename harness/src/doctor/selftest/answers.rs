@@ -11,19 +11,17 @@ use super::{Complaint, record};
 use crate::client::Protocol;
 use crate::cluster::Cluster;
 use crate::compare::expect::Expectations;
-use crate::conformance::case::CaseSet;
+use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES};
 use crate::conformance::difference::Differences;
 use crate::conformance::play::Pace;
 use crate::conformance::recording::Recordings;
 use crate::conformance::runner;
+use crate::conformance::session::VERSION;
 use crate::report;
 use crate::results::{CaseResult, Level, Outcome, Results};
 
-/// Area of the played cases. They read one instance, and do not depend on cases of other areas.
-const AREA: &str = "instance-detail";
-
-/// The version of the recorded answers.
-const VERSION: &str = "1.4.1";
+/// The played cases depend on no others: an area that reads one instance, and one conversation of gRPC clients.
+const PLAYED: [&str; 2] = ["instance-detail", "GN07"];
 
 /// The target's name in `compat/expectations.toml`.
 const TARGET: &str = "tandem";
@@ -32,25 +30,37 @@ const TARGET: &str = "tandem";
 const DEADLINE: Duration = Duration::from_millis(200);
 
 /// Plays the cases without a bug and with each of `bugs`. Returns the complaints in this order.
-pub(super) async fn complaints(node: &Cluster, bugs: &[&'static Bug], compat: &Path) -> Result<Vec<Vec<Complaint>>> {
+pub(super) async fn complaints(
+    node: &Cluster,
+    protocol: Protocol,
+    bugs: &[&'static Bug],
+    compat: &Path,
+) -> Result<Vec<Vec<Complaint>>> {
     if bugs.is_empty() {
         return Ok(Vec::new());
     }
-    let mut cases = CaseSet::load(&compat.join("cases/naming"))?;
-    cases.cases.retain(|it| it.area == AREA);
-    let recordings = Recordings::load(&compat.join("recordings").join(VERSION))?;
+    let (sequence, version) = if protocol == Protocol::Grpc { (GRPC, GRPC_REFERENCES[0]) } else { ("naming", VERSION) };
+    let mut cases = CaseSet::load_as(compat, sequence, version)?;
+    cases.cases.retain(|it| PLAYED.contains(&it.area.as_str()) || PLAYED.contains(&it.id.as_str()));
+    let recordings = Recordings::load(&compat.join("recordings").join(version))?;
     let options = runner::Options {
+        version: version.to_owned(),
         differences: Differences::load(&compat.join("DIFFERENCES.md"))?,
         pace: Some(Pace { deadline: DEADLINE, ..Pace::standalone() }),
         ..runner::Options::default()
     };
     let (mut subjects, mut relays): (Vec<Cluster>, Vec<Relays>) = (Vec::new(), Vec::new());
     for (number, bug) in std::iter::once(None).chain(bugs.iter().copied().map(Some)).enumerate() {
-        let (subject, its_relays) = behind_relays(node, &number.to_string(), Protocol::V1, bug, Duration::ZERO).await?;
+        let (subject, its_relays) = behind_relays(node, &number.to_string(), protocol, bug, Duration::ZERO).await?;
         subjects.push(subject);
         relays.push(its_relays);
     }
-    let played = runner::run_all(&cases, &subjects.iter().collect::<Vec<_>>(), None, &recordings, &options).await;
+    // An instance of a gRPC client ends with its connection, so such runs must not share the node at the same time.
+    let at_once = if protocol == Protocol::Grpc { 1 } else { subjects.len() };
+    let mut played = Vec::new();
+    for subjects in subjects.chunks(at_once) {
+        played.extend(runner::run_all(&cases, &Vec::from_iter(subjects), None, &recordings, &options).await);
+    }
     let runs: Vec<Results> = subjects.iter().map(|it| results(it, &played, &recordings)).collect();
     let baseline = runs.first().context("no cases were played")?;
     let expectations = Expectations::load(&compat.join("expectations.toml"))?;

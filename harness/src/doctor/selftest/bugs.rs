@@ -197,15 +197,15 @@ pub(super) static BUGS: [Bug; 21] = [
         what: "an instance has another weight",
         by: By::Answers(Level::Meaning),
         nodes: ALL,
-        operation: operations::cases(&["GET "]),
+        operation: operations::CASE_READS,
         when: ALWAYS,
-        flaw: Flaw::Misreport(r#""weight":1.5"#, r#""weight":2.5"#),
+        flaw: Flaw::Misreport(r#""weight":1."#, r#""weight":2."#),
     },
     Bug {
         what: "a line end follows every ok",
         by: By::Answers(Level::Text),
         nodes: ALL,
-        operation: operations::cases(&["POST "]),
+        operation: operations::http_cases(&["POST "]),
         when: ALWAYS,
         flaw: Flaw::Misreport("ok", "ok\n"),
     },
@@ -213,7 +213,7 @@ pub(super) static BUGS: [Bug; 21] = [
         what: "the charset of answers is written in small letters",
         by: By::Answers(Level::Wire),
         nodes: ALL,
-        operation: operations::cases(&[]),
+        operation: operations::http_cases(&[]),
         when: ALWAYS,
         flaw: Flaw::Misreport("charset=UTF-8", "charset=utf-8"),
     },
@@ -221,7 +221,7 @@ pub(super) static BUGS: [Bug; 21] = [
         what: "a field of instances has another name",
         by: By::Expectations,
         nodes: ALL,
-        operation: operations::cases(&["GET "]),
+        operation: operations::CASE_READS,
         when: ALWAYS,
         flaw: Flaw::Misreport(r#""weight""#, r#""wait""#),
     },
@@ -229,7 +229,7 @@ pub(super) static BUGS: [Bug; 21] = [
         what: "every call is answered with 500",
         by: By::Baseline,
         nodes: ALL,
-        operation: operations::cases(&[]),
+        operation: operations::CASES,
         when: ALWAYS,
         flaw: Flaw::Pretend(500, ""),
     },
@@ -253,10 +253,15 @@ mod tests {
 
     #[test]
     fn every_check_has_a_bug() {
-        for by in Check::ALL.map(By::History).into_iter().chain([By::ProcessorTime]) {
+        for by in Check::ALL.map(By::History).into_iter().chain([
+            By::ProcessorTime,
+            By::Answers(Level::Meaning),
+            By::Expectations,
+            By::Baseline,
+        ]) {
             assert!(has_bug(by, Protocol::V1) && has_bug(by, Protocol::Grpc), "{by}");
         }
-        for by in Level::ALL.map(By::Answers).into_iter().chain([By::Expectations, By::Baseline]) {
+        for by in Level::ALL.map(By::Answers) {
             assert!(has_bug(by, Protocol::V1), "{by}");
         }
     }

@@ -104,7 +104,7 @@ async fn run_over(
     }
     options.progress.status(&format!("{}: running all other bugs side by side", protocol.name()));
     let histories = histories::complaints(protocol, &replicating, options);
-    let (histories, answers) = futures::try_join!(histories, answers::complaints(node, &answering, compat))?;
+    let (histories, answers) = futures::try_join!(histories, answers::complaints(node, protocol, &answering, compat))?;
     add(&mut trials, &replicating, histories);
     add(&mut trials, &answering, answers);
     Ok(trials)

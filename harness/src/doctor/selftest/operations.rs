@@ -26,9 +26,14 @@ const fn both(v1: &'static [&'static str], grpc: &'static [&'static str]) -> Ope
     Operation { v1: Ok(v1), grpc: Ok(grpc) }
 }
 
-/// The requests of conformance cases that contain these texts.
-pub(super) const fn cases(texts: &'static [&'static str]) -> Operation {
-    Operation { v1: Ok(texts), grpc: Err("it needs recorded cases, and those are of Nacos 1.4.1, which has no gRPC") }
+/// All requests of conformance cases.
+pub(super) const CASES: Operation = both(&[], &["gn07"]);
+/// The reads among them.
+pub(super) const CASE_READS: Operation = both(&["GET "], &["ServiceQueryRequest"]);
+
+/// The HTTP requests of conformance cases that contain these texts.
+pub(super) const fn http_cases(texts: &'static [&'static str]) -> Operation {
+    Operation { v1: Ok(texts), grpc: Err("a gRPC message is compared as JSON, which has no such text") }
 }
 
 /// Reads of the observers.
