@@ -68,6 +68,8 @@ impl Rnacos {
             ("RNACOS_SDK_HOST", seat.listen_ip.unwrap_or(&seat.ip).to_owned()),
             ("RNACOS_HTTP_PORT", seat.port.to_string()),
             ("RNACOS_GRPC_PORT", seat.port.saturating_add(PORT_OFFSET).to_string()),
+            // By default it logs every gRPC request, which no other target does.
+            ("RUST_LOG", "warn".to_owned()),
             // Without its console.
             ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
             ("RNACOS_DATA_DIR", seat.home.join("data").display().to_string()),
