@@ -69,7 +69,7 @@ impl Pace {
     /// Limits for real Nacos of another version, with many permanent differences. Long waits for them would let the
     /// instances of the sequence expire and cause false differences.
     pub fn of_another_version(self) -> Self {
-        Self { budget: self.budget / 6, hurried: self.hurried / 4, ..self }
+        Self { budget: self.budget / 6, ..self }
     }
 }
 

@@ -242,7 +242,11 @@ impl<'a> Sequence<'a> {
             }
             let expected = Expected::of(case, topology, recordings, live);
             let hopeless = known.is_some_and(|known| known.known(&case.result_id(topology)).is_some());
-            let settled = |answer: &Answer| case.unjudged.is_some() || verdict.is_settled(&expected, answer, &place);
+            // Another version differs in most texts for good. Waiting for them would let its instances expire.
+            let settled = |answer: &Answer| match options.informative.contains(target) {
+                true => Verdict::is_settled_in_meaning(&expected, answer, &place),
+                false => case.unjudged.is_some() || verdict.is_settled(&expected, answer, &place),
+            };
             let observed = player.ask(case, topology, hopeless, settled).await;
             for listener in &listeners {
                 // A subject that has ended needs no more answers.

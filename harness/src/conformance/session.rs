@@ -127,7 +127,11 @@ impl Session {
         judged: &runner::Options,
     ) -> Result<Gathered> {
         let mut all = Gathered::default();
-        let options = &launch_options_as(name, &self.version, &self.compat, &self.launch)?;
+        let mut options = launch_options_as(name, &self.version, &self.compat, &self.launch)?;
+        if self.subjects.iter().any(|it| matches!(it, Kind::Nacos(_)) && !it.is_nacos_1()) {
+            without_push_delay(name, &mut options);
+        }
+        let options = &options;
         let kinds: Vec<&Kind> = self.subjects.iter().filter(|kind| self.is_asked(name, kind)).collect();
         let reference = self.live_reference.then(|| Kind::Nacos(Some(self.version.clone())));
         let started = |kind| start(kind, topology, options);
@@ -216,9 +220,8 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
         options.properties.extend(logins::later_properties());
         options.authenticate();
     }
-    if [SEQUENCES[0], FIELD].contains(&sequence) && !is_first_generation(version) {
-        // A list shows a write only after the delay of a push. With 500 ms each, instances would expire between cases.
-        options.properties.entry("nacos.naming.push.pushTaskDelay".to_owned()).or_insert_with(|| "0".to_owned());
+    if !is_first_generation(version) {
+        without_push_delay(sequence, &mut options);
     }
     if sequence == GRPC {
         // Official servers speak TLS on this port once they have a certificate.
@@ -234,6 +237,14 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
         options.properties.extend(properties.map(|(key, value)| (format!("nacos.remote.server.rpc.tls.{key}"), value)));
     }
     Ok(options)
+}
+
+/// From 2.0 on, a list shows a write only after the delay of a push. With 500 ms each, instances would expire between the
+/// cases of 1.x.
+fn without_push_delay(sequence: &str, options: &mut LaunchOptions) {
+    if [SEQUENCES[0], FIELD].contains(&sequence) {
+        options.properties.entry("nacos.naming.push.pushTaskDelay".to_owned()).or_insert_with(|| "0".to_owned());
+    }
 }
 
 /// Starts fresh servers of a kind.

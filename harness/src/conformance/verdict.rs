@@ -111,6 +111,13 @@ impl Verdict<'_> {
                 if self.is_as(At { answer, place: at }, observed, &expected.rules))
     }
 
+    /// Whether waiting cannot bring the answer closer in meaning: it is alike already, or the route does not exist.
+    pub(super) fn is_settled_in_meaning(expected: &Expected, observed: &Answer, place: &Place) -> bool {
+        let Some((Ok(answer), at)) = &expected.answer else { return true };
+        let found = levels(At { answer, place: at }, At { answer: observed, place }, &expected.rules);
+        [405, 410, 501].contains(&observed.status) || found.iter().all(|it| it.level != Level::Meaning)
+    }
+
     /// Whether the answer is the wanted one, or differs from it as the case says.
     fn is_as(&self, wanted: At<'_>, observed: At<'_>, rules: &Rules) -> bool {
         // Headers and framing hardly change with time. Cases in which they do have a deadline of their own.
