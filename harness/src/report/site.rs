@@ -15,7 +15,7 @@ use anyhow::{Context, bail};
 
 use super::html::site as pages;
 use super::{badge, store, verdict};
-use crate::results::Results;
+use crate::results::{Level, Results};
 
 /// Folder of the published runs.
 const RUNS: &str = "runs";
@@ -23,6 +23,8 @@ const RUNS: &str = "runs";
 const BADGES: &str = "badges";
 /// Maximum number of runs in a site. All runs are in memory at once.
 const RUNS_MAX: usize = 500;
+/// Maximum number of cases with both answers, for each target of a published run. All of them would take megabytes.
+const ANSWERS_MAX: usize = 150;
 
 /// A written site.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -157,9 +159,16 @@ fn remove_others(dir: &Path, kept: &BTreeSet<String>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prepares results for publication: absolute paths in the command and the artifacts lose their folders.
+/// Prepares results for publication: absolute paths in the command and the artifacts lose their folders, and only the
+/// first [`ANSWERS_MAX`] differences of a target keep their answers, those in meaning before the others.
 fn portable(results: &Results) -> Results {
     let mut results = results.clone();
+    let mut cases: Vec<_> = results.conformance.iter_mut().flat_map(|it| &mut it.cases).collect();
+    cases.retain(|it| it.expected.is_some());
+    cases.sort_by_key(|it| (it.target.clone(), it.is_alike(Level::Meaning)));
+    for case in cases.chunk_by_mut(|a, b| a.target == b.target).flat_map(|it| it.iter_mut().skip(ANSWERS_MAX)) {
+        (case.expected, case.observed) = (None, None);
+    }
     let words: Vec<String> = results.run.command.split(' ').map(last_part).collect();
     results.run.command = words.join(" ");
     for node in results.targets.iter_mut().flat_map(|it| &mut it.nodes) {
@@ -193,6 +202,15 @@ mod tests {
         for word in ["url:http://h:1/nacos", "compat/expectations.toml", "3xtandem", "--flag=x/y"] {
             assert_eq!(last_part(word), word);
         }
+    }
+
+    #[test]
+    fn a_target_that_differs_everywhere_keeps_its_verdicts_and_some_answers() {
+        let mut results = crate::report::tests::fixture::sample();
+        let cases = &mut results.conformance.as_mut().unwrap().cases;
+        *cases = vec![cases.iter().find(|it| it.expected.is_some()).unwrap().clone(); ANSWERS_MAX + 5];
+        let cases = portable(&results).conformance.unwrap().cases;
+        assert_eq!((cases.len(), cases.iter().flat_map(|it| &it.expected).count()), (ANSWERS_MAX + 5, ANSWERS_MAX));
     }
 
     #[test]
