@@ -64,8 +64,9 @@ pub fn brief(results: &Results, out: &Path) -> String {
         .chain(missed.map(|it| format!("Not measured: {}: {}", it.what, it.reason)))
         .map(|it| format::one_line(&it, WIDTH_MAX))
         .collect();
-    // Two lines remain for the number of further remarks, and for the report.
-    lines.extend(format::first_lines(&remarks, LINES_MAX.saturating_sub(lines.len() + 2).max(1), 0));
+    // One line remains for the report, and one for the number of further remarks if there are any.
+    let room = LINES_MAX.saturating_sub(lines.len() + 1).max(2);
+    lines.extend(format::first_lines(&remarks, if remarks.len() > room { room - 1 } else { room }, 0));
     let report = format::one_line(&out.join("report.html").to_string_lossy(), usize::MAX);
     lines.push(format!("Report: {report} (--verbose prints every figure)"));
     lines.join("\n")
