@@ -1,7 +1,8 @@
-//! The figures in the documentation are those of the published run, and every published run is cited and sound.
+//! The figures in the documentation are those of the published runs, and every published run is cited and sound.
 
 use std::path::{Path, PathBuf};
 
+use crate::experiment::load::PROCESSOR_TIME_OF;
 use crate::report::brief::{HEADLINES, Headline, group_of};
 use crate::report::{figures, format, load, objections, reservations};
 use crate::results::Results;
@@ -9,66 +10,118 @@ use crate::results::Results;
 /// Environment variable that makes the test write the tables.
 const ACCEPT: &str = "TANDEM_ACCEPT_FIGURES";
 
-const TANDEM: &str = "3xtandem";
-const NACOS: &str = "3xnacos@1.4.1";
-
 /// Lines around the rows of a table.
 const MARKS: [&str; 2] = ["<!-- figures: written by a test, see CONTRIBUTING.md -->\n", "<!-- end of figures -->\n"];
 
 /// The rows of the READMEs: the label of a headline figure, and its translation.
-const README: [(&str, &str); 5] = [
+const README: [(&str, &str); 8] = [
     ("Sync latency", "同步延迟"),
+    ("Push latency", "推送延迟"),
     ("Registrations", "注册吞吐量"),
     ("Queries", "查询吞吐量"),
+    ("Publishes of configurations", "配置发布吞吐量"),
+    ("Reads of configurations", "配置读取吞吐量"),
     ("Memory per node, idle", "单节点内存（空载）"),
     ("Start-up time", "启动时间"),
+];
+
+/// The columns of the READMEs: a target without its protocol, its heading, and the translation.
+const COLUMNS: [(&str, &str, &str); 4] = [
+    ("3xtandem", "Tandem", "Tandem"),
+    ("3xnacos@2.3.2", "Nacos 2.3.2", "Nacos 2.3.2"),
+    ("3xnacos@2.3.2/tuned", "with tuned timers", "调短定时器后"),
+    ("3xrnacos", "r-nacos", "r-nacos"),
+];
+
+const SERVERS: Option<(&str, &str)> = Some((PROCESSOR_TIME_OF, "servers"));
+
+/// The rows that the page of figures has besides the headlines.
+const CPU_TIME: [Headline; 4] = [
+    ("CPU time per 1,000 registrations", "load-register", SERVERS),
+    ("CPU time per 1,000 queries", "load-query", SERVERS),
+    ("CPU time per 1,000 publishes", "load-publish", SERVERS),
+    ("CPU time per 1,000 reads", "load-read", SERVERS),
 ];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-fn runs() -> impl Iterator<Item = Results> {
+/// The published runs, oldest first.
+fn runs() -> Vec<Results> {
     let folders = std::fs::read_dir(root().join("compat/reports/site/runs")).unwrap();
-    folders.map(|it| load(&it.unwrap().path()).unwrap())
+    let mut runs: Vec<_> = folders.map(|it| load(&it.unwrap().path()).unwrap()).collect();
+    runs.sort_by_key(|it| it.run.id.clone());
+    runs
 }
 
-/// The published run with the figures: the newest of the profile `standard`.
+/// The newest published run of the default comparison.
 pub(super) fn published() -> Results {
-    runs().filter(|it| it.run.profile == "standard").max_by_key(|it| it.run.id.clone()).unwrap()
+    runs().into_iter().rfind(|it| it.run.profile == "quick").unwrap()
+}
+
+/// The cells of a row of the READMEs, all from the newest run that has the figure at Nacos 2.3.2. Load needs a
+/// run with a warm-up.
+fn headline(runs: &[Results], label: &str) -> Option<[String; 4]> {
+    let headline = HEADLINES.iter().find(|it| it.0 == label).unwrap();
+    runs.iter().rev().filter(|it| it.run.profile != "quick" || !headline.1.starts_with("load")).find_map(|run| {
+        let groups = figures::groups(run);
+        let group = group_of(&groups, headline)?;
+        let target = |column: &str| {
+            let over_grpc = run.targets.iter().filter(|it| it.protocol == "gRPC").map(|it| it.target.as_str());
+            over_grpc.filter(|it| group.of(it).is_some()).find(|it| it.replace("/grpc", "") == column)
+        };
+        target(COLUMNS[1].0)?;
+        Some(COLUMNS.map(|it| target(it.0).map_or(format::NONE.to_owned(), |it| group.cell(it, "p50"))))
+    })
+}
+
+/// The command and the figures of a run, with the ratios of its first target to the second.
+fn section(results: &Results) -> String {
+    let groups = figures::groups(results);
+    let targets: Vec<&str> = results.targets.iter().map(|it| it.target.as_str()).collect();
+    let row = |headline: &Headline| {
+        let group = group_of(&groups, headline)?;
+        let cells: Vec<_> = targets.iter().map(|it| group.cell(it, "p50")).collect();
+        let ratio = group.standing(results, "p50", targets[0], targets[1]).map(|it| it.parts(group));
+        let ratio = ratio.map_or(format::NONE.to_owned(), |(factor, range, word)| {
+            format!("{factor}× {} ({range})", word.unwrap_or("as much"))
+        });
+        Some(format!("| {} | {} | {ratio} |\n", headline.0, cells.join(" | ")))
+    };
+    let rows: String = HEADLINES.iter().chain(&CPU_TIME).filter_map(row).collect();
+    let (run, commit, host) = (&results.run.id, &results.run.git_commit[..7], format::host(&results.run.host));
+    format!(
+        "\n## {}\n\n```sh\ncargo {}\n```\n\n| median | {} | first over second (range) |\n|---|{}---|\n{rows}\n\
+         Run: [{run}](../compat/reports/site/runs/{run}/index.html), commit {commit}. Hardware: {host}.\n",
+        match results.run.profile.as_str() {
+            "quick" => "The default comparison",
+            "load" => "Throughput after a warm-up",
+            _ => "Latency beside default and tuned timers",
+        },
+        results.run.command.split(" --out").next().unwrap(),
+        targets.join(" | "),
+        "--:|".repeat(targets.len())
+    )
 }
 
 #[test]
-fn the_tables_are_those_of_the_published_run() {
-    let results = published();
-    let groups = figures::groups(&results);
-    let group = |headline: &Headline| group_of(&groups, headline).unwrap();
-    let row = |label: &str, headline: &Headline| {
-        format!("| {label} | {} | {} |", group(headline).cell(TANDEM, "p50"), group(headline).cell(NACOS, "p50"))
-    };
-    let ratio = |headline: &Headline| {
-        let Some(standing) = group(headline).standing(&results, "p50", TANDEM, NACOS) else {
-            return "too few rounds".to_owned();
-        };
-        let (factor, interval, word) = standing.parts(group(headline));
-        format!("{factor}× {} ({interval})", word.unwrap_or("(no clear difference)"))
-    };
-    let named = |label: &str| HEADLINES.iter().find(|it| it.0 == label).unwrap();
+fn the_tables_are_those_of_the_published_runs() {
+    let runs = runs();
+    let sections: String = runs.iter().rev().filter(|it| !it.ratios.is_empty()).map(section).collect();
+    compare_or_write("docs/performance.md", &sections);
 
-    let all: String = HEADLINES.iter().map(|it| format!("{} {} |\n", row(it.0, it), ratio(it))).collect();
-    let (run, commit, host) = (&results.run.id, &results.run.git_commit[..7], format::host(&results.run.host));
-    compare_or_write(
-        "docs/performance.md",
-        &format!(
-            "| median | 3 × Tandem | 3 × Nacos 1.4.1 | ratio (interval) |\n|---|--:|--:|---|\n{all}\n\
-             Run: [{run}](../compat/reports/site/runs/{run}/index.html), commit {commit}. Hardware: {host}.\n"
-        ),
-    );
-    let head = |median: &str| format!("| {median} | 3 × Tandem | 3 × Nacos 1.4.1 |\n|---|--:|--:|\n");
-    let english = README.map(|(label, _)| row(label, named(label)) + "\n");
-    compare_or_write("README.md", &(head("median") + &english.concat()));
-    let chinese = README.map(|(label, translated)| row(translated, named(label)) + "\n");
-    compare_or_write("README.zh-CN.md", &(head("中位数") + &chinese.concat()));
+    let table = |heading: &str, is_english: bool| {
+        let choose = |english, chinese| if is_english { english } else { chinese };
+        let rows = README.map(|(label, translated)| {
+            let row = |cells: [String; 4]| format!("| {} | {} |\n", choose(label, translated), cells.join(" | "));
+            headline(&runs, label).map(row).unwrap_or_default()
+        });
+        let columns = COLUMNS.map(|it| choose(it.1, it.2)).join(" | ");
+        format!("| {heading} | {columns} |\n|---|--:|--:|--:|--:|\n{}", rows.concat())
+    };
+    compare_or_write("README.md", &table("median", true));
+    compare_or_write("README.zh-CN.md", &table("中位数", false));
 }
 
 fn compare_or_write(page: &str, table: &str) {
@@ -96,13 +149,14 @@ fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine
 fn a_dirty_run_on_a_busy_machine_has_two_reservations() {
     let mut results = published();
     results.run.git_commit.push_str("-dirty");
-    results.run.load.load_average_before = 64.0;
-    assert_eq!(reservations(&results).len(), 2);
+    results.run.load.cpu_busy_share_before = Some(0.9);
+    assert_eq!(objections(&results).len(), 2);
+    assert!(reservations(&results).len() >= 2);
 }
 
 #[test]
 fn the_sentence_about_a_load_states_its_latency_and_not_cpu_time() {
-    let results = runs().find(|it| it.run.profile == "load").unwrap();
-    let groups = figures::groups(&results);
-    assert!(groups[0].variant.contains_key("rate"), "{:?}", groups[0].variant);
+    let groups = figures::groups(&published());
+    let first = groups.iter().find(|it| it.name == "load-query").unwrap();
+    assert!(first.variant.contains_key("rate"), "{:?}", first.variant);
 }
