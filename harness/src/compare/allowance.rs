@@ -17,6 +17,9 @@ const RESERVE: Duration = Duration::from_secs(8);
 /// in milliseconds gives all samples in that time. Slower targets give the minimum number of samples.
 const FLOOR: u32 = 8;
 
+/// The least time of such a step, unless its limit is shorter. Twenty fast samples need it for their set-up and pauses.
+const FLOOR_MIN: Duration = Duration::from_secs(6);
+
 /// Limits of steps.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Limits {
@@ -67,7 +70,7 @@ impl RoundTime {
         if !step.elastic.is_zero() {
             let elastic = self.end.saturating_duration_since(now).saturating_sub(self.left.fixed);
             let share = step.elastic.as_secs_f64() / self.left.elastic.max(step.elastic).as_secs_f64();
-            allowed = elastic.mul_f64(share).clamp(step.elastic / FLOOR, step.elastic);
+            allowed = elastic.mul_f64(share).max(FLOOR_MIN.max(step.elastic / FLOOR)).min(step.elastic);
         }
         self.left.elastic = self.left.elastic.saturating_sub(step.elastic);
         self.left.fixed = self.left.fixed.saturating_sub(step.fixed);
@@ -107,7 +110,8 @@ mod tests {
     fn without_time_samples_are_cut_to_the_floor_and_load_is_not_cut() {
         let now = Instant::now();
         let mut round = RoundTime::begin(now, now, 1, Limits::elastic(s(16)));
-        assert_eq!(round.next_deadline(now, Limits::elastic(s(16))), now + s(2));
+        assert_eq!(round.next_deadline(now, Limits::elastic(s(16))), now + s(6));
+        assert_eq!(round.next_deadline(now, Limits::elastic(s(80))), now + s(10));
         assert_eq!(round.next_deadline(now, Limits::fixed(s(10))), now + s(10));
     }
 }
