@@ -17,6 +17,8 @@ const DIFFERENCES_MAX: usize = 4;
 pub(super) struct Upgrade {
     /// `What breaks from Nacos 1.4.1 to 2.3.2`.
     pub(super) title: String,
+    /// Endpoints that change, of all: `75 of 102`.
+    pub(super) share: String,
     /// The counts over all endpoints, and the method.
     pub(super) about: String,
     /// A row for each endpoint with a change; those of official clients come first.
@@ -43,6 +45,7 @@ fn upgrade(conformance: &Conformance, target: &str) -> Upgrade {
     let columns = &[("Endpoint", false), ("Used by", false), ("Requests that change", true)];
     Upgrade {
         title: format!("What breaks from Nacos {} to {}", version(&conformance.reference), version(target)),
+        share: format!("{} of {}", format::count(endpoints.len() as u64), format::count(all)),
         about: format!(
             "{} of {} change in what a caller notices. Only requests that succeed before the upgrade count.",
             format::count(endpoints.len() as u64),
@@ -75,7 +78,7 @@ fn row(endpoint: &str, tried: usize, changed: &[&CaseResult]) -> Row {
 
 /// What the upgrade to `target` breaks, for a terminal: a heading, and a line for each of the first `most` endpoints.
 pub fn upgrade_text(conformance: &Conformance, target: &str, most: usize) -> Vec<String> {
-    let Upgrade { title, about, table } = upgrade(conformance, target);
+    let Upgrade { title, about, table, .. } = upgrade(conformance, target);
     let line = |it: &Row| format!("{}, {}: {}", it.name, it.cells.last().map_or("", |it| it), it.wrong.join("; "));
     let lines: Vec<String> = table.rows.iter().map(line).collect();
     let lines = format::first_lines(&lines, most, 0).into_iter().map(|it| format!("  {it}"));

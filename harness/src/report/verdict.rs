@@ -219,10 +219,7 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
     if let Some(conformance) = &results.conformance
         && conformance.reference.starts_with("recordings")
     {
-        warnings.push(format!(
-            "Real Nacos was not available: responses were compared with {}, not with a live reference.",
-            conformance.reference
-        ));
+        warnings.push(format!("Responses were compared with {}, not with a live reference.", conformance.reference));
     }
     if score.is_some_and(|it| it.disagrees) {
         warnings.push("The summary in results.json disagrees with its own cases; the cases are counted here.".into());

@@ -37,6 +37,8 @@ struct BoardView {
 struct ColumnView {
     target: String,
     colour: usize,
+    /// Requests of official clients with an equivalent answer: `826 of 838 (98.5 %)`.
+    equivalent: String,
     /// Equal answers to recorded calls: `1,172 of 1,213`.
     alike: String,
     /// Results for field cases and generated requests: `21 of 23 field cases, no generated requests`.
@@ -133,10 +135,12 @@ fn board_view(board: &Board<'_>) -> BoardView {
     let score = Score::over(&board.columns);
     let column = |(at, (target, results)): (usize, &(String, &Results))| {
         let counts = score.total(at);
+        let levels = results.conformance.as_ref().and_then(|it| levels::levels_of(target, it));
         let number = |it: u32| if it == 0 { format::NONE.to_owned() } else { format::count(u64::from(it)) };
         ColumnView {
             target: format::one_line(target, 80),
             colour: colours.of(target),
+            equivalent: levels.and_then(|it| it.meaning()).unwrap_or_else(|| format::NONE.to_owned()),
             alike: score::share(&counts),
             beyond: coverage(results).iter().find(|it| it.target == *target).map_or_else(String::new, |it| {
                 let [_, field, generated] = coverage::parts(it);

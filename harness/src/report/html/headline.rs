@@ -11,6 +11,7 @@ use crate::report::figures::{self, Group};
 use crate::report::format;
 use crate::report::levels;
 use crate::report::score::{self, Score};
+use crate::report::upgrade::upgrades;
 use crate::results::{CaseResult, Fault, Outcome, Results, TimelineSample};
 
 /// Maximum number of additional figures below the main one.
@@ -258,6 +259,10 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
         ));
     }
     let Some(subject) = score.and_then(|it| subjects(results, it).into_iter().next()) else {
+        if let Some(it) = results.conformance.iter().flat_map(upgrades).next() {
+            let words = it.title.replace("What breaks", "endpoints change");
+            return Tile { label: "What breaks", figure: it.share, words, link: "#summary", ..Tile::default() };
+        }
         return Tile {
             label: "What breaks",
             figure: if tried > 0 { format::count(tried - held) } else { format::NONE.to_owned() },
