@@ -26,11 +26,10 @@ const README: [(&str, &str); 8] = [
 ];
 
 /// The columns of the READMEs: a target without its protocol, its heading, and the translation.
-const COLUMNS: [(&str, &str, &str); 4] = [
+const COLUMNS: [(&str, &str, &str); 3] = [
     ("3xtandem", "Tandem", "Tandem"),
     ("3xnacos@2.3.2", "Nacos 2.3.2", "Nacos 2.3.2"),
     ("3xnacos@2.3.2/tuned", "with tuned timers", "调短定时器后"),
-    ("3xrnacos", "r-nacos", "r-nacos"),
 ];
 
 const SERVERS: Option<(&str, &str)> = Some((PROCESSOR_TIME_OF, "servers"));
@@ -62,7 +61,7 @@ pub(super) fn published() -> Results {
 
 /// The cells of a row of the READMEs, all from the newest run that has the figure at Nacos 2.3.2. Load needs a
 /// run with a warm-up.
-fn headline(runs: &[Results], label: &str) -> Option<[String; 4]> {
+fn headline(runs: &[Results], label: &str) -> Option<[String; 3]> {
     let headline = HEADLINES.iter().find(|it| it.0 == label).unwrap();
     runs.iter().rev().filter(|it| it.run.profile != "quick" || !headline.1.starts_with("load")).find_map(|run| {
         let groups = figures::groups(run);
@@ -114,11 +113,11 @@ fn the_tables_are_those_of_the_published_runs() {
     let table = |heading: &str, is_english: bool| {
         let choose = |english, chinese| if is_english { english } else { chinese };
         let rows = README.map(|(label, translated)| {
-            let row = |cells: [String; 4]| format!("| {} | {} |\n", choose(label, translated), cells.join(" | "));
+            let row = |cells: [String; 3]| format!("| {} | {} |\n", choose(label, translated), cells.join(" | "));
             headline(&runs, label).map(row).unwrap_or_default()
         });
         let columns = COLUMNS.map(|it| choose(it.1, it.2)).join(" | ");
-        format!("| {heading} | {columns} |\n|---|--:|--:|--:|--:|\n{}", rows.concat())
+        format!("| {heading} | {columns} |\n|---|--:|--:|--:|\n{}", rows.concat())
     };
     compare_or_write("README.md", &table("median", true));
     compare_or_write("README.zh-CN.md", &table("中位数", false));
