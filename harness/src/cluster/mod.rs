@@ -144,7 +144,7 @@ impl Node {
     pub fn serves_grpc(&self) -> bool {
         match self.kind {
             NodeKind::Tandem | NodeKind::Url => true,
-            _ => !self.version.trim_start_matches('v').starts_with("1."),
+            _ => !spec::is_first_generation(self.version.trim_start_matches('v')),
         }
     }
 }

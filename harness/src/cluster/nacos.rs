@@ -13,6 +13,7 @@ use super::options::LaunchOptions;
 use super::process::CommandLine;
 use super::reference::{ARTIFACTS, Artifact, DEFAULT_VERSION};
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat};
+use super::spec::is_first_generation;
 use crate::cluster::guard::Guard;
 
 /// An official server that can be started any number of times.
@@ -162,7 +163,7 @@ impl Nacos {
             }
         }
         args.push(LARGE_HEADS.into());
-        if !self.version.starts_with("1.") {
+        if !is_first_generation(&self.version) {
             // The empty folder in the properties is no folder for this generation of Spring Boot.
             args.push(format!("--server.tomcat.basedir=file:{}", seat.home.display()).into());
         }

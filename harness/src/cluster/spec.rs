@@ -187,10 +187,15 @@ impl TargetSpec {
     }
 }
 
+/// Whether a version of Nacos is before 2.0.
+pub fn is_first_generation(version: &str) -> bool {
+    version.starts_with("1.")
+}
+
 impl Kind {
     /// Whether this is real Nacos before 2.0, as the default version is.
     pub fn is_nacos_1(&self) -> bool {
-        matches!(self, Self::Nacos(version) if version.as_ref().is_none_or(|it| it.starts_with("1.")))
+        matches!(self, Self::Nacos(version) if version.as_deref().is_none_or(is_first_generation))
     }
 }
 

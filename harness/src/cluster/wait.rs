@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::bail;
 
+use super::spec::is_first_generation;
 use super::{Cluster, HangWatch, Node, NodeKind, Progress, Slot, hang, is_of_jraft, process};
 
 /// Time limit for the switch of official nodes to JRaft. They switch within 5 s of knowing every member's version.
@@ -121,7 +122,7 @@ impl Cluster {
     /// (`compat/spec/membership.md` §8). Other nodes need no waiting.
     pub async fn wait_consensus_switch(&self) -> anyhow::Result<()> {
         let begun = Instant::now();
-        let has_both = |node: &&Node| has_jraft(node) && node.version.starts_with("1.");
+        let has_both = |node: &&Node| has_jraft(node) && is_first_generation(&node.version);
         for node in self.nodes.iter().filter(has_both) {
             while let Err(missing) = self.prober.left_old_raft(node).await {
                 if begun.elapsed() > SWITCH_LIMIT {
@@ -148,7 +149,7 @@ impl Cluster {
 
     /// Checks that persistent writes work. Real Nacos with JRaft has no leader for a while after all nodes are up.
     fn needs_persistent_probe(&self) -> bool {
-        self.nodes.iter().all(|node| has_jraft(node) && node.version.starts_with("1."))
+        self.nodes.iter().all(|node| has_jraft(node) && is_first_generation(&node.version))
     }
 
     /// Fails when a node that should run has ended, with the end of its log.

@@ -15,6 +15,7 @@ use super::later::Later;
 use super::logins::AUTH;
 use super::members::case::{Scripted, WireRule};
 use super::raw::Step;
+use crate::cluster::spec::is_first_generation;
 use crate::compat;
 
 /// Folders of `compat/cases` with the sequences of every version. Every sequence starts with fresh servers.
@@ -34,11 +35,6 @@ pub const CONFIG: &str = "config";
 
 /// Name of the sequence and of the area with cases from public bug reports.
 pub const FIELD: &str = "field";
-
-/// Whether a version of Nacos is before 2.0.
-pub fn is_first_generation(version: &str) -> bool {
-    version.starts_with("1.")
-}
 
 /// The sequences that may have cases for a version.
 pub fn sequences_of(version: &str) -> &'static [&'static str] {

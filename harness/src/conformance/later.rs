@@ -5,7 +5,8 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use serde::Deserialize;
 
-use super::case::{Case, is_first_generation, read_file};
+use super::case::{Case, read_file};
+use crate::cluster::spec::is_first_generation;
 
 /// The exceptions of later versions.
 #[derive(Debug, Deserialize)]

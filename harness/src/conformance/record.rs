@@ -10,12 +10,13 @@ use indexmap::IndexMap;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::answer::KEPT_BODY;
-use super::case::{Case, CaseSet, Topology, is_first_generation};
+use super::case::{Case, CaseSet, Topology};
 use super::place::Fixture;
 use super::play::{Pace, Player, described};
 use super::recording::{Line, RecordedWith, WITH_FILE, cases_file};
 use super::runner::{place, topology};
 use crate::cluster::Cluster;
+use crate::cluster::spec::is_first_generation;
 
 /// Subject and location of a recording.
 #[derive(Debug)]

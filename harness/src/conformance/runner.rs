@@ -12,12 +12,13 @@ use futures::future::join_all;
 use tokio::sync::mpsc;
 
 use super::answer::Answer;
-use super::case::{Case, CaseSet, Topology, is_first_generation};
+use super::case::{Case, CaseSet, Topology};
 use super::difference::Differences;
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
 use super::recording::Recordings;
 use super::verdict::{Expected, Given, Verdict};
+use crate::cluster::spec::is_first_generation;
 use crate::cluster::{Cluster, NodeKind};
 use crate::results::{CaseResult, Conformance, Counts, Outcome};
 

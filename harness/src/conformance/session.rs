@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use futures::future::{OptionFuture, join_all};
 
-use super::case::{CONFIG, CaseSet, FIELD, GRPC, SEQUENCES, Topology, is_first_generation};
+use super::case::{CONFIG, CaseSet, FIELD, GRPC, SEQUENCES, Topology};
 use super::difference::Differences;
 use super::logins::{self, AUTH};
 use super::recording::Recordings;
 use super::runner;
 use crate::cluster::nacos::is_naming_only;
-use crate::cluster::spec::Kind;
+use crate::cluster::spec::{Kind, is_first_generation};
 use crate::cluster::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch};
 use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
 

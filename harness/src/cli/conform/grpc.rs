@@ -6,7 +6,8 @@ use anyhow::{Result, bail};
 
 use super::{Conform, Shape, finish, record, subjects};
 use crate::cluster::interrupted;
-use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES, Topology, is_first_generation};
+use crate::cluster::spec::is_first_generation;
+use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES, Topology};
 use crate::conformance::runner;
 use crate::conformance::session::{Outcome as Verdicts, Session};
 use crate::doctor::is_reference_required;
