@@ -133,14 +133,16 @@ fn board_view(board: &Board<'_>) -> BoardView {
     let names: Vec<String> = board.columns.iter().map(|(target, _)| target.clone()).collect();
     let colours = Colours(&names);
     let score = Score::over(&board.columns);
+    let levels = board.columns.iter().filter_map(|(target, run)| levels::levels_of(target, run.conformance.as_ref()?));
+    let levels: Vec<_> = levels.collect();
     let column = |(at, (target, results)): (usize, &(String, &Results))| {
         let counts = score.total(at);
-        let levels = results.conformance.as_ref().and_then(|it| levels::levels_of(target, it));
+        let levels = levels.iter().find(|it| it.target == *target);
         let number = |it: u32| if it == 0 { format::NONE.to_owned() } else { format::count(u64::from(it)) };
         ColumnView {
             target: format::one_line(target, 80),
             colour: colours.of(target),
-            equivalent: levels.and_then(|it| it.meaning()).unwrap_or_else(|| format::NONE.to_owned()),
+            equivalent: levels.and_then(levels::Levels::meaning).unwrap_or_else(|| format::NONE.to_owned()),
             alike: score::share(&counts),
             beyond: coverage(results).iter().find(|it| it.target == *target).map_or_else(String::new, |it| {
                 let [_, field, generated] = coverage::parts(it);
@@ -158,8 +160,6 @@ fn board_view(board: &Board<'_>) -> BoardView {
             run: run_view(results),
         }
     };
-    let levels = board.columns.iter().filter_map(|(target, run)| levels::levels_of(target, run.conformance.as_ref()?));
-    let levels: Vec<_> = levels.collect();
     BoardView {
         shape: board.shape.name(),
         columns: board.columns.iter().enumerate().map(column).collect(),
