@@ -1,6 +1,6 @@
 //! Reads start time, processor time, resident memory and environment of a process from the kernel.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Clock ticks per second of `/proc/PID/stat`; the kernel shows user space 100 on every architecture Linux runs on
 /// today (`USER_HZ`).
@@ -10,11 +10,22 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// in the guard's list.
 pub(crate) const RUN_VARIABLE: &str = "TANDEM_RUN";
 
-fn stat_fields(pid: u32) -> Option<Vec<String>> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+/// Splits a `stat` file into its text up to the command, and the later fields.
+fn read_stat(path: impl AsRef<Path>) -> Option<(String, Vec<String>)> {
+    let stat = std::fs::read_to_string(path).ok()?;
     // The second field is the command in brackets and may itself hold spaces and brackets: read on from the last one.
-    let rest = stat.rsplit_once(')')?.1;
-    Some(rest.split_whitespace().map(str::to_owned).collect())
+    let (command, rest) = stat.rsplit_once(')')?;
+    Some((command.to_owned(), rest.split_whitespace().map(str::to_owned).collect()))
+}
+
+fn stat_fields(pid: u32) -> Option<Vec<String>> {
+    Some(read_stat(format!("/proc/{pid}/stat"))?.1)
+}
+
+/// The sum of user and system time, which are fields 14 and 15 in proc(5).
+fn cpu_seconds_in(fields: &[String]) -> Option<f64> {
+    let ticks: Option<u64> = fields.get(11..13)?.iter().map(|it| it.parse::<u64>().ok()).sum();
+    Some(ticks? as f64 / TICKS_PER_SECOND)
 }
 
 /// Field `number` of `/proc/PID/stat`, counted from one as in proc(5); only those after the command.
@@ -55,19 +66,17 @@ pub(crate) fn program(pid: u32) -> Option<PathBuf> {
 
 /// User and system time used so far, seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> Option<f64> {
-    let ticks = stat_field(pid, 14)? + stat_field(pid, 15)?;
-    Some(ticks as f64 / TICKS_PER_SECOND)
+    cpu_seconds_in(&stat_fields(pid)?)
 }
 
 /// The CPU time of the threads in which a JVM compiles, seconds. 0 for any other process.
 pub(crate) fn compiler_seconds(pid: u32) -> f64 {
     let of_thread = |thread: std::fs::DirEntry| {
-        let stat = std::fs::read_to_string(thread.path().join("stat")).ok()?;
-        let (_, fields) = stat.rsplit_once(')').filter(|(name, _)| name.contains("CompilerThre"))?;
-        fields.split_whitespace().skip(11).take(2).map(|it| it.parse::<f64>().ok()).sum::<Option<f64>>()
+        let (_, fields) = read_stat(thread.path().join("stat")).filter(|(name, _)| name.contains("CompilerThre"))?;
+        cpu_seconds_in(&fields)
     };
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    threads.filter_map(of_thread).sum::<f64>() / TICKS_PER_SECOND
+    threads.filter_map(of_thread).sum()
 }
 
 /// Resident memory (`VmRSS`), bytes.
