@@ -105,13 +105,7 @@ impl Prober {
     }
 
     pub(crate) async fn get_json(&self, node: &Node, path: &str) -> Result<Value, String> {
-        match self.get(node, path).await? {
-            (200, body) => serde_json::from_str(&body).map_err(|_| format!("{path} answers no JSON")),
-            (404, _) if node.kind == NodeKind::Url => {
-                Err(format!("{}{path} answers 404; a URL may end in another context path", node.context_path))
-            }
-            (status, _) => Err(format!("{path} answers {status}")),
-        }
+        json_in(self.get(node, path).await?, node, path)
     }
 
     pub(crate) async fn post_json(&self, node: &Node, path: &str, body: &Value) -> anyhow::Result<Value> {
@@ -138,12 +132,10 @@ impl Prober {
     }
 
     async fn metrics_up(&self, node: &Node) -> Result<(), String> {
-        let metrics = match self.get_json(node, METRICS_PATH).await {
+        let metrics = match self.get(node, METRICS_PATH).await? {
             // A running server may keep this from the user. The first real request tells what the user lacks.
-            Err(_) if node.kind == NodeKind::Url && matches!(send(node, METRICS_PATH).await, Ok((403, _))) => {
-                return Ok(());
-            }
-            metrics => metrics?,
+            (403, _) if node.kind == NodeKind::Url => return Ok(()),
+            answer => json_in(answer, node, METRICS_PATH)?,
         };
         match metrics["status"].as_str() {
             Some("UP") => Ok(()),
@@ -237,6 +229,17 @@ async fn send(node: &Node, path: &str) -> Result<(u16, String), ClientError> {
     let call = Call { expect: Expect::Answer, ..Call::get(&node.context_path, path, &[])? };
     let reply = node.client().send_within(&call, REQUEST_TIMEOUT).await?;
     Ok((reply.status, String::from_utf8_lossy(&reply.body).into_owned()))
+}
+
+/// Parses the answer of a node to a `GET` of `path`.
+fn json_in(answer: (u16, String), node: &Node, path: &str) -> Result<Value, String> {
+    match answer {
+        (200, body) => serde_json::from_str(&body).map_err(|_| format!("{path} answers no JSON")),
+        (404, _) if node.kind == NodeKind::Url => {
+            Err(format!("{}{path} answers 404; a URL may end in another context path", node.context_path))
+        }
+        (status, _) => Err(format!("{path} answers {status}")),
+    }
 }
 
 /// Checks that the list contains every member as up.
