@@ -144,6 +144,12 @@ impl Call {
         Ok(Self { target: parsed(format!("{}{separator}{}", self.target, encoded(query)))?, ..self })
     }
 
+    /// Accepts any status ([`Expect::Answer`]).
+    #[must_use]
+    pub fn with_any_status(self) -> Self {
+        Self { expect: Expect::Answer, ..self }
+    }
+
     /// Sends parameters as the body, which no access log and no error message shows.
     #[must_use]
     pub fn with_form(self, form: &[(&str, &str)]) -> Self {

@@ -195,7 +195,7 @@ impl NacosClient {
     pub async fn statuses(&self, service: &str) -> Result<Statuses, ClientError> {
         let api = self.api();
         if !self.lacks_statuses.load(Ordering::Relaxed) {
-            match self.read(&Call { expect: Expect::Answer, ..api.statuses(service)? }).await {
+            match self.read(&api.statuses(service)?.with_any_status()).await {
                 Err(ClientError::Refused { status: 403 | 404 | 410, .. }) => {
                     self.lacks_statuses.store(true, Ordering::Relaxed);
                 }
@@ -211,7 +211,7 @@ impl NacosClient {
 
     /// Metrics of this node. They are optional, so a 403 does not end the run.
     pub async fn metrics(&self) -> Result<Metrics, ClientError> {
-        self.read(&Call { expect: Expect::Answer, ..Call::metrics(self.context())? }).await
+        self.read(&Call::metrics(self.context())?.with_any_status()).await
     }
 
     /// The content of a configuration on this node.

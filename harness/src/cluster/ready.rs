@@ -10,7 +10,6 @@ use serde_json::Value;
 
 use super::access::FIRST_USER;
 use super::{Node, NodeKind};
-use crate::client::call::Expect;
 use crate::client::text::excerpt;
 use crate::client::{Call, ClientError};
 
@@ -226,7 +225,7 @@ impl Prober {
 
 /// Status and body of the answer to a `GET`, with the node's credentials. `path` may have a query.
 async fn send(node: &Node, path: &str) -> Result<(u16, String), ClientError> {
-    let call = Call { expect: Expect::Answer, ..Call::get(&node.context_path, path, &[])? };
+    let call = Call::get(&node.context_path, path, &[])?.with_any_status();
     let reply = node.client().send_within(&call, REQUEST_TIMEOUT).await?;
     Ok((reply.status, String::from_utf8_lossy(&reply.body).into_owned()))
 }

@@ -14,7 +14,6 @@ use super::launch::CONTEXT_PATH;
 use super::options::LaunchOptions;
 use super::spec::{Kind, TargetSpec};
 use super::{Cluster, Node, NodeKind};
-use crate::client::call::Expect;
 use crate::client::text::excerpt;
 use crate::client::{Access, Call, ClientError, Connection};
 
@@ -57,7 +56,7 @@ pub async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>
 async fn version(node: &Node) -> Result<Option<String>> {
     let client = node.client();
     for path in STATES {
-        let call = Call { expect: Expect::Answer, ..Call::get(&node.context_path, path, &[])? };
+        let call = Call::get(&node.context_path, path, &[])?.with_any_status();
         let state: Value = match client.send(&call).await {
             Ok(reply) => serde_json::from_slice(&reply.body).unwrap_or_default(),
             Err(error @ ClientError::Denied { .. }) => return Err(error.into()),

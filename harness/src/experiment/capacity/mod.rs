@@ -23,7 +23,6 @@ use tokio::time::Instant;
 
 use super::about::{About, Shape};
 use super::{Done, Experiment, Observation, Session, bulk, loopback};
-use crate::client::call::Expect;
 use crate::client::fleet::tally::Times;
 use crate::client::fleet::{BEAT_INTERVAL, Fleet, Look, Plan, Tally};
 use crate::client::{Call, Instance, Protocol};
@@ -280,7 +279,7 @@ async fn look(session: &Session<'_>) -> Result<Look> {
     }
     let call = Call::get(session.context(), "/v1/ns/instance/statuses", &[("key", "x")])?;
     let client = session.clients.first().context("a cluster without nodes")?;
-    Ok(match client.send(&Call { expect: Expect::Answer, ..call }).await.map(|it| it.status) {
+    Ok(match client.send(&call.with_any_status()).await.map(|it| it.status) {
         Ok(403 | 404 | 410) => Look::List,
         _ => Look::Statuses,
     })

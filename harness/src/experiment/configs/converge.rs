@@ -10,7 +10,6 @@ use tokio::time::Instant;
 
 use super::{publish, until};
 use crate::client::api::GROUP;
-use crate::client::call::Expect;
 use crate::client::{Api, Call, NacosClient};
 use crate::cluster::Cluster;
 use crate::experiment::about::{About, Shape};
@@ -92,7 +91,7 @@ async fn shown(node: &NacosClient, id: &str) -> Result<Vec<Option<String>>> {
     let mut shown = vec![node.config(id).await?];
     for (path, view) in [("/v1/cs/configs", ("show", "all")), ("/v1/cs/history", ("search", "accurate"))] {
         let query = [view, ("dataId", id), ("group", GROUP), ("tenant", &node.api().namespace)];
-        let reply = node.send(&Call { expect: Expect::Answer, ..Call::get(node.context(), path, &query)? }).await?;
+        let reply = node.send(&Call::get(node.context(), path, &query)?.with_any_status()).await?;
         anyhow::ensure!(reply.status < 500, "{} answers {} to {path}", node.address(), reply.status);
         shown.push((reply.status == 200).then(|| String::from_utf8_lossy(&reply.body).into_owned()));
     }

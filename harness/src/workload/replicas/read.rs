@@ -16,7 +16,6 @@ use serde_json::value::RawValue;
 use super::checksum;
 use super::content::{Datum, InstanceKey, Metadata, NodeContent, Registered, Served, ServiceKey, Stored};
 use super::members::{self, Member};
-use crate::client::call::Expect;
 use crate::client::{Call, ClientError, NacosClient, Reply, wire};
 
 /// Services per page.
@@ -227,7 +226,7 @@ impl Reader {
         query: &[(&str, &str)],
         parse: impl Fn(&[u8]) -> serde_json::Result<T>,
     ) -> Result<T, ReadError> {
-        let call = Call { expect: Expect::Answer, ..Call::get(self.0.context(), path, query)? };
+        let call = Call::get(self.0.context(), path, query)?.with_any_status();
         let Reply { status, body } = self.0.send_within(&call, LIMIT).await?;
         let (address, target) = (self.address().to_owned(), call.name());
         let what = match status {
