@@ -87,6 +87,15 @@ impl Api {
         }
     }
 
+    /// Registers or replaces a persistent instance over gRPC, or deregisters it. No connection holds such an instance.
+    #[must_use]
+    pub fn persistent_over_grpc(&self, instance: &Instance, is_removal: bool) -> Call {
+        let mut request = self.instance_change(instance, 1, is_removal);
+        request["instance"]["ephemeral"] = false.into();
+        let message = Message::new("PersistentInstanceRequest", request.to_string());
+        grpc_call(GrpcRequest { message, instance: None, is_removal })
+    }
+
     /// The regular heartbeat. Over HTTP it fails when the server does not know the instance.
     pub fn heartbeat(&self, instance: &Instance) -> Rendered {
         match self.protocol {
@@ -216,10 +225,14 @@ impl Api {
     }
 
     fn instance_request(&self, instance: &Instance, weight: u32, is_removal: bool) -> Call {
-        let kind = if is_removal { "deregisterInstance" } else { "registerInstance" };
-        let request = self.naming(&instance.service, json!({ "type": kind, "instance": instance.as_json(weight) }));
-        let message = Message::new("InstanceRequest", request.to_string());
+        let message = Message::new("InstanceRequest", self.instance_change(instance, weight, is_removal).to_string());
         grpc_call(GrpcRequest { message, instance: Some(Arc::new(instance.clone())), is_removal })
+    }
+
+    /// The content of a gRPC request that registers or deregisters an instance.
+    fn instance_change(&self, instance: &Instance, weight: u32, is_removal: bool) -> Value {
+        let kind = if is_removal { "deregisterInstance" } else { "registerInstance" };
+        self.naming(&instance.service, json!({ "type": kind, "instance": instance.as_json(weight) }))
     }
 
     /// A gRPC request about a service, with these further fields.

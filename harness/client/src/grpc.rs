@@ -4,12 +4,10 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::Method;
 use http::uri::{PathAndQuery, Uri};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
@@ -22,10 +20,9 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::call::{Body, Expect, GrpcRequest};
 use crate::text::excerpt;
 use crate::tls::Tls;
-use crate::{Call, ClientError, Exchange, Instance, Reply};
+use crate::{ClientError, Exchange, Instance, Reply};
 
 /// Difference between the HTTP port and the port for gRPC clients.
 pub const PORT_OFFSET: u16 = 1000;
@@ -90,23 +87,6 @@ impl Instance {
             "ip": self.ip, "port": self.port, "weight": f64::from(weight), "healthy": true, "enabled": true,
             "ephemeral": true, "clusterName": "DEFAULT", "metadata": metadata,
         })
-    }
-}
-
-impl Call {
-    /// `PersistentInstanceRequest` in the default namespace: registers or replaces a persistent instance, or deregisters
-    /// it. No connection holds such an instance.
-    #[must_use]
-    pub fn persistent_over_grpc(instance: &Instance, is_removal: bool) -> Self {
-        let mut fields = instance.as_json(1);
-        fields["ephemeral"] = false.into();
-        let request = json!({
-            "namespace": "public", "groupName": "DEFAULT_GROUP", "serviceName": instance.service,
-            "type": if is_removal { "deregisterInstance" } else { "registerInstance" }, "instance": fields,
-        });
-        let message = Message::new("PersistentInstanceRequest", request.to_string());
-        let body = Body::Grpc(Arc::new(GrpcRequest { message, instance: None, is_removal }));
-        Self { method: Method::POST, target: Uri::from_static(REQUEST_PATH), expect: Expect::Any, body }
     }
 }
 

@@ -288,7 +288,7 @@ fn rendered(api: &Api, service: &str, is_instance: bool, action: Action) -> Resu
         let instance = Instance { service: service.to_owned(), ip: IP.to_owned(), port, metadata: value };
         return match action {
             Action::Read => api.list(service, Expect::Any),
-            _ => Ok(Call::persistent_over_grpc(&instance, action == Action::Remove)),
+            _ => Ok(api.persistent_over_grpc(&instance, action == Action::Remove)),
         };
     }
     let (context, mut query) = (api.context.as_str(), vec![("serviceName", service)]);
