@@ -12,7 +12,7 @@ use super::process::{CommandLine, Running};
 use super::progress::Progress;
 use super::reference::cache_dir;
 use super::seat::Seat;
-use crate::client::raft::PORT_OFFSET;
+use crate::client::grpc::{PORT_OFFSET, address_of};
 use crate::cluster::guard::Guard;
 
 /// Version that is started when none is named.
@@ -60,10 +60,7 @@ impl Rnacos {
     /// The command that starts one node. Members reach each other on the port for gRPC clients.
     /// The first member founds the group.
     pub(crate) fn command(&self, seat: &Seat, options: &LaunchOptions) -> anyhow::Result<CommandLine> {
-        let grpc = |member: &str| -> anyhow::Result<String> {
-            let (ip, port) = member.rsplit_once(':').context("a member has no port")?;
-            Ok(format!("{ip}:{}", port.parse::<u16>()?.saturating_add(PORT_OFFSET)))
-        };
+        let grpc = |member: &str| address_of(member).context("a member has no port");
         let mut variables = vec![
             ("RNACOS_SDK_HOST", seat.listen_ip.unwrap_or(&seat.ip).to_owned()),
             ("RNACOS_HTTP_PORT", seat.port.to_string()),
