@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 
-use super::access_args::ProtocolName;
 use super::measure::{self, RunArgs, default_targets};
 use super::time::duration;
 use crate::cluster::nemesis::{Clocks, find_library};
@@ -149,15 +148,15 @@ async fn measured(
     network: Network,
 ) -> Result<ExitCode> {
     let asked = args.run.protocol;
-    ensure!(matches!(asked, None | Some(ProtocolName::Grpc | ProtocolName::V1)), "scenarios speak gRPC or HTTP v1");
+    if let Some(reason) = asked.and_then(|it| scenarios::protocol_refusal(it.into())) {
+        bail!(reason);
+    }
     // The bounds in the scenario files are those of HTTP clients, so Tandem alone keeps that protocol.
     let has_nacos = targets.iter().flat_map(TargetSpec::node_kinds).any(|it| matches!(it, Kind::Nacos(_)));
     let mut begun = measure::begin(targets, args.run, Profile::none("fault"))?;
-    let access = &begun.parts.options.access;
-    ensure!(
-        access.namespace.is_none() && access.rate_max.is_none(),
-        "scenarios take neither --namespace nor --max-rate"
-    );
+    if let Some(reason) = scenarios::access_refusal(&begun.parts.options.access) {
+        bail!(reason);
+    }
     begun.choose_protocol(asked, has_nacos).await?;
     begun.parts.options.network = network;
     begun.plan.one_by_one = args.one_by_one;

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::record::Record;
 use super::{Ending, Parts, Plan};
 use crate::client::Protocol;
+use crate::cluster::access::AccessOptions;
 use crate::cluster::{Cluster, NodeKind, Progress, TargetSpec};
 use crate::results::Results;
 use crate::scenario::{self, JudgedRun, Scenario};
@@ -219,16 +220,22 @@ pub(super) async fn at_running(
     futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(&one)).await
 }
 
+/// The reason to refuse scenarios over a protocol, if any.
+pub(crate) fn protocol_refusal(protocol: Protocol) -> Option<&'static str> {
+    matches!(protocol, Protocol::V2 | Protocol::V3).then_some("scenarios speak gRPC or HTTP v1")
+}
+
+/// The reason to refuse scenarios with these options, if any.
+pub(crate) fn access_refusal(access: &AccessOptions) -> Option<&'static str> {
+    (access.namespace.is_some() || access.rate_max.is_some())
+        .then_some("scenarios take neither --namespace nor --max-rate")
+}
+
 /// Why a scenario cannot run at a cluster, if so.
 fn unsuitable(target: &TargetSpec, cluster: &Cluster, parts: &Parts, scenario: &Scenario) -> Option<String> {
-    let access = &parts.options.access;
-    let limit = match cluster.access().api().protocol {
-        Protocol::V2 | Protocol::V3 => Some("scenarios speak gRPC or HTTP v1"),
-        _ if access.namespace.is_some() || access.rate_max.is_some() => {
-            Some("scenarios take neither --namespace nor --max-rate")
-        }
-        _ => parts.keeps_all(cluster),
-    };
+    let limit = protocol_refusal(cluster.access().api().protocol)
+        .or_else(|| access_refusal(&parts.options.access))
+        .or_else(|| parts.keeps_all(cluster));
     let shape = scenario::shape_of(cluster);
     scenario.unsuitable(shape, cluster.nodes.len(), target.has_former()).or(limit.map(str::to_owned))
 }
