@@ -17,13 +17,13 @@ use super::spec::TargetSpec;
 /// (`compat/spec/reference-targets.md` §6).
 pub const READY_TIMEOUT: Duration = Duration::from_secs(180);
 
+/// The property with the delay of a push, in ms, from Nacos 2.0 on.
+pub(crate) const PUSH_DELAY: &str = "nacos.naming.push.pushTaskDelay";
+
 /// The delays of real Nacos, in ms, that a tuned target sets to 0: replication in 1.x, replication and push from 2.0 on.
 /// Its task queues are still polled every 100 ms.
-const DELAYS: [&str; 3] = [
-    "nacos.naming.distro.taskDispatchPeriod",
-    "nacos.core.protocol.distro.data.sync.delayMs",
-    "nacos.naming.push.pushTaskDelay",
-];
+const DELAYS: [&str; 3] =
+    ["nacos.naming.distro.taskDispatchPeriod", "nacos.core.protocol.distro.data.sync.delayMs", PUSH_DELAY];
 
 /// Mode of a node that is the only one of its cluster; several nodes are always a cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

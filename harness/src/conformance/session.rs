@@ -15,6 +15,7 @@ use super::logins::{self, AUTH};
 use super::recording::Recordings;
 use super::runner;
 use crate::cluster::nacos::is_naming_only;
+use crate::cluster::options::PUSH_DELAY;
 use crate::cluster::spec::{Kind, is_first_generation};
 use crate::cluster::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch};
 use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
@@ -243,7 +244,7 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
 /// cases of 1.x.
 fn without_push_delay(sequence: &str, options: &mut LaunchOptions) {
     if [SEQUENCES[0], FIELD].contains(&sequence) {
-        options.properties.entry("nacos.naming.push.pushTaskDelay".to_owned()).or_insert_with(|| "0".to_owned());
+        options.properties.entry(PUSH_DELAY.to_owned()).or_insert_with(|| "0".to_owned());
     }
 }
 
