@@ -24,7 +24,7 @@ pub(super) struct Later {
     pub(super) unjudged: Vec<Unjudged>,
 }
 
-/// Cases whose responses a real server does not repeat.
+/// Cases with responses that vary between runs of a real server.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Unjudged {

@@ -79,7 +79,7 @@ pub enum Side {
     Answers,
 }
 
-/// What the parser reads next.
+/// The part of a message that is parsed next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Start,
@@ -139,7 +139,7 @@ impl Parser {
         Ok(None)
     }
 
-    /// Handles the end of the connection. Returns the message whose body ends with it.
+    /// Handles the end of the connection. Returns a pending message without a stated length.
     pub fn close(&mut self) -> Option<Message> {
         if self.state == State::UntilClose { self.finish() } else { None }
     }

@@ -9,7 +9,7 @@ const HEAD_MAX: usize = 1024 * 1024;
 /// Maximum number of recorded bytes per body. The whole body is forwarded.
 const BODY_KEPT: usize = 8 * 1024 * 1024;
 
-/// Reads one direction of a connection. It has no parser once the bytes are not HTTP.
+/// Reads one direction of a connection. The parser is dropped at the first bytes that are not HTTP.
 #[derive(Debug)]
 pub(super) struct Reader(Option<Parser>);
 

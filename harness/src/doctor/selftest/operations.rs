@@ -53,7 +53,7 @@ pub(super) const OF_CLIENTS: Operation = both(&["-fault-", "127.16."], &["-fault
 pub(super) const OF_ONE_CLIENT: Operation = both(&["-fault-", "127.16.0.9"], &["-fault-", "127.16.0.9"]);
 /// Registrations of clients.
 pub(super) const REGISTRATIONS: Operation = both(&["POST ", "-fault-"], &[r#""registerInstance""#, "-fault-"]);
-/// What tells a node when a client is dead: the timeout in its metadata, or the end of its connection.
+/// Inputs for the detection of dead clients: the timeout in an instance's metadata, or the end of a connection.
 pub(super) const DEATHS: Operation = both(&["-fault-", "%226000%22"], &[CLOSED]);
 /// Reads and writes of persistent data.
 pub(super) const PERSISTENT: Operation = both(&["-kept-"], &["-kept-"]);

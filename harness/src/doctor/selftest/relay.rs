@@ -25,7 +25,7 @@ pub(super) use grpc::CLOSED;
 /// How long the connection of a late request stays open. An instance that is registered over gRPC ends with it.
 const LATE_CONNECTION: Duration = Duration::from_secs(3);
 
-/// Number of attempts to find a free port whose gRPC port is free too.
+/// Number of attempts to find a free pair of HTTP and gRPC ports.
 const PORT_ATTEMPTS: usize = 100;
 
 /// A wrong behaviour of a node. Times are in ms.
@@ -47,7 +47,7 @@ pub(super) enum Flaw {
     Cache(u64),
     /// Notices the end of a gRPC connection only after this time.
     Linger(u64),
-    /// One flaw over HTTP and another over gRPC, where the protocols express the same thing differently.
+    /// A flaw with different forms over HTTP and gRPC.
     Either { v1: &'static Flaw, grpc: &'static Flaw },
 }
 
@@ -73,8 +73,8 @@ trait Upstream: Sized + Send + 'static {
 /// The relays of a cluster; dropping the value ends them.
 pub(super) type Relays = JoinSet<()>;
 
-/// Puts a relay before every node. Returns the cluster that clients see, under another name. Its clients speak `protocol`,
-/// and only that protocol has the bug. Every request takes `latency` longer than without relays.
+/// Puts a relay before every node. Returns the cluster that clients see, under another name. The returned cluster uses
+/// `protocol`, and only that protocol has the bug. Every request takes `latency` longer than without relays.
 ///
 /// # Errors
 /// When no port can be opened.
