@@ -24,7 +24,12 @@ fn a_few_hundred_live_instances_hold_unless_the_machine_is_slow() {
     let found = |experiment: &str| results.measurements.iter().find(|it| it.experiment == experiment);
     assert!(found("capacity-cost").is_some_and(|it| it.samples > 0 && it.errors == 0), "{said}");
     match found("capacity") {
-        Some(it) => assert_eq!((code, it.p50, it.unit.as_str()), (Some(0), 300.0, "instances"), "{said}"),
+        Some(it) => {
+            assert_eq!((code, it.p50, it.unit.as_str()), (Some(0), 300.0, "instances"), "{said}");
+            assert!(said.contains("no number of instances failed"), "{said}");
+            // One heartbeat per instance in five seconds.
+            assert!((150..=210).contains(&found("capacity-cost").unwrap().samples), "{:?}", found("capacity-cost"));
+        }
         None => assert!(code == Some(1) && !said.contains("did not show all"), "{said}"),
     }
 }

@@ -145,12 +145,13 @@ fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine
 }
 
 #[test]
-fn a_dirty_run_on_a_busy_machine_has_two_reservations() {
+fn a_dirty_run_on_a_busy_machine_has_two_objections() {
     let mut results = published();
     results.run.git_commit.push_str("-dirty");
     results.run.load.cpu_busy_share_before = Some(0.9);
     assert_eq!(objections(&results).len(), 2);
-    assert!(reservations(&results).len() >= 2);
+    // The third reservation is about the cold JVMs of the quick profile.
+    assert_eq!(reservations(&results).len(), 3);
 }
 
 #[test]
