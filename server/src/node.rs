@@ -37,6 +37,7 @@ use tandem_naming::read::service_checksum;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::Consistency;
+use tandem_naming_service::{NamingService, Parts};
 use tandem_persistent::before_jraft::BeforeJraft;
 use tandem_persistent::member::{Dependencies, GroupMember, Stored};
 use tokio::sync::Semaphore;
@@ -56,6 +57,8 @@ pub struct Node {
     pub settings: Settings,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
+    /// Takes writes to instances, from every protocol.
+    pub naming: NamingService,
     /// Services and instances.
     pub registry: Arc<Registry>,
     /// Passes writes to persistent data to the consensus group.
@@ -126,17 +129,26 @@ impl Node {
             settings.distro.clone(),
             Arc::clone(&switches),
         );
+        let (consistency, status) = (Arc::new(Consistency::default()), Arc::new(Status::new(wait_for_data)));
+        let parts = Parts {
+            registry: Arc::clone(&registry),
+            consistency: Arc::clone(&consistency),
+            members: Arc::clone(&members),
+            distro: Arc::clone(&distro),
+            status: Arc::clone(&status),
+        };
         Arc::new(Node {
+            naming: NamingService::new(&settings, parts),
             logins: [settings.auth.is_enabled.into(), settings.auth.is_admin_enabled.into()],
             registry,
-            consistency: Arc::new(Consistency::default()),
+            consistency,
             switches,
             subscribers: Arc::new(Subscribers::new(&settings.limits)),
             pushes: Arc::new(PushCount::default()),
             lookup: Lookup::new(&settings, Arc::clone(&members), http.clone(), tasks.clone()),
             callers: Arc::new(Callers::new(Arc::clone(&members), &settings)),
             departures: Departures::default(),
-            status: Arc::new(Status::new(wait_for_data)),
+            status,
             distro,
             before_jraft,
             persistent: OnceLock::new(),
@@ -320,7 +332,7 @@ impl Node {
             database,
         };
         let member = GroupMember::start(stored, dependencies, &self.tasks).await?;
-        self.consistency.join(Arc::clone(&member.writer) as _);
+        self.naming.join(Arc::clone(&member));
         let catch_up = Arc::clone(&member).catch_up(Arc::clone(&self.members), Arc::clone(&self.status));
         // The log fills an embedded database.
         let waiting = (!database.is_shared())

@@ -222,11 +222,6 @@ impl Client {
         self.hung_up.cancelled().await;
     }
 
-    /// The instances of all connected clients.
-    pub(super) fn instances(&self) -> &Instances {
-        &self.instances
-    }
-
     /// Replaces the instances of the client in a service. They must be valid.
     pub(super) async fn publish(&self, id: &ServiceId, instances: Vec<Instance>) {
         let keys: Vec<_> = instances.iter().map(Instance::key).collect();

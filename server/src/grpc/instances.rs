@@ -1,12 +1,12 @@
-//! Keeps the instances of connected clients registered. For the cluster this node is their HTTP client, so that every
-//! member, official or not, treats them as any other ephemeral instance.
+//! Keeps the instances of connected clients registered. This node sends their heartbeats, so that every member, official or
+//! not, treats them as any other ephemeral instance.
 //!
-//! | event | request to the owner of the service |
+//! | event | write to the owner of the service |
 //! |---|---|
-//! | a client registers an instance | `POST instance` |
-//! | every 5 s, or sooner if the instance has shorter times | `PUT instance/beat`, and `POST instance` if it is unknown |
+//! | a client registers an instance | registration |
+//! | every 5 s, or sooner if the instance has shorter times | heartbeat, and a registration if the instance is unknown |
 //! | somebody else removes the instance | the same, at once |
-//! | the last client that holds the instance leaves | `DELETE instance` |
+//! | the last client that holds the instance leaves | deregistration |
 //! | a client deregisters the instance | the same, and again every second while the owner fails |
 //!
 //! A client that reconnects can be known twice for a while, here or at two nodes. The instance stays until the last
@@ -17,31 +17,16 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::Method;
 use parking_lot::Mutex;
-use tandem_common::clock::{self, now_ms};
-use tandem_common::java;
-use tandem_common::java::jackson::{self, bean};
-use tandem_common::tasks;
+use tandem_common::{clock, tasks};
 use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout};
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
-use tandem_naming::write::beat;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::http::pipeline;
-use crate::http::request::{Params, Request};
-use crate::http::response::ApiError;
-use crate::http::routes::{self, Router};
 use crate::node::Node;
 
-const INSTANCE: &str = "/v1/ns/instance";
-const BEAT: &str = "/v1/ns/instance/beat";
-/// The code in the answer to a beat of an unknown instance.
-const NOT_FOUND: i32 = 20_404;
 /// Time between two looks for instances that are due.
 const TICK: Duration = Duration::from_secs(1);
 /// Shortest time between two beats, also when metadata asks for less, and between attempts at an owner that fails.
@@ -55,7 +40,6 @@ const RETRIES_MAX: usize = 10_000;
 /// The instances of all connected clients.
 pub(super) struct Instances {
     node: Arc<Node>,
-    router: Router,
     held: Mutex<HashMap<ServiceId, HashMap<InstanceKey, Held>>>,
     retries: Arc<Semaphore>,
 }
@@ -71,13 +55,6 @@ struct Held {
     is_listed: bool,
 }
 
-#[derive(Debug, Default)]
-struct BeatAnswer {
-    code: i32,
-}
-
-bean!(BeatAnswer = BeatAnswer::default(); "code" => code);
-
 impl fmt::Debug for Instances {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Instances").field("held", &self.held).finish_non_exhaustive()
@@ -87,7 +64,7 @@ impl fmt::Debug for Instances {
 impl Instances {
     pub(super) fn new(node: Arc<Node>) -> Arc<Self> {
         let retries = Arc::new(Semaphore::new(RETRIES_MAX));
-        Arc::new(Instances { node, router: Router::new(routes::all()), held: Mutex::default(), retries })
+        Arc::new(Instances { node, held: Mutex::default(), retries })
     }
 
     /// Sends beats, for ever.
@@ -102,7 +79,7 @@ impl Instances {
                 () = clock::next_tick(TICK) => self.due(),
             };
             for (id, instance) in due {
-                if self.beat_without_request(&id, &instance) {
+                if self.node.naming.beat_at_once(&id, instance.key()) {
                     continue;
                 }
                 let instances = Arc::clone(&self);
@@ -129,7 +106,7 @@ impl Instances {
 
     /// Registers an instance that is held. If the owner does not answer, beats try again.
     pub(super) async fn register(&self, id: &ServiceId, instance: Instance) {
-        if let Err(error) = self.call(Method::POST, INSTANCE, registration(id, &instance)).await {
+        if let Err(error) = self.node.naming.register(id, instance.clone()).await {
             debug!(service = %id.name, %error, "an instance cannot be registered yet");
             self.beat_soon(id, &instance.key());
         } else if self.held(id, &instance.key()).is_none() {
@@ -188,29 +165,13 @@ impl Instances {
     }
 
     async fn deregister(&self, id: &ServiceId, instance: &Instance) -> bool {
-        let answer = self.call(Method::DELETE, INSTANCE, registration(id, instance)).await;
+        let answer = self.node.naming.deregister(id, instance).await;
         answer.inspect_err(|error| debug!(service = %id.name, %error, "an instance cannot be deregistered")).is_ok()
     }
 
-    /// Notes a beat if this node owns the service, or may answer in place of its owner. Returns false otherwise.
-    fn beat_without_request(&self, id: &ServiceId, instance: &Instance) -> bool {
-        let Node { distro, members, registry, .. } = &*self.node;
-        if distro.responsible(&id.name) {
-            return beat::refresh(registry, id, &instance.key(), now_ms()).is_some();
-        }
-        let Some(owner) = members.owner(&id.name).filter(|owner| distro.takes_batches(owner)) else { return false };
-        let is_answered = distro.answer_beat(&owner, id.clone(), instance.key()).is_some();
-        if !is_answered {
-            // The request that follows must reach the owner.
-            distro.doubt(id.clone(), instance.key());
-        }
-        is_answered
-    }
-
     async fn beat(&self, id: &ServiceId, instance: Arc<Instance>) {
-        let answer = self.call(Method::PUT, BEAT, address(id, &instance)).await;
-        match answer.map(|body| jackson::read_bytes::<BeatAnswer>(&body).unwrap_or_default().code) {
-            Ok(NOT_FOUND) if self.held(id, &instance.key()).is_some() => {
+        match self.node.naming.beat(id, &instance).await {
+            Ok(false) if self.held(id, &instance.key()).is_some() => {
                 self.register(id, Instance::clone(&instance)).await;
             }
             Ok(_) => {}
@@ -256,58 +217,10 @@ impl Instances {
         }
         removed
     }
-
-    /// Runs a request as if an HTTP client had sent it to this node.
-    async fn call(&self, method: Method, path: &str, params: Params) -> Result<Bytes, ApiError> {
-        let request = Request::internal(&self.node, method, path, params);
-        // Boxed, because this future is large and many clients wait for one.
-        Box::pin(pipeline::run(&self.node, &self.router, &request)).await
-    }
-
-    /// As [`Instances::call`], for a persistent instance, which no connection holds.
-    pub(super) async fn write_persistent(
-        &self,
-        method: Method,
-        id: &ServiceId,
-        instance: &Instance,
-    ) -> Result<(), ApiError> {
-        self.call(method, INSTANCE, registration(id, instance)).await.map(drop)
-    }
-
-    /// The answer to `GET service/list`.
-    pub(super) async fn service_names(&self, params: Params) -> Result<Bytes, ApiError> {
-        self.call(Method::GET, "/v1/ns/service/list", params).await
-    }
 }
 
 /// Time between two beats: some of them may get lost before the instance counts as unhealthy.
 fn period(instance: &Instance) -> Duration {
     let asked = heart_beat_interval(instance).min(heart_beat_timeout(instance) / 3);
     Duration::from_millis(u64::try_from(asked).unwrap_or(0)).clamp(PERIOD_MIN, PERIOD_MAX)
-}
-
-/// The parameters that name an instance.
-fn address(id: &ServiceId, instance: &Instance) -> Params {
-    let mut params = Params::default();
-    params.set("namespaceId", &*id.namespace);
-    params.set("serviceName", &*id.name);
-    params.set("ip", &*instance.ip);
-    params.set("port", instance.port.to_string());
-    params.set("clusterName", &*instance.cluster_name);
-    params
-}
-
-/// The parameters that describe an instance.
-fn registration(id: &ServiceId, instance: &Instance) -> Params {
-    let mut params = address(id, instance);
-    params.set("weight", java::double_text(instance.weight));
-    params.set("enabled", instance.enabled.to_string());
-    params.set("healthy", instance.healthy.to_string());
-    params.set("ephemeral", instance.ephemeral.to_string());
-    if let Some(metadata) = instance.metadata.as_ref().filter(|metadata| !metadata.is_empty()) {
-        let mut json = JsonBuffer::new();
-        json.metadata(metadata);
-        params.set("metadata", String::from_utf8_lossy(&json.into_bytes()));
-    }
-    params
 }

@@ -14,7 +14,7 @@ use tandem_naming::model::validate;
 use super::content_type::{self, Accept};
 use super::request::{Params, Request};
 use super::response::{JSON, Response};
-use super::routes::{Caller, Route};
+use super::routes::{Caller, Family, Route};
 use super::{cors, error_page};
 use crate::node::Node;
 
@@ -77,16 +77,16 @@ pub struct Guard {
 /// Checks a request and records its user, or returns the refusal.
 pub(super) async fn filter(node: &Node, route: &Route, request: &mut Request) -> Result<(), Response> {
     check(node, route, request).await.map_err(|denied| match denied {
-        Denied::Failed(why) => refusal(500, &format!("Server failed,{why}"), request),
-        denied => refusal(403, &denied.to_string(), request),
+        Denied::Failed(why) => refusal(500, &format!("Server failed,{why}"), route, request),
+        denied => refusal(403, &denied.to_string(), route, request),
     })
 }
 
 /// The answer to a request that was denied, by the guard or by a controller.
-pub(super) fn refusal(status: u16, message: &str, request: &Request) -> Response {
+pub(super) fn refusal(status: u16, message: &str, route: &Route, request: &Request) -> Response {
     let accept = content_type::header(&request.headers);
     let mut refusal = error_page::spring(status, message, &request.raw_path, Accept(&accept));
-    if request.path.starts_with("/v1/cs/") {
+    if route.family == Family::ConfigV1 {
         // A filter of the configuration service has named the type already, also that of a page.
         refusal.content_type = Some(JSON.into());
     }

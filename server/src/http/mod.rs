@@ -14,6 +14,7 @@
 //! - [`forward`]: hands a request to the owner of its service
 //! - [`request`], [`response`]: what controllers take and give; [`rest_result`]: the envelope of the core and console
 //!   APIs
+//! - `released`: public functions that only programs of released versions call
 //! - [`streams`]: bodies that are too large for memory
 //! - [`headers`]: the headers of a request
 //! - [`params`]: required, optional and Spring-bound parameters
@@ -36,6 +37,7 @@ pub mod operators;
 pub mod params;
 pub mod peers;
 pub mod pipeline;
+mod released;
 pub mod request;
 pub mod response;
 pub mod rest_result;

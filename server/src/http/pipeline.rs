@@ -9,7 +9,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
@@ -25,22 +24,14 @@ use super::connection::head::Head;
 use super::content_type::{self, Accept};
 use super::form::{ContentType, Pairs};
 use super::forward::{self, Filtered};
+#[allow(deprecated, reason = "keeps the released path")]
+pub use super::released::run;
 use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
-use super::routes::{Found, Route, Router};
+use super::routes::{Family, Found, Route, Router};
 use super::streams::Upload;
 use super::{console_files, cors, error_page, firewall, guard};
 use crate::node::Node;
-
-/// Prefix of the paths that pass the naming filters.
-const NAMING: &str = "/v1/ns";
-/// Prefix of the paths of the configuration service.
-const CONFIGS: &str = "/v1/cs/";
-
-/// How long a forwarded write may wait while this node loads the lists of its peers. If it were applied to the empty
-/// list, the other members would keep only that instance, and a deregistration would be undone. Official nodes do not
-/// listen yet at that time. The forwarding member waits for two seconds.
-const LOADING_MAX: Duration = Duration::from_millis(1500);
 
 /// Answers one complete request.
 pub fn handle<'a>(
@@ -68,7 +59,7 @@ pub(super) async fn handle_with(
         Err(refusal) => return refusal,
     };
     request.upload = upload;
-    let naming = is_naming(&request.path);
+    let naming = Family::by_filters(&request.path) == Family::NamingV1;
     if naming && let Some(refusal) = traffic(node, &request) {
         return refusal;
     }
@@ -102,28 +93,22 @@ pub(super) async fn handle_with(
             return error_page::spring(404, "No message available", &request.raw_path, accept);
         }
     };
-    if route.path.starts_with(CONFIGS) && !node.serves_configs() {
+    if route.family == Family::ConfigV1 && !node.serves_configs() {
         return error_page::spring(404, "No message available", &request.raw_path, accept);
     }
     let sent_name = request.params.find("serviceName").filter(|_| route.forwarded).map(|name| name.value.clone());
-    if naming {
+    if route.family == Family::NamingV1 {
         group_service_name(&mut request);
     }
     if let Err(refusal) = guard::filter(node, &route, &mut request).await {
         return refusal;
     }
     let stopwatch = metrics::Stopwatch::start();
-    if naming {
-        if route.forwarded
-            && let Some(refusal) = unless_started(node).await
-        {
+    if route.forwarded {
+        if let Some(refusal) = unless_started(node).await {
             return refusal;
         }
-        let filtered = match route.forwarded {
-            true => forward::filter(node, &request, sent_name.as_deref()).await,
-            false => Filtered::Here,
-        };
-        let answer = match filtered {
+        let answer = match forward::relay(node, &route, &request, sent_name.as_deref()).await {
             Filtered::Here => None,
             Filtered::AlsoHere => Some(forward::as_forwarded(serve(node, &route, &request, accept).await)),
             Filtered::Answered(answer) => Some(answer),
@@ -142,35 +127,11 @@ pub(super) async fn handle_with(
 /// The filter of the configuration service sets a content type before anything answers
 /// (compat/spec/config-auth-console.md §1).
 fn with_type(request: &Request, response: Response) -> Response {
-    let preset = request.path.starts_with(CONFIGS).then(|| JSON.into());
+    let preset = (Family::by_filters(&request.path) == Family::ConfigV1).then(|| JSON.into());
     Response { content_type: response.content_type.or(preset), ..response }
 }
 
-/// Runs a request that this node makes for a client of another protocol, whose permission was checked: here, or at the
-/// owner of the service. Returns the body of the answer.
-///
-/// # Errors
-/// Those of the controller, here or there.
-pub async fn run(node: &Arc<Node>, router: &Router, request: &Request) -> Result<Bytes, ApiError> {
-    let Found::Endpoint(route) = router.find(request.method.as_str(), &request.path) else {
-        return Err(ApiError::internal(format!("no such api:{}:{}", request.method, request.path)));
-    };
-    if route.forwarded {
-        if !node.status.wait_started(LOADING_MAX).await {
-            return Err(ApiError { status: 503, causes: vec!["this node still starts".to_owned()] });
-        }
-        if let Filtered::Answered(answer) = forward::filter(node, request, request.params.get("serviceName")).await {
-            let error = || String::from_utf8_lossy(&answer.body).into_owned();
-            return match answer.status {
-                200 => Ok(answer.body),
-                status => Err(ApiError { status, causes: vec![error()] }),
-            };
-        }
-    }
-    call(node, &route, request).await.map(|answer| answer.body)
-}
-
-async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Response, ApiError> {
+pub(super) async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Response, ApiError> {
     match route.reads_all {
         true => Box::pin(of_everything(node, route, request)).await,
         false => (route.handler)(node, request).await,
@@ -180,7 +141,7 @@ async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Resp
 async fn serve(node: &Arc<Node>, route: &Route, request: &Request, accept: Accept<'_>) -> Response {
     match call(node, route, request).await {
         Ok(response) => negotiate(response, accept),
-        Err(error) if error.status == 403 => guard::refusal(403, &error.causes.concat(), request),
+        Err(error) if error.status == 403 => guard::refusal(403, &error.causes.concat(), route, request),
         Err(error) => error_page::of_error(&error, accept),
     }
 }
@@ -212,11 +173,11 @@ fn admit(
     if let Some(refusal) = firewall::trace(&parts.method) {
         return Err(refusal);
     }
-    let limits = &node.settings.limits;
+    let (limits, family) = (&node.settings.limits, Family::by_filters(&path));
     let form_max = if is_publication(&path) { limits.publication_bytes } else { limits.post_form_bytes };
     let pairs = pairs(&parts, &body, (limits, form_max), accept)?;
     // The content of a configuration may fill its form.
-    let longest_max = if path.starts_with(CONFIGS) { form_max } else { limits.parameter_bytes };
+    let longest_max = if family == Family::ConfigV1 { form_max } else { limits.parameter_bytes };
     if pairs.longest() > longest_max {
         return Err(error_page::tomcat(413));
     }
@@ -235,7 +196,7 @@ fn admit(
             _ => {}
         }
     }
-    let params = pairs.into_params(is_naming(&path));
+    let params = pairs.into_params(family == Family::NamingV1);
     let Head { path: raw_path, query: raw_query, headers, .. } = parts;
     Ok(Request {
         method,
@@ -328,10 +289,6 @@ pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/")
 }
 
-fn is_naming(path: &str) -> bool {
-    path.strip_prefix(NAMING).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
-
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.
 fn traffic(node: &Node, request: &Request) -> Option<Response> {
     let switches = node.switches.get();
@@ -352,7 +309,7 @@ fn traffic(node: &Node, request: &Request) -> Option<Response> {
 
 /// Waits a moment until this node has the lists of its peers, and returns the refusal when it still loads them.
 pub(super) async fn unless_started(node: &Node) -> Option<Response> {
-    if node.status.wait_started(LOADING_MAX).await { None } else { Some(refusal(node)) }
+    if node.naming.wait_started().await { None } else { Some(refusal(node)) }
 }
 
 fn refusal(node: &Node) -> Response {

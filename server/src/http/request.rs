@@ -11,7 +11,6 @@ use tandem_common::java::{self, charset::Charset};
 
 use super::headers::Headers;
 use super::streams::Upload;
-use crate::node::Node;
 
 /// A complete request.
 #[derive(Debug, Clone)]
@@ -43,24 +42,6 @@ pub struct Request {
 }
 
 impl Request {
-    /// A request that this node makes for a client of another protocol. `path` is the path below the context path.
-    pub fn internal(node: &Node, method: Method, path: &str, params: Params) -> Self {
-        Request {
-            method,
-            raw_path: format!("{}{path}", node.settings.context_path),
-            path: path.to_owned(),
-            raw_query: None,
-            headers: Headers::default(),
-            params,
-            body: Bytes::new(),
-            upload: None,
-            peer: SocketAddr::from(([127, 0, 0, 1], node.settings.port)),
-            is_https: false,
-            is_member: false,
-            user: None,
-        }
-    }
-
     /// A header as text. Empty if it is missing or not text.
     pub fn header(&self, name: &str) -> &str {
         self.headers.text(name).unwrap_or_default()

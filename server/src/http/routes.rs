@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use tandem_auth::resource::Action;
+use tandem_distro::forward_writes::Kind;
 
 use super::guard::{Guard, Resource};
 use super::request::Request;
@@ -32,6 +33,33 @@ pub enum Caller {
     Operator,
 }
 
+/// An API whose endpoints pass the same official filters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Family {
+    /// `/v1/ns`: the status of the node limits requests, and the name of a service gets its group.
+    NamingV1,
+    /// `/v1/cs`: exists only where the node serves configurations, and errors have the type of JSON.
+    ConfigV1,
+    /// Endpoints without filters of their own.
+    Plain,
+}
+
+impl Family {
+    /// The family whose official filters see a path. They run before routing, so also for paths without a route.
+    pub fn by_filters(path: &str) -> Self {
+        match path.strip_prefix("/v1/ns") {
+            Some(rest) if rest.is_empty() || rest.starts_with('/') => Family::NamingV1,
+            _ if path.starts_with("/v1/cs/") => Family::ConfigV1,
+            _ => Family::Plain,
+        }
+    }
+
+    /// Joins lists of routes, and gives all of them this family.
+    pub fn of<const N: usize>(self, routes: [Vec<Route>; N]) -> Vec<Route> {
+        routes.into_iter().flatten().map(|route| Route { family: self, ..route }).collect()
+    }
+}
+
 /// One endpoint.
 #[derive(Clone, Copy)]
 pub struct Route {
@@ -41,6 +69,10 @@ pub struct Route {
     pub path: &'static str,
     /// Whether the request is forwarded to the owner of its service (official annotation `CanDistro`).
     pub forwarded: bool,
+    /// What a forwarded request does with its instance, if it is one of the usual writes.
+    pub write: Option<Kind>,
+    /// The API that the route belongs to.
+    pub family: Family,
     /// The callers that the route serves.
     pub caller: Caller,
     /// The permission that callers need when they must log in.
@@ -54,12 +86,18 @@ pub struct Route {
 impl Route {
     /// A route that every node answers itself.
     pub const fn local(method: &'static str, path: &'static str, handler: Handler) -> Self {
-        Route { method, path, forwarded: false, caller: Caller::Client, guard: None, reads_all: false, handler }
+        let (family, caller) = (Family::Plain, Caller::Client);
+        Route { method, path, forwarded: false, write: None, family, caller, guard: None, reads_all: false, handler }
     }
 
     /// A route that the owner of the service answers.
     pub const fn forwarded(method: &'static str, path: &'static str, handler: Handler) -> Self {
-        Route { method, path, forwarded: true, caller: Caller::Client, guard: None, reads_all: false, handler }
+        Route { forwarded: true, ..Route::local(method, path, handler) }
+    }
+
+    /// The same route, for this kind of write.
+    pub const fn doing(self, kind: Kind) -> Self {
+        Route { write: Some(kind), ..self }
     }
 
     /// The same route for these callers.
@@ -134,6 +172,18 @@ impl Router {
                 Some(route) => Found::Endpoint(*route),
                 None => Found::OtherMethod,
             },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_route_states_the_family_whose_filters_see_its_path() {
+        for route in all() {
+            assert_eq!(route.family, Family::by_filters(route.path), "{}", route.path);
         }
     }
 }

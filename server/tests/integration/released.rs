@@ -1,7 +1,9 @@
 //! The settings, routes and metrics of released versions still exist (`compat/released/server.txt`).
 
 use tandem_common::settings::{environment, keys};
-use tandem_server::http::routes;
+use tandem_server::http::forward::{self, Filtered};
+use tandem_server::http::request::Request;
+use tandem_server::http::{pipeline, routes};
 
 use crate::growth::{start, until, write_list};
 use crate::process::{ask, ports};
@@ -34,6 +36,18 @@ async fn released_routes_exist() {
         // Pages are served without a route.
         assert_eq!(server.ask(&route.replace(' ', " /nacos")).await.status(), 200, "{route}");
     }
+}
+
+#[tokio::test]
+#[allow(deprecated, reason = "these are the released functions")]
+async fn released_functions_run_a_request_inside_the_process() {
+    let server = Server::start(true).await;
+    let params = [("serviceName", "g@@s"), ("ip", "10.0.0.1"), ("port", "80")];
+    let params = params.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+    let request = Request::internal(&server.node, http::Method::POST, "/v1/ns/instance", params);
+    assert!(matches!(forward::filter(&server.node, &request, None).await, Filtered::Here));
+    assert_eq!(pipeline::run(&server.node, &routes::Router::new(routes::all()), &request).await.unwrap(), "ok");
+    assert!(server.node.registry.find("public", "g@@s").is_some());
 }
 
 #[test]

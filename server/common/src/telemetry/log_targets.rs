@@ -3,7 +3,7 @@
 use tracing_subscriber::filter::targets::Targets;
 
 /// Released log targets and their current names.
-const RENAMED: [(&str, &str); 21] = [
+const RENAMED: [(&str, &str); 22] = [
     ("tandem_server", "tandem_"),
     ("tandem_server::accept", "tandem_common::listener"),
     ("tandem_server::clock", "tandem_common::clock"),
@@ -14,6 +14,7 @@ const RENAMED: [(&str, &str); 21] = [
     ("tandem_server::distro::health_sync::flips", "tandem_distro::health_sync::persistent_health"),
     ("tandem_server::health_check", "tandem_naming::health_check"),
     ("tandem_server::http::core_cluster", "tandem_server::http::operators::core_cluster"),
+    ("tandem_server::http::forward", "tandem_naming_service::forward"),
     ("tandem_server::naming", "tandem_naming"),
     ("tandem_server::naming::cleaner", "tandem_naming::expiry::empty_services"),
     ("tandem_server::naming::consistency", "tandem_naming::write::consistency"),

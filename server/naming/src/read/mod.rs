@@ -3,6 +3,7 @@
 //! # Layout
 //! - [`listing`]: the list of instances that clients get, with the protection against too few healthy ones
 //! - [`service_info`]: the same list for clients from 2.0 on
+//! - [`service_names`]: a page of the names of services
 //! - [`view`]: the order of clusters and instances, and their JSON, kept until the service changes
 //! - [`catalog`]: details of services, clusters and instances for the console
 //! - [`service_checksum`]: the checksum that lists show, which members compare
@@ -11,4 +12,5 @@ pub mod catalog;
 pub mod listing;
 pub mod service_checksum;
 pub mod service_info;
+pub mod service_names;
 pub mod view;

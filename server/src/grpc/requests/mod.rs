@@ -22,7 +22,6 @@ use tandem_naming::json::JsonBuffer;
 use super::client::{About, Client};
 use super::outbox::Subject;
 use super::payload::Received;
-use crate::http::response::ApiError;
 use crate::large_requests;
 
 /// Maximum number of instances or configurations in one request.
@@ -85,12 +84,6 @@ impl Refusal {
 
     fn answer(code: u16, message: impl Into<String>) -> Self {
         Refusal { form: Form::Answer, code, message: message.into() }
-    }
-}
-
-impl From<ApiError> for Refusal {
-    fn from(error: ApiError) -> Self {
-        Refusal::thrown(error.status, error.causes.join("; "))
     }
 }
 

@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
-use http::Method;
 use tandem_auth::resource::{self, Action};
 use tandem_common::java;
-use tandem_common::java::jackson::{self, bean};
-use tandem_naming::error::NamingError;
+use tandem_common::java::jackson::bean;
 use tandem_naming::json::JsonBuffer;
-use tandem_naming::model::{DEFAULT_CLUSTER, Instance, ServiceId, validate};
+use tandem_naming::model::{Instance, ServiceId, validate};
 use tandem_naming::read::service_info::{self, InfoQuery};
+use tandem_naming::read::service_names::{self, Query};
+use tandem_naming_service::write::checked;
 
 use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
 use crate::grpc::client::Client;
-use crate::http::request::Params;
 
 const REGISTER: &str = "registerInstance";
 const DEREGISTER: &str = "deregisterInstance";
@@ -65,24 +64,6 @@ impl Asked {
     }
 }
 
-/// Checks an instance as its owner will do. Once registered, the node answers for it, so nothing may refuse it later.
-fn checked(id: &ServiceId, mut instance: Instance, ephemeral: bool) -> Result<Instance, NamingError> {
-    instance.ip = java::trim(&instance.ip).into();
-    if instance.ip.is_empty() {
-        return Err(NamingError::illegal("Param 'ip' is required."));
-    }
-    if java::is_blank(&instance.cluster_name) {
-        instance.cluster_name = DEFAULT_CLUSTER.into();
-    }
-    validate::service(id)?;
-    validate::storable_namespace(id)?;
-    validate::cluster_name_syntax(&instance.cluster_name)?;
-    validate::instance(&instance)?;
-    validate::size(&instance)?;
-    instance.ephemeral = ephemeral;
-    Ok(instance)
-}
-
 fn answer_with_type(kind: &str) -> JsonBuffer {
     let mut json = success();
     json.raw(",\"type\":").string(kind);
@@ -126,13 +107,12 @@ pub(super) async fn persistent(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     request.permit(&fields.resource(), Action::Write).await?;
     let id = fields.id()?;
-    let method = match fields.kind.as_str() {
-        REGISTER => Method::POST,
-        DEREGISTER => Method::DELETE,
+    let (naming, instance) = (&request.client.node.naming, checked(&id, fields.instance.unwrap_or_default(), false));
+    match fields.kind.as_str() {
+        REGISTER => naming.register(&id, instance?).await?,
+        DEREGISTER => naming.deregister(&id, &instance?).await?,
         other => return Err(unsupported(other)),
-    };
-    let instance = checked(&id, fields.instance.unwrap_or_default(), false)?;
-    request.client.instances().write_persistent(method, &id, &instance).await?;
+    }
     Ok(answer_with_type(&fields.kind))
 }
 
@@ -179,29 +159,20 @@ pub(super) fn tell_again(client: &Arc<Client>, id: &ServiceId) {
     client.outbox.repeat_list(id, &list.into_bytes());
 }
 
-/// The answer to `GET service/list`.
-#[derive(Debug, Default)]
-struct Names {
-    doms: Vec<String>,
-    count: i32,
-}
-
-bean!(Names = Names::default(); "doms" => doms, "count" => count);
-
 /// `ServiceListRequest`.
 pub(super) async fn list(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     request.permit(&resource::of_service(fields.namespace(), "", ""), Action::Read).await?;
-    let mut params = Params::default();
-    params.set("namespaceId", fields.namespace());
-    params.set("groupName", fields.group());
-    params.set("pageNo", fields.page.to_string());
-    params.set("pageSize", fields.page_size.to_string());
-    params.set("selector", &*fields.selector);
-    let found = request.client.instances().service_names(params).await?;
-    let found: Names = jackson::read_bytes(&found).map_err(|error| Refusal::thrown(SERVER_ERROR, error.to_string()))?;
+    let query = Query {
+        namespace: fields.namespace(),
+        group: fields.group(),
+        selector: java::trim(&fields.selector),
+        page: fields.page,
+        size: fields.page_size,
+    };
+    let found = service_names::page(&request.client.node.registry, query)?;
     let mut json = success();
-    json.raw(",\"count\":").int(found.count.into()).raw(",\"serviceNames\":").array(&found.doms, |json, name| {
+    json.raw(",\"count\":").int(found.count.into()).raw(",\"serviceNames\":").array(&found.names, |json, name| {
         json.string(name);
     });
     Ok(json)

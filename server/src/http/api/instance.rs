@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 use tandem_common::java;
+use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, metadata, validate};
@@ -15,6 +16,7 @@ use tandem_naming::read::view::instances_in_order;
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
+use tandem_naming_service::v1::{BEAT, INSTANCE};
 
 use super::{instance_beat, instance_list, instance_metadata};
 use crate::http::guard::Resource;
@@ -23,31 +25,28 @@ use crate::http::response::{ApiError, Response};
 use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
-/// Path of single instances.
-pub(in crate::http) const PATH: &str = "/v1/ns/instance";
-
 /// The endpoints, also under the legacy prefix.
 pub fn routes() -> Vec<Route> {
     vec![
-        Route::forwarded("POST", PATH, register).writes(Resource::Service),
-        Route::forwarded("PUT", PATH, update).writes(Resource::Service),
-        Route::forwarded("PATCH", PATH, patch).writes(Resource::Service),
-        Route::forwarded("DELETE", PATH, deregister).writes(Resource::Service),
-        Route::local("GET", PATH, detail).reads(Resource::Service),
+        Route::forwarded("POST", INSTANCE, register).doing(Kind::Register).writes(Resource::Service),
+        Route::forwarded("PUT", INSTANCE, update).doing(Kind::Update).writes(Resource::Service),
+        Route::forwarded("PATCH", INSTANCE, patch).writes(Resource::Service),
+        Route::forwarded("DELETE", INSTANCE, deregister).doing(Kind::Deregister).writes(Resource::Service),
+        Route::local("GET", INSTANCE, detail).reads(Resource::Service),
         Route::local("GET", "/v1/ns/instance/list", instance_list::list).reads(Resource::Service),
-        Route::forwarded("PUT", "/v1/ns/instance/beat", instance_beat::beat).writes(Resource::Service),
+        Route::forwarded("PUT", BEAT, instance_beat::beat).doing(Kind::Beat).writes(Resource::Service),
         // Declared without a method upstream, which registers as GET only.
         Route::local("GET", "/v1/ns/instance/statuses", statuses).reads(Resource::Everything),
         Route::forwarded("PUT", "/v1/ns/instance/metadata/batch", instance_metadata::update).writes(Resource::Service),
         Route::forwarded("DELETE", "/v1/ns/instance/metadata/batch", instance_metadata::remove)
             .writes(Resource::Service),
-        Route::forwarded("POST", "/v1/ns/api", register).writes(Resource::Service),
-        Route::forwarded("PUT", "/v1/ns/api", update).writes(Resource::Service),
+        Route::forwarded("POST", "/v1/ns/api", register).doing(Kind::Register).writes(Resource::Service),
+        Route::forwarded("PUT", "/v1/ns/api", update).doing(Kind::Update).writes(Resource::Service),
         Route::forwarded("PATCH", "/v1/ns/api", patch).writes(Resource::Service),
-        Route::forwarded("DELETE", "/v1/ns/api", deregister).writes(Resource::Service),
+        Route::forwarded("DELETE", "/v1/ns/api", deregister).doing(Kind::Deregister).writes(Resource::Service),
         Route::local("GET", "/v1/ns/api", detail).reads(Resource::Service),
         Route::local("GET", "/v1/ns/api/list", instance_list::list).reads(Resource::Service),
-        Route::forwarded("PUT", "/v1/ns/api/beat", instance_beat::beat).writes(Resource::Service),
+        Route::forwarded("PUT", "/v1/ns/api/beat", instance_beat::beat).doing(Kind::Beat).writes(Resource::Service),
         Route::local("GET", "/v1/ns/api/statuses", statuses).reads(Resource::Everything),
         Route::forwarded("PUT", "/v1/ns/api/metadata/batch", instance_metadata::update).writes(Resource::Service),
         Route::forwarded("DELETE", "/v1/ns/api/metadata/batch", instance_metadata::remove).writes(Resource::Service),
@@ -114,48 +113,30 @@ fn parse(node: &Node, params: &Params) -> Result<(ServiceId, Instance), ApiError
     Ok((id, instance))
 }
 
-pub(in crate::http) fn register<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let (id, instance) = parse(node, &request.params)?;
-        store(node, &id, instance).await?;
-        Ok(Response::text("ok"))
-    })
+fn register<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(register_by(node, &request.params))
 }
 
-/// Registers an instance. A persistent one must be committed by the consensus group first.
-pub(super) async fn store(node: &Node, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
-    if instance.ephemeral {
-        return instances::register(&node.registry, &node.consistency, id, instance);
-    }
-    let register = |registry: &Registry, consistency: &Consistency| {
-        instances::register(registry, consistency, id, instance.clone())
-    };
-    node.consistency.write_persistent(&node.registry, id, Subject::Instances, register).await
+/// `POST instance`, by its parameters alone.
+pub(in crate::http) async fn register_by(node: &Node, params: &Params) -> Result<Response, ApiError> {
+    let (id, instance) = parse(node, params)?;
+    node.naming.register_here(&id, instance).await?;
+    Ok(Response::text("ok"))
 }
 
 /// Java clients can only update an existing instance. For other clients this is a registration.
-pub(in crate::http) fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (id, instance) = parse(node, &request.params)?;
         let agent = Agent::parse(&request.agent());
         let strict = agent.client == ClientType::Java
             && agent.version.ok_or_else(|| ApiError::internal(instance_list::NO_VERSION))? >= [1, 0, 0];
-        if strict {
-            must_exist(node, &id, &instance)?;
+        match strict {
+            true => node.naming.update_here(&id, instance).await?,
+            false => node.naming.register_here(&id, instance).await?,
         }
-        store(node, &id, instance).await?;
         Ok(Response::text("ok"))
     })
-}
-
-fn must_exist(node: &Node, id: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
-    let service = node.registry.get(id).ok_or_else(|| {
-        NamingError::invalid(format!("service not found, namespace: {}, service: {}", id.namespace, id.name))
-    })?;
-    if instances::exists_anywhere(&service.read(), instance) {
-        return Ok(());
-    }
-    Err(NamingError::invalid(format!("instance not exist: {}", instance.text())))
 }
 
 fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -193,28 +174,20 @@ fn apply_patch(params: &Params, instance: &mut Instance) -> Result<(), NamingErr
     Ok(())
 }
 
-pub(in crate::http) fn deregister<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let instance = address(node, &request.params)?;
-        let id = service_id(&request.params)?;
-        let (key, ephemeral) = (instance.key(), instance.ephemeral);
-        let deregister = |registry: &Registry, consistency: &Consistency| {
-            instances::deregister(registry, consistency, &id, &key, ephemeral)
-        };
-        if ephemeral {
-            deregister(&node.registry, &node.consistency)?;
-        } else {
-            node.consistency.write_persistent(&node.registry, &id, Subject::Instances, deregister).await?;
-        }
-        Ok(Response::text("ok"))
-    })
+fn deregister<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(deregister_by(node, &request.params))
 }
 
-/// The ephemeral instance that a request deregisters.
-pub(in crate::http) fn deregistered(node: &Node, request: &Request) -> Option<(ServiceId, InstanceKey)> {
-    let is_meant = matches!(request.path.as_str(), PATH | "/v1/ns/api");
-    let instance = address(node, &request.params).ok().filter(|it| is_meant && it.ephemeral)?;
-    Some((service_id(&request.params).ok()?, instance.key()))
+/// `DELETE instance`, by its parameters alone.
+pub(in crate::http) async fn deregister_by(node: &Node, params: &Params) -> Result<Response, ApiError> {
+    let instance = address(node, params)?;
+    node.naming.deregister_here(&service_id(params)?, &instance.key(), instance.ephemeral).await?;
+    Ok(Response::text("ok"))
+}
+
+/// The instance that the parameters name, if it is ephemeral.
+pub(in crate::http) fn ephemeral_key(node: &Node, params: &Params) -> Option<InstanceKey> {
+    address(node, params).ok().filter(|it| it.ephemeral).map(|it| it.key())
 }
 
 fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

@@ -16,19 +16,17 @@ use tandem_common::telemetry::metrics;
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, Metadata, ServiceId, validate};
 use tandem_naming::write::beat::{self, BeatAnswer};
+use tandem_naming_service::v1::UNKNOWN_INSTANCE;
 
-use super::instance::{int, namespace, service_id, store};
+use super::instance::{int, namespace, service_id};
 use super::instance_list::legacy_id;
 use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::routes::Answer;
 use crate::node::Node;
 
-/// Path of beats.
-pub(in crate::http) const PATH: &str = "/v1/ns/instance/beat";
-/// Answer codes.
+/// The code in the response to a heartbeat of a known instance.
 const OK: i64 = 10_200;
-const NOT_FOUND: i64 = 20_404;
 
 /// A full beat. `ignored` checks the types of fields that are not used.
 #[derive(Debug)]
@@ -52,14 +50,16 @@ bean!(RsInfo = RsInfo {
     "cpu" => ignored_double, "rt" => ignored_double, "qps" => ignored_double, "mem" => ignored_double);
 
 /// `PUT instance/beat`.
-pub(in crate::http) fn beat<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let params = &request.params;
-        let full = full_beat(params)?;
-        let light_port = int(&params.optional("port", "0"))?;
-        let id = service_id(params)?;
-        answer(node, params, &id, full, light_port).await
-    })
+pub(super) fn beat<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(beat_by(node, &request.params))
+}
+
+/// `PUT instance/beat`, by its parameters alone.
+pub(in crate::http) async fn beat_by(node: &Node, params: &Params) -> Result<Response, ApiError> {
+    let full = full_beat(params)?;
+    let light_port = int(&params.optional("port", "0"))?;
+    let id = service_id(params)?;
+    answer(node, params, &id, full, light_port).await
 }
 
 /// `GET api/clientBeat`.
@@ -145,7 +145,7 @@ pub(in crate::http) fn written(node: &Node, known: Option<BeatAnswer>) -> Respon
     let mut json = JsonBuffer::with_capacity(72);
     json.raw("{\"clientBeatInterval\":");
     match interval {
-        None => json.int(switches.client_beat_interval).raw(",\"code\":").int(NOT_FOUND).raw("}"),
+        None => json.int(switches.client_beat_interval).raw(",\"code\":").int(UNKNOWN_INSTANCE).raw("}"),
         Some(interval) => json
             .int(interval)
             .raw(",\"code\":")
@@ -170,6 +170,6 @@ async fn register(node: &Node, id: &ServiceId, full: RsInfo, key: InstanceKey) -
         last_beat: now_ms(),
         ..Instance::default()
     };
-    store(node, id, instance).await?;
+    node.naming.register_here(id, instance).await?;
     Ok(beat::refresh(&node.registry, id, &key, now_ms()).unwrap_or(BeatAnswer { interval: None }))
 }

@@ -12,7 +12,7 @@
 //! - [`console`]: health and state; [`namespaces`]: `NamespaceController`
 //! - [`users`]: `UserController` with the login; [`roles`]: `RoleController` and `PermissionController`
 
-use super::routes::Route;
+use super::routes::{Family, Route};
 
 pub mod catalog;
 pub mod cluster;
@@ -38,20 +38,21 @@ pub mod users;
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     [
-        instance::routes(),
-        service::routes(),
-        cluster::routes(),
-        health::routes(),
-        catalog::routes(),
-        legacy::routes(),
-        config::routes(),
-        config_history::routes(),
-        config_list::routes(),
-        config_listener::routes(),
-        console::routes(),
-        namespaces::routes(),
-        users::routes(),
-        roles::routes(),
+        Family::NamingV1.of([
+            instance::routes(),
+            service::routes(),
+            cluster::routes(),
+            health::routes(),
+            catalog::routes(),
+            legacy::routes(),
+        ]),
+        Family::ConfigV1.of([
+            config::routes(),
+            config_history::routes(),
+            config_list::routes(),
+            config_listener::routes(),
+        ]),
+        Family::Plain.of([console::routes(), namespaces::routes(), users::routes(), roles::routes()]),
     ]
     .concat()
 }

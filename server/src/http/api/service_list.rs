@@ -5,11 +5,11 @@ use std::sync::Arc;
 use indexmap::IndexSet;
 use tandem_common::java;
 use tandem_distro::subscribers::RemoteSubscriber;
-use tandem_naming::json::{self, JsonBuffer};
-use tandem_naming::model::selector::SelectorParameter;
+use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Service, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::catalog;
+use tandem_naming::read::service_names::{self, Query};
 
 use super::instance::namespace;
 use crate::http::request::Request;
@@ -29,80 +29,10 @@ pub(super) fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> 
         let page = int_or_zero(&params.required("pageNo")?);
         let size = int_or_zero(&params.required("pageSize")?);
         let group = params.optional("groupName", "DEFAULT_GROUP");
-        let mut services = node.registry.namespace(&namespace(params)).unwrap_or_default();
-        if services.is_empty() {
-            return Ok(doms(&[], 0));
-        }
-        let prefix = format!("{group}@@");
-        if group != "*" {
-            services.retain(|service| service.id().name.starts_with(&prefix));
-        }
-        let selector = params.optional("selector", "");
-        if !java::is_blank(&selector) {
-            retain_selected(&mut services, &selector)?;
-        }
-        let count = i32::try_from(services.len()).unwrap_or(i32::MAX);
-        let start = page.wrapping_sub(1).wrapping_mul(size).max(0);
-        if start >= count {
-            return Ok(doms(&[], count));
-        }
-        let end = start.wrapping_add(size).min(count);
-        if end < start {
-            return Err(ApiError::illegal(format!("fromIndex({start}) > toIndex({end})")));
-        }
-        let names: Vec<String> = services
-            .iter()
-            .skip(usize::try_from(start).unwrap_or(0))
-            .take(usize::try_from(end - start).unwrap_or(0))
-            .map(|service| service.id().name.replace(&prefix, ""))
-            .collect();
-        Ok(doms(&names, count))
+        let (namespace, selector) = (namespace(params), params.optional("selector", ""));
+        let query = Query { namespace: &namespace, group: &group, selector: &selector, page, size };
+        Response::json(&service_names::page(&node.registry, query)?)
     })
-}
-
-fn doms(names: &[String], count: i32) -> Response {
-    let mut json = JsonBuffer::new();
-    json.raw("{\"doms\":").array(names, |json, name| {
-        json.string(name);
-    });
-    json.raw(",\"count\":").int(i64::from(count)).raw("}");
-    Response::json_text(json.into_bytes())
-}
-
-/// Keeps services that have a metadata value, or an instance with it.
-fn retain_selected(services: &mut Vec<Arc<Service>>, selector: &str) -> Result<(), ApiError> {
-    let given: SelectorParameter = json::parse(selector)?;
-    let kind = given.kind.required()?;
-    if !["none", "label", "unknown"].contains(&kind.as_str()) {
-        let message = format!("No enum constant com.alibaba.nacos.api.selector.SelectorType.{kind}");
-        return Err(ApiError::illegal(message));
-    }
-    let expression = given.expression.required()?;
-    let compact: String = expression.chars().filter(|c| !java::is_whitespace(*c)).collect();
-    if kind != "label" || compact.is_empty() {
-        return Ok(());
-    }
-    let terms = java::split(&compact, "=");
-    let factors = java::split(terms.first().copied().unwrap_or_default(), ".");
-    let of_instance = match factors.first().copied() {
-        Some("INSTANCE") => true,
-        Some("SERVICE") => false,
-        _ => return Ok(()),
-    };
-    let key = factors.last().copied().unwrap_or_default();
-    let wanted = terms
-        .get(1)
-        .map(|value| value.replace('\'', ""))
-        .ok_or_else(|| ApiError::internal(format!("Index 1 out of bounds for length {}", terms.len())))?;
-    services.retain(|service| {
-        let state = service.read();
-        if of_instance {
-            state.all().any(|instance| instance.meta(key) == Some(&wanted))
-        } else {
-            state.metadata.get(key) == Some(&wanted)
-        }
-    });
-    Ok(())
 }
 
 /// `GET service/names`.

@@ -10,7 +10,7 @@
 //! - [`status_page`]: the page at the address of the official console
 //! - [`actuator`]: health for probes, metrics for Prometheus
 
-use super::routes::Route;
+use super::routes::{Family, Route};
 
 pub mod actuator;
 pub mod backup;
@@ -23,12 +23,9 @@ pub mod status_page;
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     [
-        operator::routes(),
-        core_cluster::routes(),
-        config_ops::routes(),
-        backup::routes(),
-        status_page::routes(),
-        actuator::routes(),
+        Family::NamingV1.of([operator::routes()]),
+        Family::ConfigV1.of([config_ops::routes()]),
+        Family::Plain.of([core_cluster::routes(), backup::routes(), status_page::routes(), actuator::routes()]),
     ]
     .concat()
 }

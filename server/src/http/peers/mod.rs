@@ -10,7 +10,7 @@
 //! - [`health_report`]: health of persistent instances
 //! - [`before_jraft`]: `RaftController`, the consensus protocol before 1.4
 
-use super::routes::Route;
+use super::routes::{Family, Route};
 
 pub mod before_jraft;
 pub mod config;
@@ -22,12 +22,9 @@ mod tandem;
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     [
-        distro::routes(),
-        tandem::routes(),
-        report::routes(),
-        health_report::routes(),
-        before_jraft::routes(),
-        config::routes(),
+        Family::NamingV1.of([distro::routes(), tandem::routes(), health_report::routes(), before_jraft::routes()]),
+        Family::ConfigV1.of([config::routes()]),
+        Family::Plain.of([report::routes()]),
     ]
     .concat()
 }

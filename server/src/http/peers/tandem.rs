@@ -1,23 +1,23 @@
 //! Endpoints for Tandem nodes. For other callers these paths do not exist.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use http::Method;
 use serde::Serialize;
 use tandem_common::peers::client::{BEATS, CHANGES, DIGEST, WRITES};
-use tandem_common::peers::{headers, read_json};
+use tandem_common::peers::read_json;
 use tandem_common::telemetry::metrics;
 use tandem_distro::forward_writes::{Answered, Kind, Write};
 use tandem_distro::receive::Sender;
+use tandem_naming_service::v1;
 
 use super::distro;
 use crate::http::api::{instance, instance_beat};
 use crate::http::content_type::{self, Accept};
-use crate::http::forward::{self, Filtered};
 use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::routes::{Answer, Caller, Handler, Route};
-use crate::http::{error_page, pipeline};
+use crate::http::{error_page, forward, pipeline};
 use crate::node::Node;
 
 /// The endpoints.
@@ -59,11 +59,8 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             return answer(&vec![(refusal.status, text); writes.len()]);
         }
         let mut answers: Vec<Answered> = Vec::with_capacity(writes.len());
-        let (peer, is_member) = (request.peer, request.is_member);
-        let mut inner = Request { peer, is_member, ..Request::internal(node, Method::POST, "", Params::default()) };
-        inner.headers.set("user-agent", headers::USER_AGENT);
         for write in writes {
-            let one = one_write(node, &mut inner, write).await;
+            let one = one_write(node, request.peer, write).await;
             answers.push((one.status, String::from_utf8_lossy(&one.body).into_owned()));
         }
         answer(&answers)
@@ -83,30 +80,21 @@ fn beats<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Handles one write of a batch as the pipeline handles a single one. All writes of a batch reuse one `request`.
-async fn one_write(node: &Arc<Node>, request: &mut Request, write: Write) -> Response {
+/// Applies one write of a batch. The response is the one that the write would get alone.
+async fn one_write(node: &Node, peer: SocketAddr, write: Write) -> Response {
     let stopwatch = metrics::Stopwatch::start();
-    let (method, path, handler) = match write.kind {
-        Kind::Beat => ("PUT", instance_beat::PATH, instance_beat::beat as Handler),
-        Kind::Register => ("POST", instance::PATH, instance::register as Handler),
-        Kind::Update => ("PUT", instance::PATH, instance::update as Handler),
-        Kind::Deregister => ("DELETE", instance::PATH, instance::deregister as Handler),
-    };
-    request.method = Method::try_from(method).unwrap_or_default();
-    path.clone_into(&mut request.path);
-    request.raw_path.replace_range(node.settings.context_path.len().., path);
-    request.params = write.params.into_iter().collect();
-    if request.header("accept") != write.accept {
-        request.headers.set("accept", &write.accept);
-    }
-    let accept = Accept(&write.accept);
-    let answer = match forward::filter(node, request, None).await {
-        // The members disagree about the owner. A forwarded write is never forwarded again.
-        Filtered::Answered(refusal) => refusal,
-        Filtered::Here | Filtered::AlsoHere => match handler(node, request).await {
-            Ok(response) => pipeline::negotiate(response, accept),
-            Err(error) => error_page::of_error(&error, accept),
-        },
+    let (params, accept): (Params, _) = (write.params.into_iter().collect(), Accept(&write.accept));
+    let (method, path) = v1::endpoint(write.kind);
+    let answer = if let Some(name) = params.get("serviceName").filter(|name| !node.naming.owns(name)) {
+        forward::misdirected(peer, name, &[&node.settings.context_path, path].concat(), accept)
+    } else {
+        let applied = match write.kind {
+            Kind::Beat => instance_beat::beat_by(node, &params).await,
+            // A forwarded update has the agent of a member, for which it is a registration.
+            Kind::Register | Kind::Update => instance::register_by(node, &params).await,
+            Kind::Deregister => instance::deregister_by(node, &params).await,
+        };
+        applied.map_or_else(|error| error_page::of_error(&error, accept), |it| pipeline::negotiate(it, accept))
     };
     metrics::request(method, path, answer.status, stopwatch);
     answer

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use serde_json::json;
 use tandem_common::settings::Settings;
+use tandem_naming::model::Instance;
 use tandem_server::node::Node;
 use tandem_server::{grpc, http};
 use tokio::sync::oneshot;
@@ -13,7 +14,7 @@ use tokio::task::JoinHandle;
 
 use super::client::Client;
 use super::life::until;
-use super::{registration, subscription};
+use super::{registration, subscription, with};
 use crate::process::async_listener;
 
 /// A member's folder, a sender whose end closes its HTTP port, and the task that serves the port.
@@ -76,6 +77,36 @@ async fn instances_are_kept_at_the_responsible_member() {
     drop(moved);
     subscriber.told_ports(&[]).await;
     until("gone", async || nodes.iter().all(|node| ports(node, &name).is_empty())).await;
+    for node in &nodes {
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
+    let (nodes, _homes) = cluster().await;
+    let provider = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
+    let names = [true, false].map(|is_owned| {
+        let fits = |name: &String| nodes[0].naming.owns(&format!("DEFAULT_GROUP@@{name}")) == is_owned;
+        (0..).map(|number| format!("s{number}")).find(fits).unwrap()
+    });
+    let instance = json!({"instanceId": "mine", "ip": " 10.0.0.9", "port": 1, "weight": 0.001, "enabled": false,
+        "marked": true, "clusterName": "", "metadata": {"z": "1", "a": "&=\"é"}});
+    for (kind, ephemeral) in [("InstanceRequest", true), ("PersistentInstanceRequest", false)] {
+        let mut records = Vec::new();
+        for name in &names {
+            provider.done(kind, with(registration(name, 1), json!({"instance": instance}))).await;
+            let grouped = format!("DEFAULT_GROUP@@{name}");
+            let owner = nodes.iter().find(|node| node.naming.owns(&grouped)).unwrap();
+            let service = owner.registry.find("public", &grouped).unwrap();
+            let record = service.read().instances(ephemeral).values().next().cloned().unwrap();
+            assert_eq!(record.id().unwrap(), format!("10.0.0.9#1#DEFAULT#{grouped}"));
+            assert_eq!(record.metadata.iter().flat_map(|it| it.keys()).collect::<Vec<_>>(), ["z", "a"]);
+            // Health checks may have judged a persistent instance already.
+            records.push(Instance { service_name: "".into(), last_beat: 0, healthy: true, ..record });
+        }
+        assert_eq!(records[0], records[1], "{kind}");
+    }
     for node in &nodes {
         node.stop().await;
     }

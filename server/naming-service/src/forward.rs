@@ -1,0 +1,90 @@
+//! Keeps this node consistent with a write that it forwarded to the owner of the service.
+//!
+//! | write | owner | then this node |
+//! |---|---|---|
+//! | persistent | does not respond, or is an official node that accepts it | runs the write as well |
+//! | persistent, or to a service with persistent data | accepts it | waits until it has applied the Raft log |
+//! | deregisters an ephemeral instance | accepts it | remembers the removal |
+//!
+//! For some seconds after each change of leader, an official member responds `ok` to persistent writes that it loses
+//! (compat/spec/jraft.md §8). A write that was committed already changes nothing when it runs again.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tandem_common::clock::now_ms;
+use tandem_common::peers::PeerError;
+use tandem_common::telemetry::logs::Seldom;
+use tandem_naming::model::{InstanceKey, ServiceId};
+
+use crate::{NamingService, v1};
+
+static NOT_FORWARDED: Seldom = Seldom::every(Duration::from_secs(1));
+
+/// What a forwarded write changes. The default stands for a heartbeat.
+#[derive(Debug, Default)]
+pub struct Effect {
+    /// The service, if the request names a valid one.
+    pub service: Option<ServiceId>,
+    /// Whether the write is for a persistent instance.
+    pub is_persistent: bool,
+    /// The ephemeral instance that the write deregisters.
+    pub removed: Option<InstanceKey>,
+}
+
+/// How a forwarded write ends.
+#[derive(Debug)]
+pub enum Forwarded {
+    /// The caller must run the write at this node as well.
+    AlsoHere,
+    /// Status and body of the owner's response. The status is 500 if the owner did not respond.
+    Answered(u16, Bytes),
+}
+
+impl NamingService {
+    /// Awaits `sending`, which takes a write to `owner`, and follows the table of this module.
+    pub async fn forward(
+        &self,
+        owner: &str,
+        effect: Effect,
+        sending: impl Future<Output = Result<(u16, Bytes), PeerError>>,
+    ) -> Forwarded {
+        let began = now_ms();
+        let response = sending.await;
+        let may_be_lost = || match &response {
+            Ok((status, _)) => *status == 200 && !self.parts.members.is_tandem(owner),
+            Err(_) => true,
+        };
+        if effect.is_persistent && self.group.get().is_some() && may_be_lost() {
+            return Forwarded::AlsoHere;
+        }
+        let (status, body) = response.unwrap_or_else(|error| {
+            if NOT_FORWARDED.is_due() {
+                tracing::warn!(owner, %error, "a request could not be forwarded");
+            }
+            (500, v1::exception(&error, owner).into())
+        });
+        if let (200, Some(id)) = (status, effect.service) {
+            let group = self.group.get().filter(|group| effect.is_persistent || group.holds(&id));
+            if let Some(key) = effect.removed {
+                self.remember_removal(owner, id, key, began);
+            }
+            if let Some(group) = group {
+                // Boxed, so that other writes need no room for it.
+                Box::pin(group.wait_until_applied()).await;
+            }
+        }
+        Forwarded::Answered(status, body)
+    }
+
+    /// Remembers the removal of an instance that was deregistered at its owner, at this time or later (ms since the
+    /// epoch). An official owner replicates the removal seconds later, or never if it dies first or waits for a dead node.
+    /// A new owner would then restore the instance although the client got `ok`.
+    fn remember_removal(&self, owner: &str, id: ServiceId, key: InstanceKey, at: i64) {
+        match self.parts.members.is_tandem(owner) {
+            // The owner has sent the removal, but it may not be here yet.
+            true => self.parts.distro.doubt(id, key),
+            false => self.parts.distro.removed_at_owner(&id, key, at),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Applies writes at this node, whoever owns their service. Persistent ones are committed by the Raft group first.
+
+use tandem_naming::error::NamingError;
+use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::consistency::{Consistency, Subject};
+use tandem_naming::write::instances;
+
+use crate::{NamingService, Parts};
+
+impl NamingService {
+    /// Registers an instance or replaces its record.
+    ///
+    /// # Errors
+    /// When the instance is invalid, or the group does not commit it.
+    pub async fn register_here(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
+        let Parts { registry, consistency, .. } = &self.parts;
+        if instance.ephemeral {
+            return instances::register(registry, consistency, id, instance);
+        }
+        let register = |registry: &Registry, consistency: &Consistency| {
+            instances::register(registry, consistency, id, instance.clone())
+        };
+        consistency.write_persistent(registry, id, Subject::Instances, register).await
+    }
+
+    /// Replaces the record of an instance whose address the service has already.
+    ///
+    /// # Errors
+    /// As [`Self::register_here`], and when the service or the address is unknown.
+    pub async fn update_here(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
+        let service = self.parts.registry.get(id).ok_or_else(|| {
+            NamingError::invalid(format!("service not found, namespace: {}, service: {}", id.namespace, id.name))
+        })?;
+        if !instances::exists_anywhere(&service.read(), &instance) {
+            return Err(NamingError::invalid(format!("instance not exist: {}", instance.text())));
+        }
+        self.register_here(id, instance).await
+    }
+
+    /// Deregisters an instance. An unknown instance is no error.
+    ///
+    /// # Errors
+    /// When the name of the cluster is invalid, or the group does not commit the write.
+    pub async fn deregister_here(&self, id: &ServiceId, key: &InstanceKey, ephemeral: bool) -> Result<(), NamingError> {
+        let Parts { registry, consistency, .. } = &self.parts;
+        let deregister = |registry: &Registry, consistency: &Consistency| {
+            instances::deregister(registry, consistency, id, key, ephemeral)
+        };
+        match ephemeral {
+            true => deregister(registry, consistency),
+            false => consistency.write_persistent(registry, id, Subject::Instances, deregister).await,
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The naming service below every protocol. An adapter parses a request, calls the service, and renders the result.
+//!
+//! Every service has one owner among the members, which takes the writes to its instances (compat/spec/distro.md §5).
+//!
+//! # Layout
+//! - [`write`](mod@write): writes that find their owner, for adapters that have parsed their request
+//! - `here`: the same writes at the owner
+//! - [`forward`]: what this node does after a write went to another member
+//! - [`v1`]: how a write travels to another member
+
+pub mod forward;
+mod here;
+pub mod v1;
+pub mod write;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use smol_str::SmolStr;
+use tandem_cluster::members::Members;
+use tandem_cluster::readiness::Status;
+use tandem_common::settings::Settings;
+use tandem_distro::Distro;
+use tandem_naming::registry::Registry;
+use tandem_naming::write::consistency::Consistency;
+use tandem_persistent::member::GroupMember;
+
+/// How long a write may wait while this node loads the lists of its peers. If it were applied to the empty list, the
+/// other members would keep only that instance, and a deregistration would be undone. Official nodes do not listen yet at
+/// that time. A forwarding member waits for two seconds.
+const LOADING_MAX: Duration = Duration::from_millis(1500);
+
+/// The parts of a node that the service works with.
+#[derive(Debug)]
+pub struct Parts {
+    /// Services and instances.
+    pub registry: Arc<Registry>,
+    /// Passes writes to persistent data to the Raft group.
+    pub consistency: Arc<Consistency>,
+    /// The members of the cluster.
+    pub members: Arc<Members>,
+    /// Replication of ephemeral instances.
+    pub distro: Arc<Distro>,
+    /// Whether the node has loaded its data.
+    pub status: Arc<Status>,
+}
+
+/// Takes writes to instances.
+#[derive(Debug)]
+pub struct NamingService {
+    parts: Parts,
+    is_standalone: bool,
+    context_path: String,
+    group: OnceLock<Arc<GroupMember>>,
+}
+
+impl NamingService {
+    /// Creates the service of a node with these settings.
+    pub fn new(settings: &Settings, parts: Parts) -> Self {
+        let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
+        NamingService { parts, is_standalone, context_path, group: OnceLock::new() }
+    }
+
+    /// Passes persistent writes to this member of the Raft group from now on. Only the first call counts.
+    pub fn join(&self, member: Arc<GroupMember>) {
+        self.parts.consistency.join(Arc::clone(&member.writer) as _);
+        self.group.get_or_init(|| member);
+    }
+
+    /// Waits a moment until this node has the lists of its peers. Returns false if it still loads them.
+    pub async fn wait_started(&self) -> bool {
+        self.parts.status.wait_started(LOADING_MAX).await
+    }
+
+    /// Whether this node owns the service with this grouped name.
+    pub fn owns(&self, name: &str) -> bool {
+        self.is_standalone || self.parts.distro.responsible(name)
+    }
+
+    /// The member that the ring names for a service. `None` while no member is healthy.
+    pub fn owner(&self, name: &str) -> Option<SmolStr> {
+        self.parts.members.ring().owner(name).map(SmolStr::from)
+    }
+}

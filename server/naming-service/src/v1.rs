@@ -1,0 +1,202 @@
+//! Sends a write to another member. Official members understand only HTTP v1, so every write travels as the parameters of
+//! that API: alone, or to a Tandem node in a batch ([`tandem_distro::forward_writes`]).
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Method, header};
+use smol_str::{SmolStr, ToSmolStr as _};
+use tandem_common::java;
+use tandem_common::java::jackson::{self, bean};
+use tandem_common::peers::PeerError;
+use tandem_distro::forward_writes::{Kind, Write};
+use tandem_naming::json::JsonBuffer;
+use tandem_naming::model::{Instance, ServiceId};
+
+use crate::NamingService;
+
+/// Path of single instances.
+pub const INSTANCE: &str = "/v1/ns/instance";
+/// Path of heartbeats.
+pub const BEAT: &str = "/v1/ns/instance/beat";
+/// The code in the response to a heartbeat of an unknown instance.
+pub const UNKNOWN_INSTANCE: i64 = 20_404;
+
+const FORM: &str = "application/x-www-form-urlencoded;charset=UTF-8";
+/// Size from which on parameters are sent as a form body. Official members accept 512 KiB in a query only if they were
+/// started with `--server.max-http-header-size=524288`, as the official scripts do. Others refuse 8 KiB, and the write
+/// is lost.
+const QUERY_BYTES_MAX: usize = 4096;
+
+/// Names and values of parameters.
+pub type Params = Vec<(SmolStr, SmolStr)>;
+
+/// A request that goes to another member alone.
+#[derive(Debug)]
+pub struct Single<'a> {
+    /// Method.
+    pub method: Method,
+    /// Path with the context path.
+    pub path: &'a str,
+    /// Headers of the client.
+    pub headers: HeaderMap,
+    /// The parameters, as [`query`] writes them.
+    pub query: String,
+    /// A body that is no form.
+    pub body: Bytes,
+}
+
+/// Method and path of a kind of write.
+pub const fn endpoint(kind: Kind) -> (&'static str, &'static str) {
+    match kind {
+        Kind::Beat => ("PUT", BEAT),
+        Kind::Register => ("POST", INSTANCE),
+        Kind::Update => ("PUT", INSTANCE),
+        Kind::Deregister => ("DELETE", INSTANCE),
+    }
+}
+
+/// Encodes parameters as an official node does. Its values for `encoding` and `nofix` replace those of the client.
+pub fn query<'a>(params: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+    let mut text = String::with_capacity(256);
+    for (name, value) in params.filter(|(name, _)| !matches!(*name, "nofix" | "encoding")) {
+        text.extend([&*java::url_encode(name), "=", &*java::url_encode(value), "&"]);
+    }
+    text.push_str("encoding=UTF-8&nofix=1");
+    text
+}
+
+impl NamingService {
+    /// Sends a write of an ephemeral instance in a batch. Returns `None` if the write must be sent alone.
+    pub async fn send_in_batch(
+        &self,
+        owner: &str,
+        write: impl FnOnce() -> Write,
+    ) -> Option<Result<(u16, Bytes), PeerError>> {
+        let write = self.parts.distro.takes_batches(owner).then(write)?;
+        // Large requests are rare and need not wait for a batch.
+        if write.params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() >= QUERY_BYTES_MAX {
+            return None;
+        }
+        let response = self.parts.distro.forward_write(owner, write).await?;
+        Some(response.map(|(status, body)| (status, body.into())))
+    }
+
+    /// Sends a request alone. Returns status and body of any response.
+    ///
+    /// # Errors
+    /// When the owner does not respond.
+    pub async fn send_alone(&self, owner: &str, request: Single<'_>) -> Result<(u16, Bytes), PeerError> {
+        let Single { method, path, mut headers, query, body } = request;
+        let (path, body) = if body.is_empty() && query.len() >= QUERY_BYTES_MAX && method != Method::GET {
+            headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(FORM));
+            (path.to_owned(), query.into())
+        } else {
+            (format!("{path}?{query}"), body)
+        };
+        self.parts.distro.client().forward(method, owner, &path, &headers, body).await
+    }
+
+    /// Encodes a write and sends it. A persistent one goes alone, because a batch would wait until it is committed.
+    pub(crate) async fn send(
+        &self,
+        owner: &str,
+        kind: Kind,
+        id: &ServiceId,
+        instance: &Instance,
+    ) -> Result<(u16, Bytes), PeerError> {
+        let write = || Write { kind, params: params(kind, id, instance), accept: String::new() };
+        if instance.ephemeral
+            && let Some(response) = self.send_in_batch(owner, write).await
+        {
+            return response;
+        }
+        let (method, path) = endpoint(kind);
+        let request = Single {
+            method: Method::try_from(method).unwrap_or_default(),
+            path: &[&self.context_path, path].concat(),
+            headers: HeaderMap::new(),
+            query: query(params(kind, id, instance).iter().map(|(name, value)| (name.as_str(), value.as_str()))),
+            body: Bytes::new(),
+        };
+        // Boxed, so that writes in a batch need no room for it.
+        Box::pin(self.send_alone(owner, request)).await
+    }
+}
+
+/// The parameters of a write. A heartbeat only names its instance.
+fn params(kind: Kind, id: &ServiceId, instance: &Instance) -> Params {
+    let mut params: Params = vec![
+        ("namespaceId".into(), (&*id.namespace).into()),
+        ("serviceName".into(), (&*id.name).into()),
+        ("ip".into(), instance.ip.clone()),
+        ("port".into(), instance.port.to_smolstr()),
+        ("clusterName".into(), instance.cluster_name.clone()),
+    ];
+    if kind == Kind::Beat {
+        return params;
+    }
+    params.extend([
+        ("weight".into(), java::double_text(instance.weight)),
+        ("enabled".into(), instance.enabled.to_smolstr()),
+        ("healthy".into(), instance.healthy.to_smolstr()),
+        ("ephemeral".into(), instance.ephemeral.to_smolstr()),
+    ]);
+    if let Some(metadata) = instance.metadata.as_ref().filter(|metadata| !metadata.is_empty()) {
+        let mut json = JsonBuffer::new();
+        json.metadata(metadata);
+        params.push(("metadata".into(), String::from_utf8_lossy(&json.into_bytes()).into()));
+    }
+    params
+}
+
+#[derive(Debug, Default)]
+struct BeatResponse {
+    code: i64,
+}
+
+bean!(BeatResponse = BeatResponse::default(); "code" => code);
+
+/// Whether the owner's response to a heartbeat says that it does not know the instance.
+pub(crate) fn is_unknown(body: &[u8]) -> bool {
+    jackson::read_bytes::<BeatResponse>(body).is_ok_and(|response| response.code == UNKNOWN_INSTANCE)
+}
+
+/// The bare exception text with which official nodes report an owner that does not respond.
+pub(crate) fn exception(error: &PeerError, owner: &str) -> String {
+    let host = owner.rsplit_once(':').map_or(owner, |(host, _)| host);
+    match error {
+        PeerError::Refused => format!(
+            "org.apache.http.conn.HttpHostConnectException: Connect to {owner} [/{host}] failed: Connection refused"
+        ),
+        PeerError::ConnectTimeout => format!(
+            "org.apache.http.conn.ConnectTimeoutException: Connect to {owner} [/{host}] failed: connect timed out"
+        ),
+        PeerError::Timeout => "java.net.SocketTimeoutException: Read timed out".to_owned(),
+        PeerError::NoMember | PeerError::Status(..) | PeerError::Transport(_) => {
+            "java.net.SocketException: Connection reset".to_owned()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_registration_has_every_field_and_a_heartbeat_only_the_address() {
+        let id = ServiceId::new("dev", "g@@web");
+        let metadata = Some([("zone".to_owned(), "a&b".to_owned())].into());
+        let instance = Instance { ip: "10.0.0.1".into(), port: 80, weight: 2.5, metadata, ..Instance::default() };
+        let instance = Instance { cluster_name: "c".into(), enabled: false, ..instance };
+        let sent = |kind| query(params(kind, &id, &instance).iter().map(|(name, value)| (&**name, &**value)));
+        let address = "namespaceId=dev&serviceName=g%40%40web&ip=10.0.0.1&port=80&clusterName=c";
+        let fields = "weight=2.5&enabled=false&healthy=true&ephemeral=true&metadata=%7B%22zone%22%3A%22a%26b%22%7D";
+        assert_eq!(sent(Kind::Beat), format!("{address}&encoding=UTF-8&nofix=1"));
+        assert_eq!(sent(Kind::Register), format!("{address}&{fields}&encoding=UTF-8&nofix=1"));
+    }
+
+    #[test]
+    fn only_the_code_20404_names_an_unknown_instance() {
+        assert!(is_unknown(br#"{"clientBeatInterval":5000,"code":20404}"#));
+        assert!(!is_unknown(br#"{"clientBeatInterval":5000,"code":10200}"#) && !is_unknown(b"ok"));
+    }
+}

@@ -1,0 +1,108 @@
+//! A page of the names of services (compat/spec/naming-api.md §9.5).
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use tandem_common::java;
+
+use crate::error::NamingError;
+use crate::json;
+use crate::model::Service;
+use crate::model::selector::SelectorParameter;
+use crate::registry::Registry;
+
+/// Which services a client asks for.
+#[derive(Debug, Clone, Copy)]
+pub struct Query<'a> {
+    /// The namespace.
+    pub namespace: &'a str,
+    /// The group, or `*` for all groups.
+    pub group: &'a str,
+    /// A selector as JSON; blank for none.
+    pub selector: &'a str,
+    /// Number of the page, from 1.
+    pub page: i32,
+    /// Size of a page.
+    pub size: i32,
+}
+
+/// A page of names, with the field names of HTTP v1.
+#[derive(Debug, Default, Serialize)]
+pub struct Names {
+    /// The names. They have their group only if all groups were asked for.
+    #[serde(rename = "doms")]
+    pub names: Vec<String>,
+    /// Number of services on all pages.
+    pub count: i32,
+}
+
+/// Finds a page of names.
+///
+/// # Errors
+/// When the selector or the size of the page is invalid.
+pub fn page(registry: &Registry, query: Query<'_>) -> Result<Names, NamingError> {
+    let Query { namespace, group, selector, page, size } = query;
+    let mut services = registry.namespace(namespace).unwrap_or_default();
+    if services.is_empty() {
+        return Ok(Names::default());
+    }
+    let prefix = format!("{group}@@");
+    if group != "*" {
+        services.retain(|service| service.id().name.starts_with(&prefix));
+    }
+    if !java::is_blank(selector) {
+        retain_selected(&mut services, selector)?;
+    }
+    let count = i32::try_from(services.len()).unwrap_or(i32::MAX);
+    let start = page.wrapping_sub(1).wrapping_mul(size).max(0);
+    if start >= count {
+        return Ok(Names { names: Vec::new(), count });
+    }
+    let end = start.wrapping_add(size).min(count);
+    if end < start {
+        return Err(NamingError::illegal(format!("fromIndex({start}) > toIndex({end})")));
+    }
+    let names = services
+        .iter()
+        .skip(usize::try_from(start).unwrap_or(0))
+        .take(usize::try_from(end - start).unwrap_or(0))
+        .map(|service| service.id().name.replace(&prefix, ""))
+        .collect();
+    Ok(Names { names, count })
+}
+
+/// Keeps services that have a metadata value, or an instance with it.
+fn retain_selected(services: &mut Vec<Arc<Service>>, selector: &str) -> Result<(), NamingError> {
+    let given: SelectorParameter = json::parse(selector)?;
+    let kind = given.kind.required()?;
+    if !["none", "label", "unknown"].contains(&kind.as_str()) {
+        let message = format!("No enum constant com.alibaba.nacos.api.selector.SelectorType.{kind}");
+        return Err(NamingError::illegal(message));
+    }
+    let expression = given.expression.required()?;
+    let compact: String = expression.chars().filter(|c| !java::is_whitespace(*c)).collect();
+    if kind != "label" || compact.is_empty() {
+        return Ok(());
+    }
+    let terms = java::split(&compact, "=");
+    let factors = java::split(terms.first().copied().unwrap_or_default(), ".");
+    let of_instance = match factors.first().copied() {
+        Some("INSTANCE") => true,
+        Some("SERVICE") => false,
+        _ => return Ok(()),
+    };
+    let key = factors.last().copied().unwrap_or_default();
+    let wanted = terms
+        .get(1)
+        .map(|value| value.replace('\'', ""))
+        .ok_or_else(|| NamingError::internal(format!("Index 1 out of bounds for length {}", terms.len())))?;
+    services.retain(|service| {
+        let state = service.read();
+        if of_instance {
+            state.all().any(|instance| instance.meta(key) == Some(&wanted))
+        } else {
+            state.metadata.get(key) == Some(&wanted)
+        }
+    });
+    Ok(())
+}
