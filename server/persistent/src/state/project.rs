@@ -58,9 +58,13 @@ impl Projection {
         match Key::of(key) {
             // This removes ephemeral instances as well, as in official members.
             Key::Meta(id) => drop(self.registry.remove(&id)),
-            Key::List(id) if held.contains_key(meta_key(&id).as_bytes()) || self.registry.get(&id).is_some() => {
-                self.put_list(&id, &Instances::default());
-            }
+            Key::List(id) if held.contains_key(meta_key(&id).as_bytes()) => self.put_list(&id, &Instances::default()),
+            // Official members remove the list after the service, and Distro may have created the service again in
+            // between. No record declares it, so it must stay removable like any service that registrations made.
+            Key::List(id) if self.registry.get(&id).is_some() => self.put(&id, |state| {
+                assign_instances(state, &Instances::default());
+                state.declared = false;
+            }),
             // Removed switches stay in force.
             Key::List(_) | Key::Switches | Key::Other => {}
         }

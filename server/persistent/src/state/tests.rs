@@ -2,10 +2,12 @@ use prost::Message as _;
 use tandem_naming::datum::record;
 use tandem_naming::model::{HealthChecker, Instance};
 use tandem_naming::write::instances::new_service;
+use tandem_naming::write::services;
 use tandem_raft::core::{Configuration, PeerId};
 
 use super::*;
 use crate::entries::Entry;
+use crate::plan::Scratch;
 
 struct Node {
     registry: Arc<Registry>,
@@ -108,6 +110,17 @@ fn services_and_instances_come_and_go() {
     node.apply(list(&[]));
     node.apply(service());
     assert_eq!(node.instances(&id()), Some(vec![]));
+}
+
+#[test]
+fn a_service_that_distro_restores_during_its_removal_can_be_removed_again() {
+    let mut node = node();
+    node.apply(Entry::remove(&id()));
+    node.registry.get_or_create(&id(), || new_service(&id()));
+    node.apply(Entry::remove_list(&id()));
+    let base = node.data.base(&id());
+    let scratch = Scratch::new(&id(), base.here.clone(), base.persisted());
+    assert_eq!(scratch.run(&|registry, consistency| services::delete(registry, consistency, &id())), Ok(()));
 }
 
 #[test]
