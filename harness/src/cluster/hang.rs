@@ -19,8 +19,11 @@ const PAUSE: Duration = Duration::from_secs(20);
 /// leader is elected within seconds.
 const LOOKS: u32 = 2;
 
-/// The same number for containers. Only their port can be checked, not their threads.
+/// The same number for containers. Only their port and their CPU time can be checked, not their threads.
 const BLIND_LOOKS: u32 = 4;
+
+/// A node that took this share of a core between two checks is still working on its start.
+const BUSY_SHARE: f64 = 0.1;
 
 /// Number of notifier threads.
 const TELLERS: usize = 4;
@@ -59,11 +62,13 @@ pub(crate) struct HangWatch {
     next: Duration,
     /// Number of consecutive checks in which a node seemed to hang, by position.
     suspect: BTreeMap<usize, u32>,
+    /// CPU time of each container at its last check, in seconds.
+    cpu_seconds: BTreeMap<usize, f64>,
 }
 
 impl Default for HangWatch {
     fn default() -> Self {
-        Self { next: FIRST, suspect: BTreeMap::new() }
+        Self { next: FIRST, suspect: BTreeMap::new(), cpu_seconds: BTreeMap::new() }
     }
 }
 
@@ -75,6 +80,12 @@ impl HangWatch {
             self.next = waited + PAUSE;
         }
         is_due
+    }
+
+    /// The state of node `i` by its CPU time alone. On busy cores a start takes minutes, and a restart would only prolong it.
+    pub(super) fn by_cpu_time(&mut self, i: usize, seconds: f64) -> Start {
+        let before = self.cpu_seconds.insert(i, seconds).unwrap_or_default();
+        if seconds - before > PAUSE.as_secs_f64() * BUSY_SHARE { Start::GoesOn } else { Start::Unknown }
     }
 
     /// Records the state of node `i`, and returns whether it hangs. If so, the count starts again for its next start.
@@ -161,6 +172,17 @@ mod tests {
         assert!(watch.hangs(3, Start::Wedged));
         let blind: Vec<bool> = (0..4).map(|_| watch.hangs(2, Start::Unknown)).collect();
         assert_eq!(blind, [false, false, false, true]);
+    }
+
+    #[test]
+    fn a_container_that_takes_cpu_time_does_not_hang() {
+        let mut watch = HangWatch::default();
+        let mut hangs = |seconds| {
+            let start = watch.by_cpu_time(0, seconds);
+            watch.hangs(0, start)
+        };
+        assert_eq!([8.0, 12.0, 16.0, 20.0, 24.0].map(&mut hangs), [false; 5]);
+        assert_eq!([24.5, 25.0, 25.5, 26.0].map(&mut hangs), [false, false, false, true]);
     }
 
     #[test]

@@ -95,7 +95,7 @@ impl Cluster {
             let start = match output {
                 _ if self.prober.answers(node).await => hang::Start::GoesOn,
                 Some((pid, output)) => hang::look_at(pid, output).await,
-                None => hang::Start::Unknown,
+                None => watch.by_cpu_time(i, node.pid.and_then(super::procfs::cpu_seconds).unwrap_or_default()),
             };
             if watch.hangs(i, start) {
                 progress.line(&format!("{} hangs in its start; it is killed and started again", node.address));
