@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::http::request::Request;
 use crate::http::response::ApiError;
-use crate::http::routes::{Answer, Route};
+use crate::http::routes::{Answer, Family, Route};
 use crate::node::Node;
 
 /// The endpoints, under both prefixes. The second prefix lies outside the naming filters.
@@ -13,7 +13,7 @@ pub fn routes() -> Vec<Route> {
     macro_rules! both {
         ($($method:literal $path:literal),* $(,)?) => {
             vec![$(
-                Route::local($method, concat!("/v1/ns/raft", $path), stopped),
+                Route { family: Family::NamingV1, ..Route::local($method, concat!("/v1/ns/raft", $path), stopped) },
                 Route::local($method, concat!("/nacos/v1/ns/raft", $path), stopped),
             )*]
         };

@@ -22,9 +22,10 @@ mod tandem;
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     [
-        Family::NamingV1.of([distro::routes(), tandem::routes(), health_report::routes(), before_jraft::routes()]),
+        Family::NamingV1.of([distro::routes(), tandem::routes(), health_report::routes()]),
         Family::ConfigV1.of([config::routes()]),
         Family::Plain.of([report::routes()]),
+        before_jraft::routes(),
     ]
     .concat()
 }
