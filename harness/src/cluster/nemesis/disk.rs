@@ -12,8 +12,9 @@ use rustix::mount::{MountFlags, UnmountFlags, mount as mount_file_system, mount_
 use super::{Proof, list, own_network};
 use crate::cluster::Cluster;
 
-/// Size of a data folder in bytes. The file system uses memory only for its contents.
-const DATA_BYTES: u64 = 512 << 20;
+/// Size of a data folder in bytes. The file system uses memory only for its contents. Nacos 2.x reserves space for the
+/// log of each of its Raft groups, and more than 512 MiB in all after restarts.
+const DATA_BYTES: u64 = 4 << 30;
 
 /// Errors of writes to a full and to a read-only folder.
 pub(super) const FULL: Errno = Errno::NOSPC;
