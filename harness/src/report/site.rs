@@ -47,7 +47,9 @@ pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
     }
     check_dir(dir)?;
     for results in runs {
-        store::write_results(&portable(results), &dir.join(RUNS).join(&results.run.id))?;
+        let mut published = portable(results);
+        published.run.id = free_id(results, dir);
+        store::write_results(&published, &dir.join(RUNS).join(&published.run.id))?;
     }
     let all = read(dir)?;
     for results in &all {
@@ -68,6 +70,15 @@ pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
     // Written last, because this page links to all others.
     write(dir, pages::OVERVIEW, &pages::overview(&all, &badges)?)?;
     Ok(Published { index: dir.join(pages::OVERVIEW), runs: all.len() })
+}
+
+/// The id of a run in the site. A run that began in the same second as a published one has the same id, and gets a number.
+fn free_id(results: &Results, dir: &Path) -> String {
+    let run = &results.run;
+    let is_of_another =
+        |id: &String| store::load(&dir.join(RUNS).join(id)).is_ok_and(|it| it.run.started_at != run.started_at);
+    let numbered = (2..=RUNS_MAX).map(|number| format!("{}-{number}", run.id));
+    [run.id.clone()].into_iter().chain(numbered).find(|id| !is_of_another(id)).unwrap_or_else(|| run.id.clone())
 }
 
 /// The reasons why the figures of a run are weak or cannot be repeated.

@@ -149,3 +149,13 @@ fn nothing_of_this_machine_and_nothing_that_is_not_a_site_is_touched() {
     assert!(publish(&[results], &dir.path().join("site")).is_err());
     assert_eq!(files(&other).len(), 1);
 }
+
+#[test]
+fn two_runs_of_the_same_second_are_both_published() {
+    let (dir, mut twin) = (tempfile::tempdir().unwrap(), sample());
+    twin.run.started_at = later().run.started_at;
+    for _ in 0..2 {
+        assert_eq!(publish(&[sample(), twin.clone()], dir.path()).unwrap().runs, 2);
+    }
+    assert!(dir.path().join(format!("runs/{}-2/index.html", twin.run.id)).is_file());
+}
