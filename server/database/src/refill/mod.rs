@@ -10,9 +10,10 @@ use super::layout::DATA_KEY;
 use super::statement::{Value, md5, sql};
 use super::tables::{Column, NAMES, Tables, own_rows};
 
-/// Rows, and bytes of their texts, from which on a statement is sent.
+/// Rows, and bytes of their texts, from which on a statement is sent. The MySQL driver keeps up to 128 buffers of the size
+/// of a statement for reuse.
 const BATCH_ROWS: usize = 200;
-const BATCH_BYTES: usize = 1024 * 1024;
+const BATCH_BYTES: usize = 128 * 1024;
 /// A time that is after the epoch in every time zone.
 const DAY_MS: i64 = 86_400_000;
 
