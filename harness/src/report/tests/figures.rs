@@ -59,11 +59,11 @@ pub(super) fn published() -> Results {
     runs().into_iter().rfind(|it| it.run.profile == "quick").unwrap()
 }
 
-/// The cells of a row of the READMEs, all from the newest run that has the figure at Nacos 2.3.2. Load needs a
-/// run with a warm-up.
+/// The cells of a row of the READMEs, all from one run: load from the newest run with a warm-up, and the other figures
+/// from the newest default comparison.
 fn headline(runs: &[Results], label: &str) -> Option<[String; 3]> {
     let headline = HEADLINES.iter().find(|it| it.0 == label).unwrap();
-    runs.iter().rev().filter(|it| it.run.profile != "quick" || !headline.1.starts_with("load")).find_map(|run| {
+    runs.iter().rev().filter(|it| (it.run.profile != "quick") == headline.1.starts_with("load")).find_map(|run| {
         let groups = figures::groups(run);
         let group = group_of(&groups, headline)?;
         let target = |column: &str| {
@@ -94,9 +94,9 @@ fn section(results: &Results) -> String {
         "\n## {}\n\n```sh\ncargo {}\n```\n\n| median | {} | first over second (range) |\n|---|{}---|\n{rows}\n\
          Run: [{run}](../compat/reports/site/runs/{run}/index.html), commit {commit}. Hardware: {host}.\n",
         match results.run.profile.as_str() {
-            "quick" => "The default comparison",
-            "load" => "Throughput after a warm-up",
-            _ => "Latency beside default and tuned timers",
+            "quick" => "The default comparison".to_owned(),
+            "warm" => "After a warm-up".to_owned(),
+            _ => format!("Beside {}", targets[1]),
         },
         results.run.command.split(" --out").next().unwrap(),
         targets.join(" | "),
