@@ -21,7 +21,7 @@ use crate::{NamingService, v1};
 
 static NOT_FORWARDED: Seldom = Seldom::every(Duration::from_secs(1));
 
-/// What a forwarded write changes. The default stands for a heartbeat.
+/// The changes of a forwarded write. The default stands for a heartbeat.
 #[derive(Debug, Default)]
 pub struct Effect {
     /// The service, if the request names a valid one.
@@ -32,7 +32,7 @@ pub struct Effect {
     pub removed: Option<InstanceKey>,
 }
 
-/// How a forwarded write ends.
+/// The outcome of a forwarded write.
 #[derive(Debug)]
 pub enum Forwarded {
     /// The caller must run the write at this node as well.

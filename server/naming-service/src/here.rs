@@ -1,4 +1,4 @@
-//! Applies writes at this node, whoever owns their service. Persistent ones are committed by the Raft group first.
+//! Applies writes at this node without a check of ownership. The Raft group commits persistent writes first.
 
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
@@ -24,7 +24,7 @@ impl NamingService {
         consistency.write_persistent(registry, id, Subject::Instances, register).await
     }
 
-    /// Replaces the record of an instance whose address the service has already.
+    /// Replaces the record of an instance. The service must have an instance with that address.
     ///
     /// # Errors
     /// As [`Self::register_here`], and when the service or the address is unknown.

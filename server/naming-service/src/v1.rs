@@ -22,8 +22,8 @@ pub const UNKNOWN_INSTANCE: i64 = 20_404;
 
 const FORM: &str = "application/x-www-form-urlencoded;charset=UTF-8";
 /// Size from which on parameters are sent as a form body. Official members accept 512 KiB in a query only if they were
-/// started with `--server.max-http-header-size=524288`, as the official scripts do. Others refuse 8 KiB, and the write
-/// is lost.
+/// started with `--server.max-http-header-size=524288`, as the official scripts do. Without that flag the limit is
+/// 8 KiB, and a larger write is lost.
 const QUERY_BYTES_MAX: usize = 4096;
 
 /// Names and values of parameters.
@@ -54,7 +54,7 @@ pub const fn endpoint(kind: Kind) -> (&'static str, &'static str) {
     }
 }
 
-/// Encodes parameters as an official node does. Its values for `encoding` and `nofix` replace those of the client.
+/// Encodes parameters as an official node does. Fixed values replace the client's `encoding` and `nofix`.
 pub fn query<'a>(params: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut text = String::with_capacity(256);
     for (name, value) in params.filter(|(name, _)| !matches!(*name, "nofix" | "encoding")) {

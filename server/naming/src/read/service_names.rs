@@ -11,7 +11,7 @@ use crate::model::Service;
 use crate::model::selector::SelectorParameter;
 use crate::registry::Registry;
 
-/// Which services a client asks for.
+/// The filter and the page of a request for names.
 #[derive(Debug, Clone, Copy)]
 pub struct Query<'a> {
     /// The namespace.
@@ -29,7 +29,7 @@ pub struct Query<'a> {
 /// A page of names, with the field names of HTTP v1.
 #[derive(Debug, Default, Serialize)]
 pub struct Names {
-    /// The names. They have their group only if all groups were asked for.
+    /// The names, with their group only if the query is for all groups.
     #[serde(rename = "doms")]
     pub names: Vec<String>,
     /// Number of services on all pages.
