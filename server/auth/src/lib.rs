@@ -174,21 +174,33 @@ impl Auth {
 
     /// Replaces the default password by the operator's, or creates the first user with it. Retries, because the database may not take writes yet.
     async fn replace_default_password(self: Arc<Self>, password: String) {
-        while let Err(error) = self.try_to_replace(&password).await {
+        let this_host = Asker { address: Ipv4Addr::LOCALHOST.into(), is_member: true };
+        while let Err(error) = self.set_up_admin(&password, this_host, true).await {
             debug!(%error, "the default password is not replaced yet");
             tokio::time::sleep(RETRY_PERIOD).await;
         }
     }
 
-    async fn try_to_replace(&self, password: &str) -> Result<(), ManageError> {
+    /// Gives the user `nacos` its first own password, or creates it in a database without users. Returns false if the
+    /// administrator is set up already.
+    ///
+    /// # Errors
+    /// [`ManageError::Illegal`] if the password is the default one and the caller is no operator: it protects the user
+    /// from everybody else ([`Credentials::is_operator`]). Also when the database fails.
+    pub async fn set_up_admin(&self, password: &str, asker: Asker, is_operator: bool) -> Result<bool, ManageError> {
         let found = sql("SELECT username FROM users WHERE username = ? AND password = ?");
         let found = found.bind(DEFAULT_USER).bind(DEFAULT_HASH);
         let has_users = self.has_users().await?;
         if has_users && self.database.query(found).await?.is_empty() {
-            return Ok(());
+            return Ok(false);
         }
-        let this_host = Asker { address: Ipv4Addr::LOCALHOST.into(), is_member: true };
-        let hash = self.passwords.hash(password, this_host).await?;
+        if has_users && !is_operator {
+            return Err(ManageError::Illegal(format!(
+                "the first password of the user {DEFAULT_USER} can be set only from the host of a member, from an address in \
+                 tandem.peer.trusted, or by tandem.auth.password"
+            )));
+        }
+        let hash = self.passwords.hash(password, asker).await?;
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
         let statements = match has_users {
             true => vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)],
@@ -200,9 +212,12 @@ impl Auth {
                 sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(DEFAULT_USER).bind(ADMIN),
             ],
         };
-        self.database.write(statements).await?;
+        let is_first = match self.database.write(statements).await {
+            Err(DatabaseError::Duplicate(_)) => false,
+            matched => matched?.first().is_some_and(|rows| *rows > 0),
+        };
         self.accounts.reload().await;
-        Ok(())
+        Ok(is_first)
     }
 
     /// Authenticates a request.

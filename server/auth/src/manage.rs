@@ -64,15 +64,24 @@ pub struct Permission {
     pub action: Arc<str>,
 }
 
+/// Narrows a list. An empty text narrows nothing.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Filter<'a> {
+    /// The name of a user.
+    pub user: &'a str,
+    /// The name of a role.
+    pub role: &'a str,
+    /// Whether the names are patterns with `*`.
+    pub is_blur: bool,
+}
+
 impl Auth {
     /// A page of all users.
     ///
     /// # Errors
     /// A page or size that is not positive, or no answer of the database.
     pub async fn users(&self, page: i32, size: i32) -> Result<Page<ListedUser>, ManageError> {
-        let user = |row: &Row| Ok(ListedUser { username: row.text("username")?, password: HIDDEN });
-        // The second column keeps SQLite from reading the index, which has another order than official nodes.
-        self.page("username, enabled", "users", None, page, size, user).await
+        self.users_by(Filter::default(), page, size).await
     }
 
     /// A page of all roles, or of those of one user.
@@ -80,8 +89,7 @@ impl Auth {
     /// # Errors
     /// As [`Auth::users`].
     pub async fn roles(&self, user: &str, page: i32, size: i32) -> Result<Page<Role>, ManageError> {
-        let role = |row: &Row| Ok(Role { role: row.text("role")?, username: row.text("username")? });
-        self.page("role, username", "roles", Some(("username", user)), page, size, role).await
+        self.roles_by(Filter { user, ..Filter::default() }, page, size).await
     }
 
     /// A page of all permissions, or of those of one role.
@@ -89,10 +97,51 @@ impl Auth {
     /// # Errors
     /// As [`Auth::users`].
     pub async fn permissions(&self, role: &str, page: i32, size: i32) -> Result<Page<Permission>, ManageError> {
+        self.permissions_by(Filter { role, ..Filter::default() }, page, size).await
+    }
+
+    /// A page of the users with the name in the filter.
+    ///
+    /// # Errors
+    /// As [`Auth::users`].
+    pub async fn users_by(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<ListedUser>, ManageError> {
+        let user = |row: &Row| Ok(ListedUser { username: row.text("username")?, password: HIDDEN });
+        // The second column keeps SQLite from reading the index, which has another order than official nodes.
+        self.page("username, enabled", "users", Filter { role: "", ..filter }, page, size, user).await
+    }
+
+    /// A page of the roles that pass a filter.
+    ///
+    /// # Errors
+    /// As [`Auth::users`].
+    pub async fn roles_by(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<Role>, ManageError> {
+        let role = |row: &Row| Ok(Role { role: row.text("role")?, username: row.text("username")? });
+        self.page("role, username", "roles", filter, page, size, role).await
+    }
+
+    /// A page of the permissions of the role in the filter.
+    ///
+    /// # Errors
+    /// As [`Auth::users`].
+    pub async fn permissions_by(
+        &self,
+        filter: Filter<'_>,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<Permission>, ManageError> {
         let permission = |row: &Row| {
             Ok(Permission { role: row.text("role")?, resource: row.text("resource")?, action: row.text("action")? })
         };
-        self.page("role, resource, action", "permissions", Some(("role", role)), page, size, permission).await
+        self.page("role, resource, action", "permissions", Filter { user: "", ..filter }, page, size, permission).await
+    }
+
+    /// Whether a role has this permission, or one to read and write the resource.
+    ///
+    /// # Errors
+    /// When the database does not answer.
+    pub async fn has_permission(&self, role: &str, resource: &str, action: &str) -> Result<bool, ManageError> {
+        let found = sql("SELECT role FROM permissions WHERE role = ? AND resource = ? AND action IN (?, 'rw')");
+        Ok(!self.database.query(found.bind(role).bind(resource).bind(action)).await?.is_empty())
     }
 
     /// Names of users that contain a text.
@@ -230,12 +279,12 @@ impl Auth {
         Ok(rows.iter().map(|row| row.text("name")).collect::<Result<_, _>>()?)
     }
 
-    /// A page of a table. An empty value of the column narrows nothing.
+    /// A page of a table.
     async fn page<T>(
         &self,
         columns: &str,
         table: &str,
-        narrowed: Option<(&str, &str)>,
+        filter: Filter<'_>,
         page: i32,
         size: i32,
         read: impl Fn(&Row) -> Result<T, DatabaseError>,
@@ -243,11 +292,12 @@ impl Auth {
         if page <= 0 || size <= 0 {
             return Err(ManageError::Illegal("pageNo and pageSize must be greater than zero".to_owned()));
         }
-        let narrowed = narrowed.filter(|(_, value)| !value.is_empty());
-        let condition = narrowed.map(|(column, _)| format!(" WHERE {column} = ?")).unwrap_or_default();
-        let select = |what: &str| {
-            sql(format!("SELECT {what} FROM {table}{condition}")).bind_all(narrowed.map(|(_, value)| value))
-        };
+        let named = [("username", filter.user), ("role", filter.role)].into_iter().filter(|(_, text)| !text.is_empty());
+        let operator = if filter.is_blur { "LIKE" } else { "=" };
+        let condition: String = named.clone().map(|(column, _)| format!(" AND {column} {operator} ?")).collect();
+        let values = named.map(|(_, text)| if filter.is_blur { text.replace('*', "%") } else { text.to_owned() });
+        let select =
+            |what: &str| sql(format!("SELECT {what} FROM {table} WHERE 1 = 1{condition}")).bind_all(values.clone());
         // The order of the other databases is that of official nodes.
         let order = match table {
             _ if !self.database.layout().is_postgres => "",

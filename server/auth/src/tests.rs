@@ -43,7 +43,7 @@ async fn the_operators_password_replaces_the_default_one_and_no_other() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     first.change_password(DEFAULT_USER, "second", ASKER).await.unwrap();
-    first.try_to_replace("first").await.unwrap();
+    assert!(!first.set_up_admin("first", ASKER, true).await.unwrap());
     assert!(first.identify(login(DEFAULT_USER, "second")).await.is_ok());
     drop(home);
 }
