@@ -16,9 +16,8 @@ use tandem_common::peers::link;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::SigningKey;
 use tandem_distro::from_strangers;
-use tandem_naming::datum::instances;
 use tandem_naming::datum::keys::Key;
-use tandem_naming::datum::record;
+use tandem_naming::datum::{instances, overrides, record};
 use tandem_naming::model::{health_checker, metadata, selector};
 use tandem_naming::push::acknowledged;
 use tandem_persistent::state::archive;
@@ -30,7 +29,7 @@ use tokio::runtime::Runtime;
 
 use crate::grpc;
 use crate::http::form::Pairs;
-use crate::http::server;
+use crate::http::{guard, routes, server};
 use crate::node::Node;
 
 /// Bytes on a connection to the HTTP port: heads, forms, beats, metadata, instance lists, checksums, reports and
@@ -117,6 +116,10 @@ fn http_seeds() -> Vec<Vec<u8>> {
             "POST /nacos/v1/ns/distro/tandem/writes",
             r#"[{"params":[["serviceName","s"],["ip","1.1.1.1"],["port","80"]],"accept":"*/*"}]"#,
         ),
+        (
+            "POST /nacos/v1/ns/distro/tandem/writes",
+            r#"[{"params":[],"typed":{"namespace":"public","name":"G@@s","action":{"register":[{"ip":"1.1.1.1","port":80,"tandem":{"connection":"c","twins":[{"weight":2}]}}]}}}]"#,
+        ),
         ("POST /nacos/v1/ns/distro/tandem/beats", r#"[["public","DEFAULT_GROUP@@s","DEFAULT","1.1.1.1",80,1]]"#),
         ("POST /nacos/v1/core/cluster/report", report),
         ("POST /nacos/v1/core/cluster/server/leave", r#"["127.0.0.2:8848"]"#),
@@ -126,6 +129,13 @@ fn http_seeds() -> Vec<Vec<u8>> {
         seeds.push(format!("{line} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nTandem-Node: 127.0.0.1:8848\r\nContent-Length: {length}\r\n\r\n{body}").into_bytes());
     }
     let form = "serviceName=s&ip=1.1.1.1&port=80&metadata=%7B%22a%22%3A%22b%22%7D";
+    for route in routes::all().iter().filter(|route| !route.path.starts_with("/v1/")) {
+        let (method, path, more) = (route.method, route.path, "weight=2&dataId=d&groupName=G&pageNo=1&pageSize=9");
+        seeds.push(
+            format!("{method} /nacos{path}?{form}&{more} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+                .into_bytes(),
+        );
+    }
     seeds.push(format!("POST /nacos/v1/ns/instance HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n{form}\r\n0\r\n\r\n", form.len()).into_bytes());
     seeds.push(b"POST /nacos/v1/ns/instance HTTP/1.1\r\nHost: x\r\nContent-Type: multipart/form-data; boundary=B\r\nContent-Length: 65\r\n\r\n--B\r\nContent-Disposition: form-data; name=\"ip\"\r\n\r\n1.1.1.1\r\n--B--\r\n".to_vec());
     seeds
@@ -162,6 +172,8 @@ fn text(bytes: &[u8]) {
     let _ = record::meta(bytes);
     let _ = record::list(bytes);
     let _ = record::switches(bytes);
+    let _ = overrides::service(bytes);
+    let _ = overrides::read(bytes);
     let mut pairs = Pairs::at_most(1000);
     pairs.add_urlencoded(bytes);
     pairs.add_multipart("B", bytes);
@@ -172,6 +184,7 @@ fn text(bytes: &[u8]) {
     let _ = selector::parse(text);
     let _ = health_checker::parse(text);
     let _ = conf_syntax::parse(text);
+    let _ = guard::basic_login(text);
     let _ = tandem_common::yaml::flatten(text, &mut |_| Ok(()));
     let _ = Tokens::new(SigningKey::random(), 1).user(text, 0);
     let (pattern, name) = text.split_once(' ').unwrap_or((text, text));
@@ -192,6 +205,9 @@ fn text_seeds() -> Vec<Vec<u8>> {
         "metadata:\n- &a {dataId: \"a\", group: G}\n- <<: *a\n  desc: |\n    text\n---\n",
         "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuYWNvcyIsImV4cCI6MTc5NzU2MDg1OX0.vNTAVG3j92st5LDijCgvjyJflU4zzRcqPfq58zLgu5w",
         "dev:*:config/* dev:G:config/a",
+        "Basic bmFjb3M6bmFjb3M=",
+        r#"{"groupKeyPattern":"public>>G>>a*","watchType":"WATCH","receivedGroupKeys":["a+G"]}"#,
+        r#"[[{"ip":"1.1.1.1","port":80,"cluster":"C"},{"weight":1.0,"enabled":false,"metadata":{"a":"b"}}]]"#,
         "serviceName=s&a=%20&a=+&a",
         "--B\r\nContent-Disposition: form-data; name=\"ip\"\r\n\r\n127.1.14.5\r\n--B--\r\n",
         r#"{"serviceName":"s","instance":{"port":1},"instances":[{}],"configListenContexts":[{"md5":""}],"additionMap":{}}"#,

@@ -5,6 +5,7 @@
 //! - [`node`]: the wiring of all parts
 //! - [`http`]: the HTTP API, one file per official controller
 //! - [`grpc`]: the protocol of clients from 2.0 on
+//! - [`connections`]: what operators see of those clients
 //! - [`large_requests`]: which requests wait for each other
 //! - [`console`]: namespaces, and the static files of an official console
 //! - [`home`], [`reload`]: data from earlier runs; settings that change while the node runs
@@ -15,6 +16,7 @@
 
 pub mod cli;
 pub mod cli_probe;
+pub mod connections;
 pub mod console;
 #[cfg(any(test, fuzzing))]
 pub mod fuzz;

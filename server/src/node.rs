@@ -42,6 +42,7 @@ use tandem_persistent::before_jraft::BeforeJraft;
 use tandem_persistent::member::{Dependencies, GroupMember, Stored};
 use tokio::sync::Semaphore;
 
+use crate::connections::Connections;
 use crate::console::files::ConsoleFiles;
 use crate::large_requests::LargeRequests;
 
@@ -58,7 +59,7 @@ pub struct Node {
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
     /// Takes writes to instances, from every protocol.
-    pub naming: NamingService,
+    pub naming: Arc<NamingService>,
     /// Services and instances.
     pub registry: Arc<Registry>,
     /// Passes writes to persistent data to the consensus group.
@@ -67,6 +68,8 @@ pub struct Node {
     pub switches: Arc<Switches>,
     /// Clients that get changes by UDP.
     pub subscribers: Arc<Subscribers>,
+    /// The gRPC clients, once that port is served.
+    pub connections: OnceLock<Arc<dyn Connections>>,
     /// Statistics of pushes.
     pub pushes: Arc<PushCount>,
     /// The members of the cluster.
@@ -138,7 +141,8 @@ impl Node {
             status: Arc::clone(&status),
         };
         Arc::new(Node {
-            naming: NamingService::new(&settings, parts),
+            naming: Arc::new(NamingService::new(&settings, parts)),
+            connections: OnceLock::new(),
             logins: [settings.auth.is_enabled.into(), settings.auth.is_admin_enabled.into()],
             registry,
             consistency,
@@ -381,6 +385,8 @@ impl Node {
             &self.settings.limits,
         );
         self.tasks.keep("push", push.run());
+        let naming = Arc::clone(&self.naming);
+        self.tasks.keep("expiry of overrides", async move { naming.expire_overrides().await });
         self.start_upkeep();
     }
 

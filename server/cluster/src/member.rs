@@ -28,7 +28,9 @@ pub const DATA_FORMAT: &str = "tandemFormat";
 /// `extendInfo` key with the hash of a Tandem node's persistent data at the latest check.
 pub const DIGEST: &str = "tandemDigest";
 /// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
-pub const STREAM_VERSION: u32 = 4;
+pub const STREAM_VERSION: u32 = 5;
+/// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
+pub const LATER_RULES_SINCE: u32 = 5;
 const RAFT_PORT: &str = "raftPort";
 const VERSION: &str = "version";
 /// `extendInfo` key with the time of the last report. In the own entry of a node, the time of the last change of its

@@ -132,6 +132,12 @@ impl Members {
         list.values().all(|member| member.stream_version().is_some())
     }
 
+    /// A member that cannot hold instances by the rules of Nacos 2.x: an official node, or an earlier Tandem.
+    pub fn lacking_later_rules(&self) -> Option<String> {
+        let lacks = |it: &&Member| it.has_reported() && it.stream_version() < Some(crate::member::LATER_RULES_SINCE);
+        self.list.read().values().find(lacks).map(|member| member.address.clone())
+    }
+
     /// Whether no other member is known to be an official node.
     pub fn all_may_be_tandem(&self) -> bool {
         let is_own = |address: &str| address == self.self_address;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
+use tokio::sync::watch;
 
 use super::key::ConfigKey;
 use super::releases::{Concerned, Item};
@@ -21,12 +22,19 @@ pub struct Cache {
     items: RwLock<HashMap<ConfigKey, Arc<Item>>>,
     content_bytes: AtomicUsize,
     content_bytes_max: usize,
+    /// Counts the configurations that were created or removed.
+    names: watch::Sender<u64>,
 }
 
 impl Cache {
     /// An empty cache that holds contents of at most so many bytes.
     pub fn new(content_bytes_max: usize) -> Self {
-        Cache { items: RwLock::default(), content_bytes: AtomicUsize::new(0), content_bytes_max }
+        Cache {
+            items: RwLock::default(),
+            content_bytes: AtomicUsize::new(0),
+            content_bytes_max,
+            names: watch::Sender::default(),
+        }
     }
 
     /// One configuration.
@@ -71,6 +79,11 @@ impl Cache {
         self.items.read().keys().cloned().collect()
     }
 
+    /// Changes whenever a configuration is created or removed.
+    pub fn names_revision(&self) -> watch::Receiver<u64> {
+        self.names.subscribe()
+    }
+
     /// Replaces the versions in memory by those of the database. Returns the clients that the difference concerns.
     pub fn put(&self, key: &ConfigKey, mut next: Item) -> Option<Concerned> {
         let mut items = self.items.write();
@@ -85,6 +98,9 @@ impl Cache {
         }
         self.content_bytes.store(total, Ordering::Relaxed);
         let concerned = before.concerned(&next);
+        if before.is_empty() != next.is_empty() {
+            self.names.send_modify(|count| *count += 1);
+        }
         match next.is_empty() {
             true => drop(items.remove(key)),
             false => drop(items.insert(key.clone(), Arc::new(next))),

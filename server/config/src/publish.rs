@@ -11,6 +11,9 @@ use super::notices::Kind;
 use super::store::write::{Formal, Source, Special};
 use super::{Configs, aggregates, validate};
 
+/// The official message for a publication whose `casMd5` is stale.
+pub const STALE_MD5: &str = "Cas publish fail,server md5 may have changed.";
+
 /// A configuration as a client publishes it.
 #[derive(Debug, Clone, Default)]
 pub struct Publication {
@@ -31,7 +34,11 @@ pub struct Publication {
 }
 
 impl Publication {
-    fn check(&self) -> Result<(), ConfigError> {
+    /// Validates names, content and notes.
+    ///
+    /// # Errors
+    /// The official message.
+    pub fn check(&self) -> Result<(), ConfigError> {
         let Formal { content, app_name, config_tags, desc, usage, effect, schema, data_key, .. } = &self.formal;
         validate::tenant(&self.tenant)?;
         validate::names(&self.data_id, &self.group)?;
@@ -70,25 +77,17 @@ impl Configs {
         }
         // Blanks around a data id are allowed and mean nothing: members drop them when they tell each other.
         let key = self.store.normal(&ConfigKey::new(java::trim(data_id), group, java::trim(tenant)));
-        let kind = match publication.special() {
-            None => {
-                match &publication.replaces {
-                    None => self.store.publish(&key, formal, source).await?,
-                    Some(md5) if self.store.replace(&key, formal, md5, source).await? => {}
-                    Some(_) => {
-                        return Err(ConfigError::Refused("Cas publish fail,server md5 may have changed.".to_owned()));
-                    }
-                }
-                Kind::Formal
-            }
-            Some(_) if publication.replaces.is_some() => {
-                return Err(ConfigError::Refused("casMd5 works for releases to all clients only".to_owned()));
-            }
-            Some(special) => {
-                self.store.publish_release(&key, &special, formal, source).await?;
-                special.kind()
-            }
+        let (store, special) = (&self.store, publication.special());
+        let is_done = match (&special, &publication.replaces) {
+            (None, None) => store.publish(&key, formal, source).await.map(|()| true)?,
+            (None, Some(md5)) => store.replace(&key, formal, md5, source).await?,
+            (Some(special), None) => store.publish_release(&key, special, formal, source).await.map(|()| true)?,
+            (Some(special), Some(md5)) => store.replace_release(&key, special, formal, md5, source).await?,
         };
+        if !is_done {
+            return Err(ConfigError::Refused(STALE_MD5.to_owned()));
+        }
+        let kind = special.map_or(Kind::Formal, |special| special.kind());
         self.calls[1].fetch_add(1, Ordering::Relaxed);
         self.changed(&key, &kind, source.now_ms).await;
         Ok(())

@@ -59,7 +59,8 @@ impl Reading {
 impl Configs {
     /// Reads a configuration again and answers the polls that a change concerns.
     pub(super) async fn refresh(&self, key: &ConfigKey) -> Result<(), DatabaseError> {
-        let asked = self.reading.now();
+        // Other members name a configuration as its publisher did.
+        let (key, asked) = (&self.store.normal(key), self.reading.now());
         let place = java::bucket(key.as_str(), self.reading.begun.len());
         let Some(begun) = self.reading.begun.get(place) else { return Ok(()) };
         let mut begun = begun.lock().await;

@@ -56,6 +56,12 @@ pub fn names(data_id: &str, group: &str) -> Result<(), ConfigError> {
     note("group", Some(group), NAME_MAX)
 }
 
+/// The parameter whose alphabet a name leaves, as Nacos 2.x calls it.
+pub fn misspelled(data_id: &str, group: &str, tenant: &str) -> Option<&'static str> {
+    let names = [("namespaceId/tenant", java::trim(tenant)), ("dataId", java::trim(data_id)), ("group", group)];
+    names.into_iter().find(|(_, name)| !is_name(name)).map(|(parameter, _)| parameter)
+}
+
 /// A content.
 ///
 /// # Errors

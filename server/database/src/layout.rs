@@ -24,7 +24,7 @@ pub(crate) const KEYED: [&str; 4] = ["config_info", "config_info_beta", "his_con
 /// The tenants under which the tables keep the default namespace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DefaultTenant {
-    /// The empty one.
+    /// The empty one. Nacos 1.x and 2.x also store rows under [`PUBLIC`]; one counts if it has no twin under the empty one.
     Empty,
     /// Both. Of two rows with one name the newer counts.
     Both,
@@ -82,7 +82,7 @@ impl Layout {
 
     /// The namespace that a tenant of the tables stands for.
     pub fn namespace<'a>(&self, tenant: &'a str) -> &'a str {
-        if tenant == PUBLIC && self.default_tenant != DefaultTenant::Empty { "" } else { tenant }
+        if tenant == PUBLIC { "" } else { tenant }
     }
 
     /// The tenants under which a namespace is written, the main one first.
@@ -90,16 +90,32 @@ impl Layout {
         match (self.namespace(namespace), self.default_tenant) {
             ("", DefaultTenant::Both) => vec![PUBLIC, ""],
             ("", DefaultTenant::Public) => vec![PUBLIC],
-            _ => vec![namespace],
+            (namespace, _) => vec![namespace],
+        }
+    }
+
+    /// The tenants under which a namespace is read, the main one first.
+    pub fn spellings<'a>(&self, namespace: &'a str) -> Vec<&'a str> {
+        match (self.namespace(namespace), self.default_tenant) {
+            ("", DefaultTenant::Empty) => vec!["", PUBLIC],
+            _ => self.tenants(namespace),
         }
     }
 
     /// The condition for the rows of `config_info a` that count in a namespace, and the values of its placeholders.
     pub fn configs_in<'a>(&self, namespace: &'a str) -> (&'static str, Vec<&'a str>) {
-        let tenants = self.tenants(namespace);
-        (if tenants.len() == 1 { "a.tenant_id = ?" } else { NEWER_TWIN }, tenants)
+        let tenants = self.spellings(namespace);
+        match (tenants.len(), self.default_tenant) {
+            (1, _) => ("a.tenant_id = ?", tenants),
+            (_, DefaultTenant::Empty) => (EMPTY_FIRST, tenants),
+            _ => (NEWER_TWIN, tenants),
+        }
     }
 }
+
+/// The rows of `config_info a` under two tenants, without those that have a twin under the empty one.
+const EMPTY_FIRST: &str = "a.tenant_id IN (?, ?) AND (a.tenant_id = '' OR NOT EXISTS (SELECT 1 FROM config_info twin \
+    WHERE twin.data_id = a.data_id AND twin.group_id = a.group_id AND twin.tenant_id = ''))";
 
 /// The rows of `config_info a` under two tenants that have no newer twin.
 pub(crate) const NEWER_TWIN: &str = "a.tenant_id IN (?, ?) AND NOT EXISTS (SELECT 1 FROM config_info twin \

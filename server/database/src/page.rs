@@ -18,6 +18,22 @@ pub struct Page<T> {
     pub page_items: Vec<T>,
 }
 
+impl<T> Page<T> {
+    /// A page of a list in memory; pages count from 1.
+    pub fn of(all: Vec<T>, page: i32, size: i32) -> Self {
+        let (count, size) = (all.len(), size.max(1).unsigned_abs() as usize);
+        let before = (page.max(1).unsigned_abs() as usize - 1).saturating_mul(size);
+        let page_items = all.into_iter().skip(before).take(size).collect();
+        Page { total_count: count as i64, page_number: page, pages_available: count.div_ceil(size) as i64, page_items }
+    }
+
+    /// The same page with other entries.
+    pub fn map<U>(self, entry: impl FnMut(T) -> U) -> Page<U> {
+        let Page { total_count, page_number, pages_available, page_items } = self;
+        Page { total_count, page_number, pages_available, page_items: page_items.into_iter().map(entry).collect() }
+    }
+}
+
 impl Database {
     /// A page of the rows that `rows` selects. `count` selects their number as `total`. A page behind the last one is
     /// empty.

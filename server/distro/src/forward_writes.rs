@@ -11,9 +11,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
+use tandem_cluster::member::LATER_RULES_SINCE;
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::WRITES;
 use tandem_common::telemetry::metrics;
+use tandem_naming::model::{Instance, InstanceKey};
 use tokio::sync::oneshot;
 
 use super::Distro;
@@ -44,7 +46,7 @@ impl Kind {
 }
 
 /// A write, as the owner needs it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Write {
     /// What it does.
     #[serde(default, skip_serializing_if = "Kind::is_beat")]
@@ -54,6 +56,33 @@ pub struct Write {
     /// The `Accept` header of the request, which determines the form of errors.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub accept: String,
+    /// A write by the rules of Nacos 2.x, instead of the other fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub typed: Option<Box<Typed>>,
+}
+
+/// A write that the parameters of HTTP v1 cannot express. Nodes take it from [`LATER_RULES_SINCE`] on.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Typed {
+    /// The namespace of the service.
+    pub namespace: SmolStr,
+    /// Its grouped name.
+    pub name: Arc<str>,
+    /// What happens to one of its addresses.
+    pub action: Action,
+}
+
+/// What a [`Typed`] write does.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[allow(missing_docs, reason = "the fields are the parameters of the functions in `tandem_naming::write`")]
+pub enum Action {
+    /// Replaces the ephemeral registrations of one client.
+    Register(Vec<Instance>),
+    /// Removes those of a connection.
+    Deregister { key: InstanceKey, connection: SmolStr, is_asking: bool },
+    /// Sets the health by hand.
+    Health { key: InstanceKey, healthy: bool },
 }
 
 /// Status and body of the owner's answer.
@@ -72,6 +101,19 @@ impl Distro {
     /// Whether a node accepts batches of writes and of answered beats.
     pub fn takes_batches(&self, owner: &str) -> bool {
         self.members.stream_version(owner) >= Some(SINCE)
+    }
+
+    /// Whether a node accepts [`Typed`] writes.
+    pub fn takes_typed(&self, owner: &str) -> bool {
+        self.members.stream_version(owner) >= Some(LATER_RULES_SINCE)
+    }
+
+    /// Forwards a write as a batch of its own.
+    ///
+    /// # Errors
+    /// If the owner did not answer.
+    pub async fn forward_alone(&self, owner: &str, write: Write) -> Result<Answered, PeerError> {
+        Ok(send(self, owner, &[write]).await?.pop().unwrap_or_default())
     }
 
     /// Forwards a write in a batch. Returns the answer of the owner, or `None` if the write must be forwarded alone: the

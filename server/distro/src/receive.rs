@@ -217,7 +217,8 @@ impl Distro {
         removals: Vec<(InstanceKey, i64)>,
         trust: Trust,
     ) -> Merged {
-        if validate::service(id).is_err() {
+        let is_later = || instances.iter().any(|one| one.origin.is_some()) || self.registry.get(id).is_some();
+        if validate::service(id).is_err() && !(is_later() && validate::later_service(id).is_ok()) {
             tracing::debug!(service = %id.name, "list of a service with an illegal name ignored");
             return Merged::default();
         }

@@ -1,7 +1,9 @@
 //! Applies writes at this node without a check of ownership. The Raft group commits persistent writes first.
 
+use std::sync::Arc;
+
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
@@ -38,7 +40,7 @@ impl NamingService {
         self.register_here(id, instance).await
     }
 
-    /// Deregisters an instance. An unknown instance is no error.
+    /// Deregisters an instance. An unknown instance is no error, and one that a connection holds stays.
     ///
     /// # Errors
     /// When the name of the cluster is invalid, or the group does not commit the write.
@@ -47,7 +49,10 @@ impl NamingService {
         let deregister = |registry: &Registry, consistency: &Consistency| {
             instances::deregister(registry, consistency, id, key, ephemeral)
         };
+        let is_held =
+            |service: Arc<Service>| service.read().ephemeral.get(key).is_some_and(|it| it.connection().is_some());
         match ephemeral {
+            true if registry.get(id).is_some_and(is_held) && self.has_later_rules() => Ok(()),
             true => deregister(registry, consistency),
             false => consistency.write_persistent(registry, id, Subject::Instances, deregister).await,
         }

@@ -4,12 +4,17 @@
 //!
 //! # Layout
 //! - [`write`](mod@write): writes that find their owner, for adapters that have parsed their request
+//! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
+//! - [`overrides`]: an operator's changes to instances
 //! - `here`: the same writes at the owner
 //! - [`forward`]: what this node does after a write went to another member
 //! - [`v1`]: how a write travels to another member
 
 pub mod forward;
 mod here;
+pub mod overrides;
+mod registrations;
+pub mod rules;
 pub mod v1;
 pub mod write;
 
@@ -19,7 +24,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
-use tandem_common::settings::Settings;
+use tandem_common::settings::{NamingSettings, Settings};
 use tandem_distro::Distro;
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::Consistency;
@@ -51,6 +56,7 @@ pub struct NamingService {
     parts: Parts,
     is_standalone: bool,
     context_path: String,
+    settings: NamingSettings,
     group: OnceLock<Arc<GroupMember>>,
 }
 
@@ -58,7 +64,7 @@ impl NamingService {
     /// Creates the service of a node with these settings.
     pub fn new(settings: &Settings, parts: Parts) -> Self {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
-        NamingService { parts, is_standalone, context_path, group: OnceLock::new() }
+        NamingService { parts, is_standalone, context_path, settings: settings.naming.clone(), group: OnceLock::new() }
     }
 
     /// Passes persistent writes to this member of the Raft group from now on. Only the first call counts.

@@ -24,7 +24,7 @@ const FORM: &str = "application/x-www-form-urlencoded;charset=UTF-8";
 /// Size from which on parameters are sent as a form body. Official members accept 512 KiB in a query only if they were
 /// started with `--server.max-http-header-size=524288`, as the official scripts do. Without that flag the limit is
 /// 8 KiB, and a larger write is lost.
-const QUERY_BYTES_MAX: usize = 4096;
+pub(crate) const QUERY_BYTES_MAX: usize = 4096;
 
 /// Names and values of parameters.
 pub type Params = Vec<(SmolStr, SmolStr)>;
@@ -103,7 +103,7 @@ impl NamingService {
         id: &ServiceId,
         instance: &Instance,
     ) -> Result<(u16, Bytes), PeerError> {
-        let write = || Write { kind, params: params(kind, id, instance), accept: String::new() };
+        let write = || Write { kind, params: params(kind, id, instance), ..Write::default() };
         if instance.ephemeral
             && let Some(response) = self.send_in_batch(owner, write).await
         {

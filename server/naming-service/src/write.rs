@@ -6,6 +6,7 @@ use bytes::Bytes;
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
+use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, validate};
@@ -92,24 +93,40 @@ impl NamingService {
         beat::refresh(&self.parts.registry, id, key, now_ms()).is_some()
     }
 
-    fn other_owner(&self, id: &ServiceId) -> Option<SmolStr> {
+    pub(crate) fn other_owner(&self, id: &ServiceId) -> Option<SmolStr> {
         if self.owns(&id.name) { None } else { self.owner(&id.name) }
     }
 
     /// Forwards a write if another member owns the service, and returns the body of its response. `None` means that this
     /// node must apply the write.
     async fn at_owner(&self, kind: Kind, id: &ServiceId, instance: &Instance) -> Result<Option<Bytes>, NamingError> {
-        if !self.wait_started().await {
-            return Err(NamingError::Nacos(503, "this node still starts".to_owned()));
-        }
+        self.started().await?;
         let Some(owner) = self.other_owner(id) else { return Ok(None) };
         let effect = Effect {
             service: (kind != Kind::Beat).then(|| id.clone()),
             is_persistent: !instance.ephemeral,
             removed: (kind == Kind::Deregister && instance.ephemeral).then(|| instance.key()),
         };
+        self.send_to(&owner, effect, self.send(&owner, kind, id, instance)).await
+    }
+
+    /// Waits a moment for the start of this node.
+    pub(crate) async fn started(&self) -> Result<(), NamingError> {
+        match self.wait_started().await {
+            true => Ok(()),
+            false => Err(NamingError::Nacos(503, "this node still starts".to_owned())),
+        }
+    }
+
+    /// As [`Self::forward`]. Returns the body of a success, or `None` if this node must apply the write.
+    pub(crate) async fn send_to(
+        &self,
+        owner: &str,
+        effect: Effect,
+        sending: impl Future<Output = Result<(u16, Bytes), PeerError>>,
+    ) -> Result<Option<Bytes>, NamingError> {
         // Boxed, because this future is large and many clients wait for one.
-        match Box::pin(self.forward(&owner, effect, self.send(&owner, kind, id, instance))).await {
+        match Box::pin(self.forward(owner, effect, sending)).await {
             Forwarded::AlsoHere => Ok(None),
             Forwarded::Answered(200, body) => Ok(Some(body)),
             Forwarded::Answered(status, body) => Err(NamingError::Nacos(status, String::from_utf8_lossy(&body).into())),

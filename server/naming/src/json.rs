@@ -208,6 +208,13 @@ impl JsonBuffer {
         self.raw(if value { "true" } else { "false" })
     }
 
+    /// Writes a value by serde. Its maps must have texts as keys.
+    pub fn value(&mut self, value: &impl serde::Serialize) -> &mut Self {
+        // Writing into memory does not fail.
+        let _ = serde_json::to_writer(&mut self.out, value);
+        self
+    }
+
     /// Writes an object of strings.
     pub fn metadata(&mut self, metadata: &Metadata) -> &mut Self {
         self.raw("{");

@@ -1,6 +1,6 @@
 //! All services of this node. Every change goes through the registry, which announces it to the subscribers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use hashbrown::HashTable;
@@ -8,10 +8,11 @@ use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock};
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
+use tokio::sync::watch;
 
 use super::changes::{Announcer, Change, Changes};
 use super::model::removals::Absent;
-use super::model::{InstanceKey, Service, ServiceId, ServiceState};
+use super::model::{InstanceKey, Overrides, Service, ServiceId, ServiceState};
 
 /// Above this number, namespaces without a service are forgotten. Official Nacos remembers all, so a caller could
 /// invent any number of them.
@@ -26,7 +27,11 @@ pub struct Registry {
     table: RwLock<Table>,
     /// Removals of services that no longer exist. Locked together with the table.
     absent: Mutex<Absent>,
+    /// An operator's changes to instances. They outlast a service that has only ephemeral instances.
+    overrides: Mutex<HashMap<ServiceId, Arc<Overrides>>>,
     announcer: Announcer,
+    /// Counts the services that were created or removed.
+    names: watch::Sender<u64>,
 }
 
 /// Every service twice: in order for lists, and by identity for everything else.
@@ -64,6 +69,37 @@ impl Registry {
     /// soon as the number is another one.
     pub fn revision(&self) -> u64 {
         self.announcer.announced()
+    }
+
+    /// Changes whenever a service is created or removed.
+    pub fn names_revision(&self) -> watch::Receiver<u64> {
+        self.names.subscribe()
+    }
+
+    /// The operator's changes to the instances of a service.
+    pub fn overrides(&self, id: &ServiceId) -> Option<Arc<Overrides>> {
+        self.overrides.lock().get(id).cloned()
+    }
+
+    /// The operator's changes in all services.
+    pub fn all_overrides(&self) -> HashMap<ServiceId, Arc<Overrides>> {
+        self.overrides.lock().clone()
+    }
+
+    /// Replaces the operator's changes to the instances of a service.
+    pub fn set_overrides(&self, id: &ServiceId, overrides: Overrides) {
+        let overrides = (!overrides.is_empty()).then(|| Arc::new(overrides));
+        match &overrides {
+            Some(overrides) => self.overrides.lock().insert(id.clone(), Arc::clone(overrides)),
+            None => self.overrides.lock().remove(id),
+        };
+        if let Some(service) = self.get(id) {
+            self.update(&service, |state| {
+                let persistent = state.overrides != overrides;
+                state.overrides = overrides;
+                ((), Change { persistent, ..Change::default() })
+            });
+        }
     }
 
     /// The service with this identity.
@@ -111,7 +147,9 @@ impl Registry {
         let Table { namespaces, by_id } = &mut *self.table.write();
         let create = || {
             let removals = self.absent.lock().take(id);
-            let service = Arc::new(Service::new(id.clone(), ServiceState { removals, ..new() }));
+            let state = ServiceState { removals, overrides: self.overrides(id), ..new() };
+            let service = Arc::new(Service::new(id.clone(), state));
+            self.names.send_modify(|count| *count += 1);
             namespaces.entry(id.namespace.clone()).or_default().insert(id.name.clone(), Arc::clone(&service));
             service
         };
@@ -204,6 +242,7 @@ impl Registry {
                 return None;
             }
             service.mark_removed();
+            self.names.send_modify(|count| *count += 1);
             self.absent.lock().keep(id, state.removals.clone(), now_ms());
             namespace.remove(&id.name);
             if let Ok(entry) = by_id.find_entry(id.kept_hash(), |service| service.id() == id) {

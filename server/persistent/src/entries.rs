@@ -7,9 +7,9 @@ use prost::Message as _;
 use serde::Serialize;
 use tandem_database::transaction::Transaction;
 use tandem_naming::datum::keys::{SWITCH_KEY, list_key, meta_key};
-use tandem_naming::datum::record;
+use tandem_naming::datum::{overrides, record};
 use tandem_naming::model::validate::name_of;
-use tandem_naming::model::{Instance, ServiceId, ServiceState};
+use tandem_naming::model::{Instance, Overrides, ServiceId, ServiceState};
 use tandem_naming::switches::SwitchDomain;
 use tandem_raft::format::{FORMAT, Format};
 
@@ -23,6 +23,9 @@ pub const TRANSACTION: &str = "tandem.transaction";
 
 /// Key in the `extendInfo` of a request with the data format that it needs, from format 3 on.
 pub const NEEDS: &str = "tandem.format";
+/// Key in the `extendInfo` of a request with the key and the value of a record that official members must not get, as a JSON
+/// array. The value `null` removes the record.
+pub const RECORD: &str = "tandem.record";
 /// Key in the `extendInfo` of a request at which every member hashes its state.
 pub const CHECK: &str = "tandem.check";
 
@@ -57,7 +60,7 @@ pub fn check_id(id: &ServiceId) -> Result<(), Poison> {
     let namespace = &id.namespace;
     let legal = |c: char| c.is_ascii_graphic() && !matches!(c, '/' | '\\' | '#');
     let is_folder = !namespace.is_empty() && !matches!(&**namespace, "." | "..") && namespace.chars().all(legal);
-    if !is_folder || meta_key(id).len() > KEY_BYTES_MAX {
+    if !is_folder || id.name.contains(['/', '\\', '\0']) || meta_key(id).len() > KEY_BYTES_MAX {
         return Err(Poison::FileName);
     }
     if name_of(&id.name).is_empty() {
@@ -161,6 +164,14 @@ pub fn transaction(transaction: &Transaction) -> WriteRequest {
     if request.encoded_len() > SMALL_BYTES_MAX || transaction.names_data_key() {
         request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
     }
+    request
+}
+
+/// The request that replaces the overrides of a service.
+pub fn overrides(id: &ServiceId, all: &Overrides) -> WriteRequest {
+    let value = (!all.is_empty()).then(|| overrides::write(all));
+    let mut request = of_tandem(RECORD, serde_json::json!([overrides::key(id), value]).to_string());
+    request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
     request
 }
 

@@ -16,6 +16,8 @@ pub struct Persisted {
     pub clusters: IndexMap<String, Cluster>,
     /// Persistent instances.
     pub instances: Instances,
+    /// As [`ServiceState::declared_ephemeral`].
+    pub declared_ephemeral: Option<bool>,
 }
 
 impl Persisted {
@@ -27,6 +29,7 @@ impl Persisted {
             selector: state.selector.clone(),
             clusters: state.clusters.clone(),
             instances: state.persistent.clone(),
+            declared_ephemeral: state.declared_ephemeral,
         }
     }
 
@@ -40,6 +43,7 @@ impl Persisted {
         self.protect_threshold.to_bits() == other.protect_threshold.to_bits()
             && self.metadata == other.metadata
             && self.selector == other.selector
+            && self.declared_ephemeral == other.declared_ephemeral
             && self.clusters == other.clusters
             && self.instances.len() == other.instances.len()
             && other.instances.values().all(|one| self.instances.get(&one.key()).is_some_and(|known| same(known, one)))

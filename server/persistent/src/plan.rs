@@ -153,6 +153,7 @@ fn start_of(id: &ServiceId, here: Option<ServiceState>, group: Option<&Persisted
         let mut state = here?;
         let fresh = new_service(id);
         state.persistent.clear();
+        state.declared_ephemeral = None;
         (state.protect_threshold, state.metadata, state.selector) =
             (fresh.protect_threshold, fresh.metadata, fresh.selector);
         let gone = state.declared && state.ephemeral.is_empty();
@@ -169,6 +170,7 @@ fn assign(state: &mut ServiceState, group: &Persisted) {
     state.protect_threshold = group.protect_threshold;
     state.metadata.clone_from(&group.metadata);
     state.selector.clone_from(&group.selector);
+    state.declared_ephemeral = group.declared_ephemeral;
     let used: HashSet<&str> = state.ephemeral.values().map(|one| one.cluster_name.as_str()).collect();
     state.clusters.retain(|name, _| group.clusters.contains_key(name) || used.contains(name.as_str()));
     for (name, cluster) in &group.clusters {

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | 1 | journal and snapshots, with naming data |
 //! | 2 | the embedded database: its transactions in the log, its file in snapshots |
-//! | 3 | this number in every file, entries over 3 MiB, entries that compare replicas, and keys of encrypted contents |
+//! | 3 | this number in every file, entries over 3 MiB, entries that compare replicas, keys of encrypted contents, and an operator's changes to instances |
 
 use crate::core::store::StoreError;
 

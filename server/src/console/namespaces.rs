@@ -7,7 +7,7 @@ use tandem_common::clock::now_ms;
 use tandem_database::{Database, DatabaseError, Row, sql};
 
 /// Longest id.
-const ID_CHARS_MAX: usize = 128;
+pub(crate) const ID_CHARS_MAX: usize = 128;
 /// Value of the column `kp` for all namespaces of Nacos.
 const PRODUCT: &str = "1";
 /// Configurations that a namespace may have, as official nodes show it. Nothing depends on it.
@@ -17,12 +17,12 @@ const QUOTA: i64 = 200;
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
-    namespace: Arc<str>,
-    namespace_show_name: Arc<str>,
+    pub(crate) namespace: Arc<str>,
+    pub(crate) namespace_show_name: Arc<str>,
     quota: i64,
     config_count: i64,
     #[serde(rename = "type")]
-    kind: u8,
+    pub(crate) kind: u8,
 }
 
 /// A namespace with its description.
@@ -30,8 +30,8 @@ pub struct Namespace {
 #[serde(rename_all = "camelCase")]
 pub struct Detail {
     #[serde(flatten)]
-    namespace: Namespace,
-    namespace_desc: Option<Arc<str>>,
+    pub(crate) namespace: Namespace,
+    pub(crate) namespace_desc: Option<Arc<str>>,
 }
 
 /// The built-in namespace: without an id, and not in the table.
@@ -39,14 +39,15 @@ fn public(name: &str, configs: i64) -> Namespace {
     Namespace { namespace: "".into(), namespace_show_name: name.into(), quota: QUOTA, config_count: configs, kind: 0 }
 }
 
-fn created(row: &Row) -> Result<Namespace, DatabaseError> {
-    Ok(Namespace {
+fn created(row: &Row) -> Result<Detail, DatabaseError> {
+    let namespace = Namespace {
         namespace: row.text("tenant_id")?,
         namespace_show_name: row.text("tenant_name")?,
         quota: QUOTA,
         config_count: row.integer("configs")?,
         kind: 2,
-    })
+    };
+    Ok(Detail { namespace, namespace_desc: row.optional("tenant_desc")? })
 }
 
 /// All namespaces, the built-in one first.
@@ -54,14 +55,23 @@ fn created(row: &Row) -> Result<Namespace, DatabaseError> {
 /// # Errors
 /// When the database does not answer.
 pub async fn all(database: &Database) -> Result<Vec<Namespace>, DatabaseError> {
+    Ok(all_details(database).await?.into_iter().map(|detail| detail.namespace).collect())
+}
+
+/// The same with their descriptions.
+pub(crate) async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseError> {
     let (condition, tenants) = database.layout().configs_in("");
     let counted = sql(format!("SELECT count(*) AS configs FROM config_info a WHERE {condition}")).bind_all(tenants);
     let counted = database.query(counted).await?;
     let configs = counted.first().map_or(Ok(0), |row| row.integer("configs"))?;
-    let rows = sql("SELECT tenant_id, tenant_name, (SELECT count(*) FROM config_info WHERE config_info.tenant_id = \
-         tenant_info.tenant_id) AS configs FROM tenant_info WHERE kp = ? ORDER BY tenant_id");
+    let rows = sql(
+        "SELECT tenant_id, tenant_name, tenant_desc, (SELECT count(*) FROM config_info WHERE config_info.tenant_id = \
+         tenant_info.tenant_id) AS configs FROM tenant_info WHERE kp = ? ORDER BY tenant_id",
+    );
     let rows = database.query(rows.bind(PRODUCT)).await?;
-    std::iter::once(Ok(public("public", configs))).chain(rows.iter().map(created)).collect()
+    std::iter::once(Ok(Detail { namespace: public("public", configs), namespace_desc: None }))
+        .chain(rows.iter().map(created))
+        .collect()
 }
 
 /// One namespace; `None` when there is none with this id.
@@ -82,8 +92,7 @@ pub async fn detail(database: &Database, id: &str) -> Result<Option<Detail>, Dat
          tenant_info.tenant_id) AS configs FROM tenant_info WHERE kp = ? AND tenant_id = ?",
     );
     let rows = database.query(rows.bind(PRODUCT).bind(id)).await?;
-    let detail = |row: &Row| Ok(Detail { namespace: created(row)?, namespace_desc: row.optional("tenant_desc")? });
-    rows.first().map(detail).transpose()
+    rows.first().map(created).transpose()
 }
 
 /// Whether there is a namespace with this id. The built-in one has none.

@@ -8,14 +8,16 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use futures::stream;
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde::de::IgnoredAny;
+use smol_str::{SmolStr, format_smolstr};
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
 use tandem_common::java::jackson::{self, bean};
 use tandem_common::limits::truncated;
 use tandem_config::key::ConfigKey;
-use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::push::subscribers::{FOR_EVER, Subscriber};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -23,10 +25,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
-use super::instances::Instances;
+use super::instances::{Instances, Registrations};
 use super::outbox::{Outbox, Subject};
+use super::patterns::{Pattern, Patterns};
 use super::payload::Received;
 use super::turns::Turns;
+use crate::connections::Connection;
 use crate::http::request::client_address;
 use crate::node::Node;
 
@@ -38,8 +42,10 @@ const AT_ONCE: usize = 16;
 pub(super) struct Client {
     pub(super) node: Arc<Node>,
     instances: Arc<Instances>,
+    /// The patterns that the clients of this node watch.
+    pub(super) patterns: Arc<Patterns>,
     /// The official `connectionId`: time, address and port.
-    pub(super) id: String,
+    pub(super) id: SmolStr,
     peer: SocketAddr,
     /// As it shares in the limits of the node.
     pub(super) asker: Asker,
@@ -63,9 +69,10 @@ struct State {
     /// When the client was asked whether it is still there. `None` after its answer.
     asked: Option<Instant>,
     published: HashMap<ServiceId, Vec<InstanceKey>>,
-    /// The clusters of each subscription.
-    subscriptions: HashMap<ServiceId, String>,
+    /// The clusters of each subscription, and the task of the push that follows it.
+    subscriptions: HashMap<ServiceId, (String, Option<AbortOnDropHandle<()>>)>,
     listeners: HashMap<ConfigKey, AbortOnDropHandle<()>>,
+    watches: HashMap<Pattern, AbortOnDropHandle<()>>,
     has_ended: bool,
 }
 
@@ -105,7 +112,12 @@ struct Acknowledgement {
 bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id);
 
 impl Client {
-    pub(super) fn new(node: Arc<Node>, instances: Arc<Instances>, turns: Arc<Turns>, peer: SocketAddr) -> Arc<Self> {
+    pub(super) fn new(
+        node: Arc<Node>,
+        (instances, patterns): (Arc<Instances>, Arc<Patterns>),
+        turns: Arc<Turns>,
+        peer: SocketAddr,
+    ) -> Arc<Self> {
         let asker = node.asker(peer.ip());
         let outbox = Outbox::new(asker, Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
         let state = State {
@@ -116,12 +128,14 @@ impl Client {
             published: HashMap::new(),
             subscriptions: HashMap::new(),
             listeners: HashMap::new(),
+            watches: HashMap::new(),
             has_ended: false,
         };
         Arc::new(Client {
-            id: format!("{}_{}_{}", now_ms(), java::host_address(peer.ip()), peer.port()),
+            id: format_smolstr!("{}_{}_{}", now_ms(), java::host_address(peer.ip()), peer.port()),
             node,
             instances,
+            patterns,
             peer,
             asker,
             turns,
@@ -144,7 +158,7 @@ impl Client {
             return;
         }
         if !self.node.is_ready() {
-            self.reset();
+            self.reset(None);
             return;
         }
         let setup: Setup = jackson::read_bytes(&received.json).unwrap_or_default();
@@ -155,13 +169,13 @@ impl Client {
             app: label(setup.labels.and_then(|labels| labels.app)),
             address: client_address(self.peer.ip(), &received.client_ip),
         };
-        debug!(client = self.id, version = about.version, app = about.app, "a client is connected");
+        debug!(client = %self.id, version = about.version, app = about.app, "a client is connected");
         // The first set-up counts, as at official nodes. Subscriptions are found by its version when they end.
         self.state.lock().about.get_or_insert(Arc::new(about));
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
             let abilities =
-                br#"{"headers":{},"abilityTable":{"supportPersistentInstanceByGrpc":true},"module":"internal"}"#;
+                br#"{"headers":{},"abilityTable":{"supportPersistentInstanceByGrpc":true,"fuzzyWatch":true},"module":"internal"}"#;
             self.outbox.tell("SetupAckRequest", abilities.to_vec());
         }
     }
@@ -206,10 +220,33 @@ impl Client {
         self.outbox.ask(Subject::Connection(KIND), KIND, b",\"module\":\"internal\"", false);
     }
 
-    /// Asks the client to connect to another node.
-    pub(super) fn reset(&self) {
+    /// Asks the client to connect to another node, or to the one with this host and HTTP port.
+    pub(super) fn reset(&self, to: Option<(&str, u16)>) {
+        #[derive(Serialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Reset<'a> {
+            #[serde(skip_serializing_if = "Option::is_none")]
+            server_ip: Option<&'a str>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            server_port: Option<String>,
+            module: &'a str,
+        }
         const KIND: &str = "ConnectResetRequest";
-        self.outbox.ask(Subject::Connection(KIND), KIND, b",\"module\":\"internal\"", false);
+        let (server_ip, server_port) = to.map(|(host, port)| (host, port.to_string())).unzip();
+        self.outbox.request(Subject::Connection(KIND), KIND, &Reset { server_ip, server_port, module: "internal" });
+    }
+
+    /// The connection as operators see it. `None` before its set-up.
+    pub(super) fn described(&self) -> Option<Connection> {
+        let (about, silence) = (self.about()?, self.silence().0.elapsed());
+        Some(Connection {
+            id: self.id.to_string(),
+            peer: self.peer,
+            address: about.address.clone(),
+            version: about.version.clone(),
+            app: about.app.clone(),
+            last_heard_ms: now_ms() - i64::try_from(silence.as_millis()).unwrap_or(0),
+        })
     }
 
     /// Closes the connection.
@@ -223,15 +260,15 @@ impl Client {
     }
 
     /// Replaces the instances of the client in a service. They must be valid.
-    pub(super) async fn publish(&self, id: &ServiceId, instances: Vec<Instance>) {
-        let keys: Vec<_> = instances.iter().map(Instance::key).collect();
+    pub(super) async fn publish(&self, id: &ServiceId, addresses: Vec<Registrations>) {
+        let keys: Vec<_> = addresses.iter().map(|given| given[0].key()).collect();
         let replaced: Vec<_> = {
             let mut state = self.state.lock();
             if state.has_ended {
                 return;
             }
-            for instance in &instances {
-                self.instances.hold(&self.id, id, instance);
+            for given in &addresses {
+                self.instances.hold(id, given);
             }
             let before = match keys.is_empty() {
                 true => state.published.remove(id),
@@ -242,18 +279,20 @@ impl Client {
             let gone = before.into_iter().flatten().filter(|key| !kept.contains(key));
             gone.filter_map(|key| self.instances.let_go(&self.id, id, &key)).map(|it| (id.clone(), it)).collect()
         };
-        let register = |instance| async move { self.turns.start(pin!(self.instances.register(id, instance))).await };
-        stream::iter(instances).for_each_concurrent(AT_ONCE, register).await;
+        let register = |given: Registrations| async move {
+            self.turns.start(pin!(self.instances.register_anew(id, &given))).await
+        };
+        stream::iter(addresses).for_each_concurrent(AT_ONCE, register).await;
         self.withdraw(replaced, true).await;
     }
 
     /// A failed removal is repeated only if the client `is_asking` for it. A client that lost its connection registers at
     /// another node, and a late removal would take its instance away there.
-    async fn withdraw(&self, gone: Vec<(ServiceId, Arc<Instance>)>, is_asking: bool) {
-        let withdraw = |(id, instance): (ServiceId, Arc<Instance>)| async move {
-            let is_done = self.turns.start(pin!(self.instances.withdraw(&id, &instance))).await;
+    async fn withdraw(&self, gone: Vec<(ServiceId, Registrations)>, is_asking: bool) {
+        let withdraw = |(id, given): (ServiceId, Registrations)| async move {
+            let is_done = self.turns.start(pin!(self.instances.withdraw(&id, &given, is_asking))).await;
             if is_asking && !is_done {
-                self.instances.withdraw_later(id, instance);
+                self.instances.withdraw_later(id, given);
             }
         };
         stream::iter(gone).for_each_concurrent(AT_ONCE, withdraw).await;
@@ -265,7 +304,7 @@ impl Client {
         if state.has_ended {
             return true;
         }
-        if state.subscriptions.get(id).is_some_and(|known| known != clusters) {
+        if state.subscriptions.get(id).is_some_and(|(known, _)| known != clusters) {
             self.leave(&mut state, about, id);
         }
         let subscriber = Subscriber {
@@ -281,7 +320,7 @@ impl Client {
         };
         let is_subscribed = self.node.subscribers.subscribe(subscriber);
         if is_subscribed {
-            state.subscriptions.insert(id.clone(), clusters.to_owned());
+            state.subscriptions.insert(id.clone(), (clusters.to_owned(), None));
         }
         is_subscribed
     }
@@ -292,7 +331,7 @@ impl Client {
     }
 
     fn leave(&self, state: &mut State, about: &About, id: &ServiceId) {
-        if let Some(clusters) = state.subscriptions.remove(id) {
+        if let Some((clusters, _)) = state.subscriptions.remove(id) {
             self.node.subscribers.unsubscribe(id, &clusters, self.peer, &about.version);
             self.outbox.forget(&Subject::Service(id.clone()));
         }
@@ -300,7 +339,14 @@ impl Client {
 
     /// The clusters of a subscription.
     pub(super) fn subscription(&self, id: &ServiceId) -> Option<String> {
-        self.state.lock().subscriptions.get(id).cloned()
+        self.state.lock().subscriptions.get(id).map(|(clusters, _)| clusters.clone())
+    }
+
+    /// Keeps the task of the push that follows a subscription, as long as the subscription lasts.
+    pub(super) fn follow(&self, id: &ServiceId, push: Option<AbortOnDropHandle<()>>) {
+        if let Some((_, following)) = self.state.lock().subscriptions.get_mut(id) {
+            *following = push;
+        }
     }
 
     /// Keeps a task that waits for changes of a configuration, in place of an earlier one.
@@ -317,6 +363,20 @@ impl Client {
         self.outbox.forget(&Subject::Config(key.clone()));
     }
 
+    /// Keeps a task that tells the client of the names that match a pattern, in place of an earlier one. `None` ends it.
+    pub(super) fn watch(&self, pattern: Pattern, watcher: Option<AbortOnDropHandle<()>>) {
+        let mut state = self.state.lock();
+        match watcher.filter(|_| !state.has_ended) {
+            Some(watcher) => state.watches.insert(pattern, watcher),
+            None => state.watches.remove(&pattern),
+        };
+    }
+
+    /// The number of patterns that the client watches besides this one.
+    pub(super) fn other_watches(&self, pattern: &Pattern) -> usize {
+        self.state.lock().watches.keys().filter(|known| *known != pattern).count()
+    }
+
     /// The connection is closed. Its instances are deregistered, unless the node stops: then the client registers them
     /// at another node, and they must not be missing meanwhile.
     pub(super) async fn end(&self, is_node_stopping: bool) {
@@ -325,6 +385,7 @@ impl Client {
             let mut state = self.state.lock();
             state.has_ended = true;
             state.listeners.clear();
+            state.watches.clear();
             let about = state.about.clone().unwrap_or_default();
             for id in state.subscriptions.keys().cloned().collect::<Vec<_>>() {
                 self.leave(&mut state, &about, &id);

@@ -28,7 +28,7 @@ pub(super) async fn run(
     let mut outgoing = respond.send_response(frame::head(), false)?;
     tokio::select! {
         received = receive(&client, &mut incoming) => if let Err(Failure(_, why)) = received {
-            debug!(client = client.id, why, "the stream of a client cannot be read");
+            debug!(client = %client.id, why, "the stream of a client cannot be read");
         },
         sent = send(&client, &mut outgoing) => sent?,
     }

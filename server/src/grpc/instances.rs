@@ -4,13 +4,13 @@
 //! | event | write to the owner of the service |
 //! |---|---|
 //! | a client registers an instance | registration |
-//! | every 5 s, or sooner if the instance has shorter times | heartbeat, and a registration if the instance is unknown |
+//! | every 5 s, or sooner if the instance has shorter times | heartbeat, or a registration if the record needs one |
 //! | somebody else removes the instance | the same, at once |
-//! | the last client that holds the instance leaves | deregistration |
+//! | a client leaves | removal of its registrations |
 //! | a client deregisters the instance | the same, and again every second while the owner fails |
 //!
-//! A client that reconnects can be known twice for a while, here or at two nodes. The instance stays until the last
-//! connection ends, or is registered again at once.
+//! A client that reconnects can be known twice for a while, here or at two nodes. [`tandem_naming::write::registrations`]
+//! says how the owner keeps the connections of one address apart.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use smol_str::SmolStr;
 use tandem_common::{clock, tasks};
 use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout};
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
@@ -44,12 +45,14 @@ pub(super) struct Instances {
     retries: Arc<Semaphore>,
 }
 
-/// An instance that clients hold.
+/// What one connection has registered at one address: mostly one instance, and never none.
+pub(super) type Registrations = Arc<[Instance]>;
+
+/// An address that clients hold.
 #[derive(Debug)]
 struct Held {
-    instance: Arc<Instance>,
-    /// The connections that registered it.
-    holders: Vec<Box<str>>,
+    /// One entry for each connection, the latest last.
+    holders: Vec<Registrations>,
     next_beat: Instant,
     /// Whether this node has seen the instance in its registry since the last registration.
     is_listed: bool,
@@ -78,106 +81,138 @@ impl Instances {
                 changed = changes.next() => changed.iter().flat_map(|(id, _)| self.removed(id)).collect(),
                 () = clock::next_tick(TICK) => self.due(),
             };
-            for (id, instance) in due {
-                if self.node.naming.beat_at_once(&id, instance.key()) {
+            for (id, given) in due {
+                let naming = &self.node.naming;
+                let is_settled = naming.is_settled(&id, &given);
+                if is_settled && naming.beat_at_once(&id, given[0].key()) {
                     continue;
                 }
                 let instances = Arc::clone(&self);
-                tasks::spawn(async move { instances.beat(&id, instance).await });
+                tasks::spawn(async move {
+                    if is_settled { instances.beat(&id, &given).await } else { instances.repeat(&id, &given).await }
+                });
             }
         }
     }
 
-    /// Notes that a connection holds an instance.
-    pub(super) fn hold(&self, holder: &str, id: &ServiceId, instance: &Instance) {
+    /// Notes that a connection holds these registrations.
+    pub(super) fn hold(&self, id: &ServiceId, given: &Registrations) {
         let mut held = self.held.lock();
-        let known = held.entry(id.clone()).or_default().entry(instance.key()).or_insert_with(|| Held {
-            instance: Arc::default(),
+        let known = held.entry(id.clone()).or_default().entry(given[0].key()).or_insert_with(|| Held {
             holders: Vec::with_capacity(1),
             next_beat: Instant::now(),
             is_listed: false,
         });
-        known.instance = Arc::new(instance.clone());
-        known.next_beat = Instant::now() + period(instance);
-        if !known.holders.iter().any(|one| **one == *holder) {
-            known.holders.push(holder.into());
-        }
+        known.next_beat = Instant::now() + period(&given[0]);
+        known.holders.retain(|other| other[0].connection() != given[0].connection());
+        known.holders.push(Arc::clone(given));
     }
 
-    /// Registers an instance that is held. If the owner does not answer, beats try again.
-    pub(super) async fn register(&self, id: &ServiceId, instance: Instance) {
-        if let Err(error) = self.node.naming.register(id, instance.clone()).await {
+    /// Registers what a connection has just asked for. The owner may know another connection at the address only by the
+    /// former registration of this one, which had the same data, so the others go first.
+    pub(super) async fn register_anew(&self, id: &ServiceId, given: &[Instance]) {
+        for other in self.holders(id, &given[0].key()) {
+            if other[0].connection() != given[0].connection() {
+                self.register(id, &other).await;
+            }
+        }
+        self.register(id, given).await;
+    }
+
+    /// Registers what is held. If the owner does not answer, beats try again.
+    async fn register(&self, id: &ServiceId, given: &[Instance]) {
+        if let Err(error) = self.node.naming.register_all(id, given).await {
             debug!(service = %id.name, %error, "an instance cannot be registered yet");
-            self.beat_soon(id, &instance.key());
-        } else if self.held(id, &instance.key()).is_none() {
+            self.beat_soon(id, &given[0].key());
+        } else if self.present(id, given).is_none() {
             // Its client left meanwhile.
-            self.deregister(id, &instance).await;
+            self.remove(id, given, false).await;
         }
     }
 
-    /// Deregisters an instance that was given up, unless a connection holds it again. Returns false if the owner failed.
-    pub(super) async fn withdraw(&self, id: &ServiceId, instance: &Instance) -> bool {
-        let key = instance.key();
-        if self.held(id, &key).is_some() {
+    /// Registers what the connection of `given` holds by now.
+    async fn repeat(&self, id: &ServiceId, given: &[Instance]) {
+        if let Some(present) = self.present(id, given) {
+            self.register(id, &present).await;
+        }
+    }
+
+    /// Removes registrations that were given up, unless their connection holds the address again. Returns false if the
+    /// owner failed.
+    pub(super) async fn withdraw(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
+        if self.present(id, given).is_some() {
             return true;
         }
-        let is_done = self.deregister(id, instance).await;
-        if let Some(instance) = self.held(id, &key) {
-            // Another connection registered it meanwhile.
-            self.register(id, Instance::clone(&instance)).await;
+        // The other connections go first, so that the address is never missing.
+        let (key, has_later_rules) = (given[0].key(), || self.node.naming.has_later_rules());
+        let others = self.holders(id, &key);
+        for other in &others {
+            self.register(id, other).await;
+        }
+        if !others.is_empty() {
+            return !has_later_rules() || self.remove(id, given, false).await;
+        }
+        let is_done = self.remove(id, given, is_asking).await;
+        // A connection may have registered the address meanwhile.
+        for other in self.holders(id, &key) {
+            self.register(id, &other).await;
         }
         is_done
     }
 
     /// Repeats a failed withdrawal in the background, until the instance would have expired anyway.
-    pub(super) fn withdraw_later(self: &Arc<Self>, id: ServiceId, instance: Arc<Instance>) {
+    pub(super) fn withdraw_later(self: &Arc<Self>, id: ServiceId, given: Registrations) {
         let Ok(permit) = Arc::clone(&self.retries).try_acquire_owned() else { return };
         let (instances, end) = (Arc::clone(self), Instant::now() + RETRIED_FOR);
         tasks::spawn(async move {
             let _permit = permit;
             while Instant::now() < end {
                 tokio::time::sleep(PERIOD_MIN).await;
-                if instances.withdraw(&id, &instance).await {
+                if instances.withdraw(&id, &given, true).await {
                     return;
                 }
             }
         });
     }
 
-    /// A connection gives an instance up. Returns it if no other connection holds it: it gets no more beats then.
-    pub(super) fn let_go(&self, holder: &str, id: &ServiceId, key: &InstanceKey) -> Option<Arc<Instance>> {
+    /// A connection gives an address up. Returns its registrations there, which get no more beats.
+    pub(super) fn let_go(&self, connection: &SmolStr, id: &ServiceId, key: &InstanceKey) -> Option<Registrations> {
         let mut held = self.held.lock();
         let of_service = held.get_mut(id)?;
-        let known = of_service.get_mut(key)?;
-        known.holders.retain(|one| **one != *holder);
-        if !known.holders.is_empty() {
-            return None;
+        let holders = &mut of_service.get_mut(key)?.holders;
+        let gone = holders.remove(holders.iter().position(|one| one[0].connection() == Some(connection))?);
+        if holders.is_empty() {
+            of_service.remove(key);
         }
-        let gone = of_service.remove(key);
         if of_service.is_empty() {
             held.remove(id);
         }
-        gone.map(|gone| gone.instance)
+        Some(gone)
     }
 
-    fn held(&self, id: &ServiceId, key: &InstanceKey) -> Option<Arc<Instance>> {
-        self.held.lock().get(id)?.get(key).map(|held| Arc::clone(&held.instance))
+    fn holders(&self, id: &ServiceId, key: &InstanceKey) -> Vec<Registrations> {
+        self.held.lock().get(id).and_then(|held| held.get(key)).map(|held| held.holders.clone()).unwrap_or_default()
     }
 
-    async fn deregister(&self, id: &ServiceId, instance: &Instance) -> bool {
-        let answer = self.node.naming.deregister(id, instance).await;
+    /// What the connection of `given` holds at that address now.
+    fn present(&self, id: &ServiceId, given: &[Instance]) -> Option<Registrations> {
+        let held = self.held.lock();
+        let holders = &held.get(id)?.get(&given[0].key())?.holders;
+        holders.iter().find(|one| one[0].connection() == given[0].connection()).cloned()
+    }
+
+    async fn remove(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
+        let answer = self.node.naming.withdraw(id, &given[0], is_asking).await;
         answer.inspect_err(|error| debug!(service = %id.name, %error, "an instance cannot be deregistered")).is_ok()
     }
 
-    async fn beat(&self, id: &ServiceId, instance: Arc<Instance>) {
-        match self.node.naming.beat(id, &instance).await {
-            Ok(false) if self.held(id, &instance.key()).is_some() => {
-                self.register(id, Instance::clone(&instance)).await;
-            }
-            Ok(_) => {}
+    async fn beat(&self, id: &ServiceId, given: &[Instance]) {
+        match self.node.naming.beat(id, &given[0]).await {
+            Ok(true) => {}
+            Ok(false) => self.repeat(id, given).await,
             Err(error) => {
                 debug!(service = %id.name, %error, "a beat failed");
-                self.beat_soon(id, &instance.key());
+                self.beat_soon(id, &given[0].key());
             }
         }
     }
@@ -189,20 +224,20 @@ impl Instances {
     }
 
     /// Instances whose beat is due.
-    fn due(&self) -> Vec<(ServiceId, Arc<Instance>)> {
+    fn due(&self) -> Vec<(ServiceId, Registrations)> {
         let now = Instant::now();
         let mut due = Vec::new();
         for (id, instances) in self.held.lock().iter_mut() {
             for held in instances.values_mut().filter(|held| held.next_beat <= now) {
-                held.next_beat = now + period(&held.instance);
-                due.push((id.clone(), Arc::clone(&held.instance)));
+                held.next_beat = now + held.holders.iter().map(|given| period(&given[0])).min().unwrap_or(PERIOD_MAX);
+                due.extend(held.holders.iter().map(|given| (id.clone(), Arc::clone(given))));
             }
         }
         due
     }
 
     /// Instances of a service that have disappeared from the registry.
-    fn removed(&self, id: &ServiceId) -> Vec<(ServiceId, Arc<Instance>)> {
+    fn removed(&self, id: &ServiceId) -> Vec<(ServiceId, Registrations)> {
         let mut held = self.held.lock();
         let Some(instances) = held.get_mut(id) else { return Vec::new() };
         let service = self.node.registry.get(id);
@@ -211,7 +246,7 @@ impl Instances {
         for (key, held) in instances {
             let is_listed = state.as_ref().is_some_and(|state| state.ephemeral.contains_key(key));
             if held.is_listed && !is_listed {
-                removed.push((id.clone(), Arc::clone(&held.instance)));
+                removed.extend(held.holders.iter().map(|given| (id.clone(), Arc::clone(given))));
             }
             held.is_listed = is_listed;
         }

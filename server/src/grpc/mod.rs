@@ -1,5 +1,5 @@
 //! The protocol of clients from 2.0 on: JSON messages over gRPC, at HTTP port + 1000 (compat/spec/grpc.md). It is another
-//! way to the data of this node: instances are registered, found and pushed as those of HTTP clients.
+//! way to the data of this node, by the rules of Nacos 2.x ([`tandem_naming_service::rules`]).
 //!
 //! # Layout
 //! - [`server`]: the port; each TCP connection is one client
@@ -11,6 +11,7 @@
 //! - `requests`: what clients ask, one file per subject
 //! - `conversation`, `outbox`: what the node tells clients, and their acknowledgements
 //! - `instances`: keeps the instances of connected clients registered
+//! - `patterns`: the names that fuzzy watches match
 //! - `silence`: finds clients that are gone
 
 mod calls;
@@ -18,6 +19,7 @@ mod client;
 mod conversation;
 mod instances;
 mod outbox;
+mod patterns;
 mod payload;
 mod requests;
 pub mod server;

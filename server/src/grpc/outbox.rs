@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
+use serde::Serialize;
 use tandem_common::budget::{Asker, Budget};
 use tandem_config::key::ConfigKey;
 use tandem_naming::json::JsonBuffer;
@@ -35,6 +36,8 @@ pub(super) enum Subject {
     Service(ServiceId),
     /// A changed configuration.
     Config(ConfigKey),
+    /// A message of a fuzzy watch, by its number. None replaces another.
+    Watch(u64),
     /// The connection itself; the type of the message.
     Connection(&'static str),
 }
@@ -104,9 +107,22 @@ impl Outbox {
         self.put(subject, Message { bytes, number: Some(number), is_repeated });
     }
 
-    /// Sends the list of a service again, because the client did not acknowledge an earlier one.
-    pub(super) fn repeat_list(&self, service: &ServiceId, list: &[u8]) {
-        self.ask(Subject::Service(service.clone()), LIST, &list_fields(list), true);
+    /// As [`Outbox::ask`], with the fields of a struct.
+    pub(super) fn request(&self, subject: Subject, kind: &'static str, fields: &impl Serialize) {
+        let object = serde_json::to_string(fields).unwrap_or_default();
+        let fields = object.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or_default();
+        self.ask(subject, kind, format!(",{fields}").as_bytes(), false);
+    }
+
+    /// Sends the list of a service to this client alone.
+    pub(super) fn list(&self, service: &ServiceId, list: &[u8], is_repeated: bool) {
+        self.ask(Subject::Service(service.clone()), LIST, &list_fields(list), is_repeated);
+    }
+
+    /// The number of messages that wait for the client or for its acknowledgement.
+    pub(super) fn under_way(&self) -> usize {
+        let messages = self.messages.lock();
+        messages.waiting.len() + messages.unacknowledged.len()
     }
 
     fn put(&self, subject: Subject, message: Message) {

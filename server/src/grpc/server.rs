@@ -23,6 +23,7 @@ use tracing::{debug, warn};
 use super::calls::{Admission, Calls, STREAMS_MAX};
 use super::client::Client;
 use super::instances::Instances;
+use super::patterns::Patterns;
 use super::silence::Clients;
 use super::tls::{self, Stream, Tls};
 use super::turns::TurnsByAddress;
@@ -48,6 +49,7 @@ struct Server {
     node: Arc<Node>,
     tls: Option<Tls>,
     instances: Arc<Instances>,
+    patterns: Arc<Patterns>,
     clients: Arc<Clients>,
     turns: TurnsByAddress,
 }
@@ -73,13 +75,21 @@ fn serve_until(
     Box::pin(async move {
         let (instances, clients) = (Instances::new(Arc::clone(&node)), Arc::new(Clients::default()));
         node.tasks.keep("instances of connected clients", Arc::clone(&instances).run());
+        node.connections.get_or_init(|| Arc::clone(&clients) as _);
         node.tasks.keep("silent clients", {
             let clients = Arc::clone(&clients);
             async move { clients.watch().await }
         });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
-        let server = Arc::new(Server { node, tls, instances, clients, turns: TurnsByAddress::default() });
+        let server = Arc::new(Server {
+            node,
+            tls,
+            instances,
+            patterns: Arc::default(),
+            clients,
+            turns: TurnsByAddress::default(),
+        });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("connections of clients still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -96,17 +106,18 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     };
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
     let Some(connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
-    let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.instances), server.turns.of(peer.ip()), peer);
+    let shared = (Arc::clone(&server.instances), Arc::clone(&server.patterns));
+    let client = Client::new(Arc::clone(&server.node), shared, server.turns.of(peer.ip()), peer);
     server.clients.insert(&client);
     let moved = async {
         stop.cancelled().await;
-        client.reset();
+        client.reset(None);
         sleep(MOVE_MAX).await;
     };
     // A task of its own, so that a call does not poll the other two branches.
     let exchange = tokio::spawn({
-        let (server, client) = (Arc::clone(&server), Arc::clone(&client));
-        async move { client.turns.run(pin!(exchange(connection, &server, &client))).await }
+        let client = Arc::clone(&client);
+        async move { client.turns.run(pin!(exchange(connection, &client))).await }
     });
     tokio::select! {
         _ = AbortOnDropHandle::new(exchange) => {}
@@ -136,7 +147,7 @@ async fn begin(
 }
 
 /// Starts a task for each call of a client until its connection ends.
-async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Server, client: &Arc<Client>) {
+async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, client: &Arc<Client>) {
     let (mut calls, mut stream) = (Calls::new(client), None);
     loop {
         let mut has_waited = false;
@@ -147,17 +158,17 @@ async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Serve
         });
         let Some(call) = next.await else { return };
         if !calls.count(has_waited) {
-            return debug!(client = client.id, "connection closed: too many calls at once");
+            return debug!(client = %client.id, "connection closed: too many calls at once");
         }
         let (request, mut respond) = match call {
             Ok(call) => call,
-            Err(error) => return debug!(client = client.id, %error, "connection ended"),
+            Err(error) => return debug!(client = %client.id, %error, "connection ended"),
         };
         let client = Arc::clone(client);
         match request.uri().path() {
             REQUEST => match calls.admit(&client) {
                 Some(admission) => {
-                    tokio::spawn(unary(client, Arc::clone(&server.clients), admission, request.into_body(), respond));
+                    tokio::spawn(unary(client, admission, request.into_body(), respond));
                 }
                 None => _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many calls at once".to_owned())),
             },
@@ -178,7 +189,6 @@ async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, server: &Serve
 /// Serves a call with one message and one answer.
 async fn unary(
     client: Arc<Client>,
-    clients: Arc<Clients>,
     admission: Admission,
     body: RecvStream,
     mut respond: SendResponse<Bytes>,
@@ -187,7 +197,7 @@ async fn unary(
         biased;
         // A cancelled call no longer counts against `STREAMS_MAX`, so its work must end.
         _ = poll_fn(|context| respond.poll_reset(context)) => return Ok(()),
-        answered = answer(&client, &clients, body) => answered,
+        answered = answer(&client, body) => answered,
     };
     match answered {
         Ok(message) => {
@@ -204,12 +214,9 @@ fn fail(respond: &mut SendResponse<Bytes>, failure: &Failure) -> Result<(), h2::
 }
 
 /// Reads a request and returns the framed answer.
-async fn answer(client: &Arc<Client>, clients: &Clients, body: RecvStream) -> Result<Bytes, Failure> {
+async fn answer(client: &Arc<Client>, body: RecvStream) -> Result<Bytes, Failure> {
     let message = read(client, body).await?;
     let received = payload::read(message).ok_or_else(|| Failure(Code::Internal, "not a payload".to_owned()))?;
-    if received.kind == requests::HEALTH_CHECK {
-        clients.wait_for_round(client).await;
-    }
     let work = pin!(requests::answer(client, &received));
     let (kind, json) = client.node.large_requests.handle(received.json.len(), client.asker.is_member, work).await;
     let message = payload::write(kind, json);

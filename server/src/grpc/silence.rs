@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use smol_str::SmolStr;
 use tandem_common::clock;
 use tokio::time::Instant;
 use tracing::debug;
@@ -18,17 +19,14 @@ use tracing::debug;
 use super::client::Client;
 use super::outbox::ACK_TIMEOUT;
 use super::requests;
+use crate::connections::{Connection, Connections};
 
 /// Time between two looks at a client whose deadline is near.
 const PERIOD: Duration = Duration::from_secs(1);
-/// Time between two rounds of health checks. Official clients wait 3 s for the answer.
-const ROUND: Duration = Duration::from_millis(200);
-/// A check that arrives this soon after the start of a round belongs to it.
-const ROUND_LASTS: Duration = Duration::from_millis(20);
 
 /// All connected clients, by id.
 #[derive(Debug, Default)]
-pub(super) struct Clients(Mutex<HashMap<String, Watched>>);
+pub(super) struct Clients(Mutex<HashMap<SmolStr, Watched>>);
 
 #[derive(Debug)]
 struct Watched {
@@ -43,17 +41,6 @@ impl Clients {
 
     pub(super) fn remove(&self, client: &Client) {
         self.0.lock().remove(&client.id);
-    }
-
-    /// Delays a health check until the next round, if the node has many clients (compat/DIFFERENCES.md, G9).
-    ///
-    /// Waking the node costs more than a check. Clients send their next check 5 s after the answer, so checks that are
-    /// answered together also arrive together the next time.
-    pub(super) async fn wait_for_round(&self, client: &Client) {
-        let has_many = self.0.lock().len() > client.node.settings.limits.clients_checked_at_once;
-        if has_many && clock::since_tick(ROUND) > ROUND_LASTS {
-            clock::next_tick(ROUND).await;
-        }
     }
 
     /// Looks at the clients whose deadlines may have passed, for ever.
@@ -73,6 +60,18 @@ impl Clients {
             }
         }
         due
+    }
+}
+
+impl Connections for Clients {
+    fn all(&self) -> Vec<Connection> {
+        let mut all: Vec<_> = self.0.lock().values().filter_map(|watched| watched.client.described()).collect();
+        all.sort_by(|one, other| one.id.cmp(&other.id));
+        all
+    }
+
+    fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool {
+        self.0.lock().get(id).map(|watched| watched.client.reset(to)).is_some()
     }
 }
 
@@ -99,7 +98,7 @@ fn look(client: &Arc<Client>) {
     }
     match asked {
         Some(asked) if asked.elapsed() >= limits.sign_of_life => {
-            debug!(client = client.id, "a silent client is dropped");
+            debug!(client = %client.id, "a silent client is dropped");
             client.hang_up();
         }
         None if last_heard.elapsed() >= limits.silence => client.detect(),

@@ -5,6 +5,7 @@
 //! | request | result |
 //! |---|---|
 //! | for a service that this node owns | served here |
+//! | update of an instance that follows the rules of Nacos 2.x | served here: the Raft group keeps the change |
 //! | from a member that takes this node for the owner by mistake | 400: the members disagree about the owner |
 //! | beat, and the owner is a Tandem node | mostly answered here (`answer_beats` in Distro), or as the next |
 //! | write of an ephemeral instance, and the owner is a Tandem node | forwarded in a batch ([`tandem_distro::forward_writes`]) |
@@ -63,7 +64,7 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         let message = "Server failed,caused: Cannot invoke \"String.hashCode()\" because \"serviceName\" is null;";
         return Filtered::Answered(error_page::spring(500, message, &request.raw_path, Accept(&accept())));
     };
-    if node.naming.owns(name) {
+    if node.naming.owns(name) || route.write == Some(Kind::Update) && instance::is_layered(node, &request.params) {
         return Filtered::Here;
     }
     if request.header("user-agent").contains(PEER_AGENT) {
@@ -128,7 +129,12 @@ async fn send(
     let is_ephemeral =
         || is_ephemeral(&request.params).unwrap_or_else(|| node.switches.get().default_instance_ephemeral);
     if let Some(kind) = usual_write(route).filter(|kind| !has_body && (*kind == Kind::Beat || is_ephemeral())) {
-        let write = || Write { kind, params: own_parameters(request), accept: content_type::header(&request.headers) };
+        let write = || Write {
+            kind,
+            params: own_parameters(request),
+            accept: content_type::header(&request.headers),
+            typed: None,
+        };
         if let Some(answer) = node.naming.send_in_batch(owner, write).await {
             return answer;
         }

@@ -4,6 +4,8 @@
 //! Without `nacos.core.auth.enabled` clients need no permission, and operators are recognised by their address
 //! ([`tandem_cluster::callers`]). With `nacos.core.auth.admin.enabled` alone, only the API of clients is open.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use tandem_auth::resource::{self, Action};
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::budget::Asker;
@@ -15,7 +17,7 @@ use super::content_type::{self, Accept};
 use super::request::{Params, Request};
 use super::response::{JSON, Response};
 use super::routes::{Caller, Family, Route};
-use super::{cors, error_page};
+use super::{cors, error_page, later};
 use crate::node::Node;
 
 /// Kind of data that an endpoint reads or changes.
@@ -27,6 +29,16 @@ pub enum Resource {
     LegacyService,
     /// The configuration that the parameters name, or all configurations of the namespace.
     Config,
+    /// The service that the parameters of `/v2` and `/v3` name.
+    NamedService,
+    /// All services of the namespace in `namespaceId`.
+    Services,
+    /// The configuration that the parameters of `/v2` and `/v3` name, with its group in this parameter.
+    NamedConfig(&'static str),
+    /// All configurations of the namespace in `namespaceId`.
+    Configs,
+    /// As `FoundConfigs`, for services.
+    FoundServices,
     /// Configurations that the parameters do not name: every user passes, and the controller checks the permission for
     /// each of them (`Request::check`).
     FoundConfigs,
@@ -54,7 +66,17 @@ impl Resource {
                 let param = |name| params.get_joined(name).map(java::trim).unwrap_or_default();
                 resource::of_config(param("tenant"), param("group"), param("dataId"))
             }
-            Resource::FoundConfigs | Resource::Everything => resource::ADMIN.to_owned(),
+            Resource::NamedService => {
+                let [namespace, group, name] = later::service_names(params);
+                resource::of_service(namespace, group, name)
+            }
+            Resource::Services => resource::of_service(later::text(params, "namespaceId"), "", ""),
+            Resource::NamedConfig(group) => {
+                let [namespace, group, data_id] = ["namespaceId", group, "dataId"].map(|it| later::text(params, it));
+                resource::of_config(namespace, group, data_id)
+            }
+            Resource::Configs => resource::of_config(later::text(params, "namespaceId"), "", ""),
+            Resource::FoundConfigs | Resource::FoundServices | Resource::Everything => resource::ADMIN.to_owned(),
             Resource::Named(name) => name.to_owned(),
         }
     }
@@ -120,12 +142,24 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     if name.is_empty() {
         return Err(Denied::NoResource);
     }
+    if route.family == Family::Prometheus
+        && let Some((name, password)) = basic_login(request.header("authorization"))
+    {
+        request.params.set("username", name);
+        request.params.set("password", password);
+    }
     let user = user(node, request).await?;
-    if resource != Resource::FoundConfigs {
+    if !matches!(resource, Resource::FoundConfigs | Resource::FoundServices) {
         user.check(&name, action)?;
     }
     request.user = Some(user);
     Ok(())
+}
+
+/// Name and password in the header `Authorization` with the scheme `Basic`.
+pub(crate) fn basic_login(header: &str) -> Option<(String, String)> {
+    let decoded = String::from_utf8(STANDARD.decode(header.strip_prefix("Basic ")?.trim()).ok()?).ok()?;
+    decoded.split_once(':').map(|(name, password)| (name.to_owned(), password.to_owned()))
 }
 
 /// Whether a request belongs to what Nacos 3 calls its open API: what SDKs send.
@@ -133,6 +167,7 @@ fn is_of_clients(route: &Route, params: &Params) -> bool {
     /// Parameters that select the functions of the console at the path of configurations.
     const OF_CONSOLE: [&str; 8] = ["show", "search", "beta", "export", "exportV2", "import", "clone", "delType"];
     match (route.method, route.path) {
+        _ if route.is_for_sdks => true,
         (_, "/v1/cs/configs") => OF_CONSOLE.iter().all(|name| params.get(name).is_none()),
         ("POST", "/v1/cs/configs/listener") | ("POST" | "DELETE", "/v1/ns/instance") => true,
         (_, "/v1/ns/instance/list" | "/v1/ns/instance/beat" | "/v1/ns/service/list" | "/v1/ns/operator/metrics") => {
@@ -154,7 +189,7 @@ impl Request {
 
 /// Whether a request comes from a member or an operator. The address is no proof when a page of another site sends the
 /// request from an operator's browser.
-fn speaks_as_member(node: &Node, request: &Request) -> bool {
+pub(super) fn speaks_as_member(node: &Node, request: &Request) -> bool {
     node.callers.has_identity(|name| request.headers.get(name))
         || (node.callers.is_known(request.peer.ip()) && !cors::is_cross_origin(request))
 }

@@ -2,6 +2,7 @@
 //!
 //! # Layout
 //! - [`api`]: endpoints for clients, one file per official controller
+//! - `later`: the APIs of Nacos 2.x and 3.x
 //! - [`peers`]: endpoints for members
 //! - [`operators`]: endpoints for operators and their tools
 //! - [`server`]: accepts connections and stops gracefully
@@ -33,6 +34,7 @@ pub mod forward;
 pub mod guard;
 pub mod headers;
 pub mod https;
+mod later;
 pub mod operators;
 pub mod params;
 pub mod peers;

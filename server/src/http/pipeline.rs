@@ -30,7 +30,7 @@ use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
 use super::routes::{Family, Found, Route, Router};
 use super::streams::Upload;
-use super::{console_files, cors, error_page, firewall, guard};
+use super::{console_files, cors, error_page, firewall, guard, later};
 use crate::node::Node;
 
 /// Answers one complete request.
@@ -78,7 +78,7 @@ pub(super) async fn handle_with(
         cors::decorate(&request, &mut file);
         return file;
     }
-    let route = match find(router, &request, naming) {
+    let route = match find(router, &request, naming).or_else(|none| by_template(router, &mut request).ok_or(none)) {
         Ok(route) => route,
         Err(NoRoute::Naming) => {
             let message = format!("no such api:{}:{}", request.method, request.raw_path);
@@ -93,8 +93,18 @@ pub(super) async fn handle_with(
             return error_page::spring(404, "No message available", &request.raw_path, accept);
         }
     };
-    if route.family == Family::ConfigV1 && !node.serves_configs() {
+    let is_served = match route.family {
+        Family::ConfigV1 | Family::Config => node.serves_configs(),
+        Family::Prometheus => node.settings.naming.has_prometheus_discovery,
+        Family::NamingV1 | Family::Naming | Family::Plain => true,
+    };
+    if !is_served {
         return error_page::spring(404, "No message available", &request.raw_path, accept);
+    }
+    if matches!(route.family, Family::Naming | Family::Prometheus)
+        && let Some(refusal) = traffic(node, &request)
+    {
+        return refusal;
     }
     let sent_name = request.params.find("serviceName").filter(|_| route.forwarded).map(|name| name.value.clone());
     if route.family == Family::NamingV1 {
@@ -177,7 +187,8 @@ fn admit(
     let form_max = if is_publication(&path) { limits.publication_bytes } else { limits.post_form_bytes };
     let pairs = pairs(&parts, &body, (limits, form_max), accept)?;
     // The content of a configuration may fill its form.
-    let longest_max = if family == Family::ConfigV1 { form_max } else { limits.parameter_bytes };
+    let longest_max =
+        if family == Family::ConfigV1 || is_publication(&path) { form_max } else { limits.parameter_bytes };
     if pairs.longest() > longest_max {
         return Err(error_page::tomcat(413));
     }
@@ -286,7 +297,7 @@ fn redirect(node: &Node, parts: &Head) -> Response {
 
 /// Whether configurations are published and imported at this path.
 pub(super) fn is_publication(path: &str) -> bool {
-    matches!(path, "/v1/cs/configs" | "/v1/cs/configs/")
+    matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
 }
 
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.
@@ -342,6 +353,13 @@ fn find(router: &Router, request: &Request, naming: bool) -> Result<Route, NoRou
             _ => Err(NoRoute::Nothing),
         },
     }
+}
+
+/// Finds a route with parameters in its path. They replace parameters with the same names.
+fn by_template(router: &Router, request: &mut Request) -> Option<Route> {
+    let (route, bound) = router.find_template(request.method.as_str(), &request.path)?;
+    bound.into_iter().for_each(|(name, value)| request.params.set(name, value));
+    Some(route)
 }
 
 /// Adds the group to the service name (`group@@service`) before a controller reads it, as the official `DistroFilter`

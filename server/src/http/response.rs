@@ -12,6 +12,7 @@ use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
+use tandem_naming_service::rules::Rejection;
 
 use super::streams::Download;
 
@@ -137,6 +138,15 @@ impl From<NamingError> for ApiError {
             NamingError::Nacos(_, message) => ApiError::internal(message),
             error @ NamingError::NeedsConsensus(_) => ApiError::internal(error.to_string()),
             NamingError::Internal(causes) => ApiError { status: 500, causes },
+        }
+    }
+}
+
+impl From<Rejection> for ApiError {
+    fn from(rejection: Rejection) -> Self {
+        match rejection {
+            Rejection::Failed(error) => error.into(),
+            other => ApiError::illegal(other.to_string()),
         }
     }
 }

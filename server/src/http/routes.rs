@@ -11,7 +11,7 @@ use tandem_distro::forward_writes::Kind;
 use super::guard::{Guard, Resource};
 use super::request::Request;
 use super::response::{ApiError, Response};
-use super::{api, operators, peers};
+use super::{api, later, operators, peers};
 use crate::node::Node;
 
 /// The result of a controller method.
@@ -40,6 +40,12 @@ pub enum Family {
     NamingV1,
     /// `/v1/cs`: exists only where the node serves configurations, and errors have the type of JSON.
     ConfigV1,
+    /// Services and instances in `/v2` and `/v3`: the status of the node limits requests.
+    Naming,
+    /// Configurations in `/v2` and `/v3`: exists only where the node serves them.
+    Config,
+    /// `/prometheus`: as `Naming`, and callers may log in by HTTP Basic authentication.
+    Prometheus,
     /// Endpoints without filters of their own.
     Plain,
 }
@@ -65,7 +71,7 @@ impl Family {
 pub struct Route {
     /// HTTP method.
     pub method: &'static str,
-    /// Decoded path below the context path, for example `/v1/ns/instance`.
+    /// Decoded path below the context path, for example `/v1/ns/instance`. A part `{name}` stands for that parameter.
     pub path: &'static str,
     /// Whether the request is forwarded to the owner of its service (official annotation `CanDistro`).
     pub forwarded: bool,
@@ -77,6 +83,8 @@ pub struct Route {
     pub caller: Caller,
     /// The permission that callers need when they must log in.
     pub guard: Option<Guard>,
+    /// Whether SDKs of Nacos 3 call it. `nacos.core.auth.admin.enabled` alone leaves it open.
+    pub is_for_sdks: bool,
     /// Made of everything that the node holds, so that it takes long when that is much.
     pub reads_all: bool,
     /// The controller method.
@@ -87,7 +95,18 @@ impl Route {
     /// A route that every node answers itself.
     pub const fn local(method: &'static str, path: &'static str, handler: Handler) -> Self {
         let (family, caller) = (Family::Plain, Caller::Client);
-        Route { method, path, forwarded: false, write: None, family, caller, guard: None, reads_all: false, handler }
+        Route {
+            method,
+            path,
+            forwarded: false,
+            write: None,
+            family,
+            caller,
+            guard: None,
+            is_for_sdks: false,
+            reads_all: false,
+            handler,
+        }
     }
 
     /// A route that the owner of the service answers.
@@ -115,6 +134,11 @@ impl Route {
         Route { guard: Some(Guard { resource, action: Action::Write }), ..self }
     }
 
+    /// The same, as a part of the API of SDKs.
+    pub const fn for_sdks(self) -> Self {
+        Route { is_for_sdks: true, ..self }
+    }
+
     /// The same, made of everything that the node holds.
     pub const fn reading_all(self) -> Self {
         Route { reads_all: true, ..self }
@@ -123,7 +147,7 @@ impl Route {
 
 /// All endpoints.
 pub fn all() -> Vec<Route> {
-    [api::routes(), peers::routes(), operators::routes()].concat()
+    [api::routes(), later::routes(), peers::routes(), operators::routes()].concat()
 }
 
 /// The result of a lookup.
@@ -141,16 +165,19 @@ pub enum Found<T> {
 #[derive(Default)]
 pub struct Router {
     paths: HashMap<&'static str, Vec<Route>>,
+    /// The routes with parameters in their paths.
+    templates: Vec<Route>,
 }
 
 impl Router {
     /// Creates a router for these routes.
     pub fn new(routes: Vec<Route>) -> Self {
         let mut paths: HashMap<&'static str, Vec<Route>> = HashMap::new();
+        let (templates, routes): (Vec<_>, Vec<_>) = routes.into_iter().partition(|route| route.path.contains('{'));
         for route in routes {
             paths.entry(route.path).or_default().push(route);
         }
-        Router { paths }
+        Router { paths, templates }
     }
 
     /// The methods of a path.
@@ -162,6 +189,22 @@ impl Router {
     /// time.
     pub fn is_for_members(&self, path: &str) -> bool {
         self.paths.get(path).into_iter().flatten().any(|route| route.caller == Caller::Member)
+    }
+
+    /// Finds an endpoint with parameters in its path, and returns their names and values.
+    pub fn find_template<'a>(&self, method: &str, path: &'a str) -> Option<(Route, Vec<(&'static str, &'a str)>)> {
+        self.templates.iter().filter(|route| route.method == method).find_map(|route| {
+            let (mut parts, mut bound) = (path.split('/'), Vec::new());
+            for expected in route.path.split('/') {
+                let part = parts.next()?;
+                match expected.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+                    Some(name) if !part.is_empty() => bound.push((name, part)),
+                    None if part == expected => {}
+                    _ => return None,
+                }
+            }
+            parts.next().is_none().then_some((*route, bound))
+        })
     }
 
     /// Finds the endpoint for a request.
@@ -182,7 +225,7 @@ mod tests {
 
     #[test]
     fn every_route_states_the_family_whose_filters_see_its_path() {
-        for route in all() {
+        for route in all().iter().filter(|route| route.path.starts_with("/v1/")) {
             assert_eq!(route.family, Family::by_filters(route.path), "{}", route.path);
         }
     }

@@ -188,7 +188,8 @@ async fn serve_requests(
 
 /// Whether a request at the path of configurations brings an archive that may not fit into memory.
 fn is_large_import(head: &Head, transfer: &Transfer, limits: &Limits) -> bool {
-    head.query.as_deref().is_some_and(|query| query.split('&').any(|pair| pair == "import=true"))
+    let is_asked = head.query.as_deref().is_some_and(|query| query.split('&').any(|pair| pair == "import=true"));
+    (is_asked || head.path.ends_with(super::later::IMPORT))
         && ContentType(head.headers.text("content-type").unwrap_or_default()).media() == "multipart/form-data"
         && transfer.left().is_none_or(|bytes| bytes > limits.client_body_bytes as u64)
 }

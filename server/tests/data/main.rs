@@ -9,6 +9,7 @@ mod backup;
 mod damage;
 mod databases;
 mod https;
+mod later;
 mod layouts;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../integration/mariadb.rs"]

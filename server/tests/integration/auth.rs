@@ -275,7 +275,8 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
         .chain(&[("GET", "/v1/core/ops/backup", Resource::Named("nacos/admin"), Action::Write)])
         .map(|&(method, path, resource, action)| ((method, path), Guard { resource, action }))
         .collect();
-    for route in routes::all() {
+    // The tests in `permissions` ask the routes of later versions.
+    for route in routes::all().into_iter().filter(|route| !crate::permissions::is_later(route)) {
         assert_eq!(route.guard, expected.remove(&(route.method, route.path)), "{} {}", route.method, route.path);
     }
     assert!(expected.is_empty(), "guarded at official nodes, and not there: {expected:?}");

@@ -28,6 +28,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("pub-group-129", "the same"),
     ("pub-group-257", "the same"),
     ("pub-over-2MiB-form", "stored here, so later lists would have it"),
+    ("show-pubns", "names the default namespace here, which `public` is"),
     ("lp-timeout-30000", "takes half a minute; the time is tested with `config::poll_time`"),
     ("lp-timeout-1000", "takes ten seconds"),
     ("lp-fixed-mismatch", "takes ten seconds"),
@@ -43,6 +44,9 @@ const LEFT_OUT: &[(&str, &str)] = &[
 const DIFFERENT: &[(&str, u16, &str)] = &[
     // Here the content is served as soon as its publication is acknowledged.
     ("get-min", 200, "hello"),
+    // Here the tenant `public` is the default namespace.
+    ("get-pubns-tenant-public", 200, "pubns"),
+    ("get-pubns-no-tenant", 200, "pubns"),
     // Here the entry at fault is named.
     (
         "import-bad-path",
@@ -222,6 +226,10 @@ pub(crate) async fn replay(storage: StorageSettings) {
         let id = case["id"].as_str().unwrap();
         if id == "ns-create" {
             namespace(&server.node, "h6ns").await;
+        }
+        if id == "show-pubns-tenant-public" {
+            // Later lists would count it.
+            assert_eq!(server.ask("DELETE /nacos/v1/cs/configs?dataId=h6.pubns&group=G1").await.status(), 200);
         }
         let is_ours = case["path"].as_str().unwrap().starts_with("/nacos/v1/cs/");
         if !is_ours || LEFT_OUT.iter().any(|(start, _)| id.starts_with(start)) {
@@ -446,6 +454,13 @@ impl Cluster {
     fn run(&self, index: usize) -> Process {
         let more: Vec<_> = ["--ip", "127.0.0.1"].into_iter().chain(self.more.iter().map(String::as_str)).collect();
         growth::start(&self.homes[index], self.ports[index], &more)
+    }
+
+    /// Stops a node as an operator does, and starts it again.
+    pub(crate) fn restart(&mut self, index: usize) {
+        self.nodes[index].take().unwrap().stop();
+        self.nodes[index] = Some(self.run(index));
+        self.wait();
     }
 
     /// Until every node serves.

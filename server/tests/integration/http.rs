@@ -49,7 +49,7 @@ async fn requests_that_tomcat_and_the_firewall_refuse() {
         ("GET /v1/ns/instance/list", 404, "HTTP Status 404"),
         ("GET /nacos/v1/ns/instance//list", 500, "not normalized"),
         ("GET /nacos/v1/ns/instance;a=b/list", 500, "malicious String \\\";\\\""),
-        ("GET /nacos/v2/ns/instance/list", 404, "No message available"),
+        ("GET /nacos/v4/ns/instance/list", 404, "No message available"),
         ("GET /nacos/error", 500, "\"status\":999"),
     ] {
         let answer = server.ask(line).await;

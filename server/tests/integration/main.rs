@@ -19,6 +19,7 @@ mod mariadb;
 mod membership;
 mod naming_differences;
 mod peer_stream;
+mod permissions;
 mod postgres;
 mod process;
 mod released;

@@ -8,7 +8,7 @@
 //! millisecond too long.
 //!
 //! Over gRPC an instance lives as long as its connection, and sends nothing. Each connection sends a health check every
-//! 5 s instead. Servers may delay health checks (`compat/DIFFERENCES.md` G9), so the latency is that of the reads.
+//! 5 s instead. Some servers delay health checks, so the latency is that of the reads.
 //!
 //! - `pipe`: a connection with several requests in flight; `answer`: reads its answers
 //! - `relay`: takes the place of the pipes for gRPC, TLS, a login or a rate limit

@@ -287,6 +287,12 @@ impl<'de, T: Jackson<'de>> Jackson<'de> for Option<T> {
     }
 }
 
+impl<'de, T: Jackson<'de>> Jackson<'de> for std::sync::Arc<T> {
+    fn read<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
+        T::read(json).map(Self::new)
+    }
+}
+
 impl<'de, T: Jackson<'de>> Jackson<'de> for Vec<T> {
     fn read<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
         struct Items<T>(PhantomData<T>);

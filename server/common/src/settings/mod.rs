@@ -183,6 +183,12 @@ pub struct NamingSettings {
     pub empty_service_period: Duration,
     /// `nacos.naming.data.warmup`: whether clients are served only after the lists of a peer were loaded.
     pub data_warmup: bool,
+    /// `nacos.core.param.check.enabled`: whether names in gRPC, `/v2` and `/v3` must have the alphabet of Nacos 2.x.
+    pub checks_parameters: bool,
+    /// `nacos.naming.clean.expired-metadata.expired-time`: how long an operator's changes outlast their instance.
+    pub overrides_outlast: Duration,
+    /// `nacos.prometheus.metrics.enabled`: whether Prometheus may discover instances.
+    pub has_prometheus_discovery: bool,
 }
 
 impl Default for NamingSettings {
@@ -194,6 +200,9 @@ impl Default for NamingSettings {
             empty_service_initial_delay: Duration::from_millis(50_000),
             empty_service_period: Duration::from_millis(30_000),
             data_warmup: false,
+            checks_parameters: true,
+            overrides_outlast: Duration::from_secs(60),
+            has_prometheus_discovery: true,
         }
     }
 }

@@ -179,6 +179,15 @@ fn naming(layers: &Layers) -> Result<NamingSettings, SettingsError> {
         empty_service_initial_delay: clean("initial-delay-ms", default.empty_service_initial_delay, 0)?,
         empty_service_period: clean("period-time-ms", default.empty_service_period, 1)?,
         data_warmup: layers.switch("nacos.naming.data.warmup", default.data_warmup)?,
+        checks_parameters: layers.switch("nacos.core.param.check.enabled", default.checks_parameters)?,
+        overrides_outlast: millis(
+            layers,
+            "nacos.naming.clean.expired-metadata.expired-time",
+            default.overrides_outlast,
+            0,
+        )?,
+        has_prometheus_discovery: layers
+            .switch("nacos.prometheus.metrics.enabled", default.has_prometheus_discovery)?,
     })
 }
 

@@ -18,22 +18,26 @@ const COLUMNS: &str = "nid, data_id, group_id, tenant_id, app_name, src_ip, src_
 /// A change of a configuration. The content is what it was before, or the first one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(missing_docs, reason = "the official JSON keys")]
 pub struct Change {
-    id: String,
-    last_id: i64,
-    data_id: String,
-    group: String,
-    tenant: String,
-    app_name: String,
-    md5: Option<String>,
-    content: Option<String>,
-    src_ip: Option<String>,
-    src_user: Option<String>,
-    op_type: String,
-    created_time: String,
-    last_modified_time: String,
+    pub id: String,
+    pub last_id: i64,
+    pub data_id: String,
+    pub group: String,
+    pub tenant: String,
+    pub app_name: String,
+    pub md5: Option<String>,
+    pub content: Option<String>,
+    pub src_ip: Option<String>,
+    pub src_user: Option<String>,
+    pub op_type: String,
+    pub created_time: String,
+    pub last_modified_time: String,
     #[serde(skip_serializing_if = "String::is_empty")]
-    encrypted_data_key: String,
+    pub encrypted_data_key: String,
+    /// `created_time` and `last_modified_time` in ms since the epoch.
+    #[serde(skip)]
+    pub times_ms: [i64; 2],
 }
 
 impl Change {
@@ -106,6 +110,7 @@ impl Store {
             created_time: iso(row.integer("created")?),
             last_modified_time: iso(row.integer("modified")?),
             encrypted_data_key: String::new(),
+            times_ms: [row.integer("created")?, row.integer("modified")?],
         })
     }
 

@@ -1,9 +1,9 @@
 //! The rows of a configuration in the layout of this database ([`tandem_database::layout`]).
 
-use tandem_database::layout::{DATA_KEY, TWIN_USER};
+use tandem_database::layout::{DATA_KEY, DefaultTenant, PUBLIC, TWIN_USER};
 use tandem_database::{DatabaseError, Statement, sql};
 
-use super::write::{Formal, placeholders};
+use super::write::{Formal, Source, placeholders};
 use super::{KEY, Store, of_key};
 use crate::error::ConfigError;
 use crate::key::ConfigKey;
@@ -19,6 +19,10 @@ pub(super) struct Place {
     pub(super) exists: bool,
     /// The name of another configuration that the database takes for the same.
     pub(super) collision: Option<ConfigKey>,
+    /// The name of its row under the other spelling of the default namespace, if a write must keep that row equal.
+    pub(super) twin: Option<ConfigKey>,
+    /// Whether that row has another content, which the history must keep.
+    pub(super) has_other_content: bool,
 }
 
 impl Place {
@@ -34,7 +38,7 @@ impl Place {
 
 impl Store {
     /// The name under which the cache has a configuration.
-    pub(crate) fn normal(&self, key: &ConfigKey) -> ConfigKey {
+    pub fn normal(&self, key: &ConfigKey) -> ConfigKey {
         let [data_id, group, tenant] = key.parts();
         ConfigKey::new(&data_id, &group, self.layout().namespace(&tenant))
     }
@@ -45,28 +49,35 @@ impl Store {
         self.layout().tenants(&tenant).into_iter().map(|tenant| ConfigKey::new(&data_id, &group, tenant)).collect()
     }
 
-    /// The condition for the rows under all of these names, and the values of its placeholders.
+    /// The condition for the rows under all names that are read, and the values of its placeholders.
     pub(super) fn any_spelling(&self, key: &ConfigKey) -> (String, Vec<String>) {
         let [data_id, group, tenant] = key.parts();
-        let tenants = self.layout().tenants(&tenant);
+        let tenants = self.layout().spellings(&tenant);
         let condition = format!("data_id = ? AND group_id = ? AND tenant_id IN ({})", placeholders(tenants.len()));
         (condition, [data_id, group].into_iter().chain(tenants.into_iter().map(str::to_owned)).collect())
     }
 
     /// The name of the row that counts. Asks the database only if there can be two.
     pub(super) async fn stored(&self, key: &ConfigKey) -> Result<ConfigKey, DatabaseError> {
-        match <[_; 1]>::try_from(self.spellings(key)) {
-            Ok([only]) => Ok(only),
-            Err(_) => Ok(self.find(key).await?.stored),
+        Ok(match self.only_place(key) {
+            Some(place) => place.stored,
+            None => self.find(key).await?.stored,
+        })
+    }
+
+    /// The place of a write. The embedded database tells all names apart, and is asked only if there can be two rows.
+    pub(super) async fn place(&self, key: &ConfigKey) -> Result<Place, DatabaseError> {
+        match self.only_place(key).filter(|_| !self.database.is_shared()) {
+            Some(place) => Ok(place),
+            None => self.find(key).await,
         }
     }
 
-    /// The place of a write. The embedded database has one layout, and need not be asked.
-    pub(super) async fn place(&self, key: &ConfigKey) -> Result<Place, DatabaseError> {
-        match self.database.is_shared() {
-            true => self.find(key).await,
-            false => Ok(Place { key: key.clone(), stored: key.clone(), exists: false, collision: None }),
-        }
+    fn only_place(&self, key: &ConfigKey) -> Option<Place> {
+        let [data_id, group, tenant] = key.parts();
+        let [only] = self.layout().spellings(&tenant).try_into().ok()?;
+        let (key, stored) = (self.normal(key), ConfigKey::new(&data_id, &group, only));
+        Some(Place { key, stored, exists: false, collision: None, twin: None, has_other_content: false })
     }
 
     /// Asks the database for the place of a configuration.
@@ -75,23 +86,36 @@ impl Store {
         let [data_id, group, namespace] = key.parts();
         let (condition, tenants) = self.layout().configs_in(&namespace);
         let text = format!(
-            "SELECT data_id, group_id, tenant_id FROM config_info a WHERE data_id = ? AND group_id = ? AND {condition}"
+            "SELECT data_id, group_id, tenant_id, md5, (SELECT COALESCE(twin.md5, '') FROM config_info twin \
+             WHERE twin.data_id = a.data_id AND twin.group_id = a.group_id AND twin.tenant_id = '{PUBLIC}') AS public_md5 \
+             FROM config_info a WHERE data_id = ? AND group_id = ? AND {condition}"
         );
         let rows = self.database.query(sql(text).bind(&data_id).bind(&group).bind_all(tenants.clone())).await?;
         let found = rows.first().map(|row| self.key(row)).transpose()?;
         let tenant = rows.first().map(|row| row.text("tenant_id")).transpose()?;
         let stored =
             ConfigKey::new(&data_id, &group, tenant.as_deref().or(tenants.first().copied()).unwrap_or_default());
-        Ok(Place { stored, exists: found.is_some(), collision: found.filter(|found| *found != key), key })
+        let mut twin = tenants.iter().map(|it| ConfigKey::new(&data_id, &group, it)).find(|it| *it != stored);
+        let mut has_other_content = false;
+        if twin.is_some() && self.layout().default_tenant == DefaultTenant::Empty {
+            // Only Nacos 3 expects a twin of every row. Elsewhere the row under `public` was published for its own sake.
+            let public = rows.first().map(|row| row.optional("public_md5")).transpose()?.flatten();
+            // Rows that a script has inserted may lack their MD5.
+            let own = rows.first().map(|row| row.text("md5")).transpose()?.filter(|md5| !md5.is_empty());
+            has_other_content = public.is_some() && public != own && tenant.as_deref() != Some(PUBLIC);
+            twin = twin.filter(|_| public.is_some());
+        }
+        let (exists, collision) = (found.is_some(), found.filter(|found| *found != key));
+        Ok(Place { key, stored, exists, collision, twin, has_other_content })
     }
 
-    /// Removes the twin of a row, if it can have one. With `is_copied`, a copy of the row takes its place.
-    pub(super) fn renew_twin(&self, place: &Place, is_copied: bool) -> Vec<Statement> {
-        let Some(twin) = self.spellings(&place.key).into_iter().find(|it| *it != place.stored) else {
-            return Vec::new();
-        };
-        let remove = |table| of_key(sql(format!("DELETE FROM {table} WHERE {KEY}")), &twin);
-        let mut statements = vec![remove("config_tags_relation"), remove("config_info")];
+    /// Removes the twin of a row, if it has one. With `is_copied`, a copy of the row takes its place.
+    pub(super) fn renew_twin(&self, place: &Place, is_copied: bool, source: &Source) -> Vec<Statement> {
+        let Some(twin) = &place.twin else { return Vec::new() };
+        let remove = |table| of_key(sql(format!("DELETE FROM {table} WHERE {KEY}")), twin);
+        let kept = || self.remember("U", &format!("WHERE {KEY}"), source, |it| of_key(it, twin));
+        let mut statements: Vec<_> = place.has_other_content.then(kept).into_iter().collect();
+        statements.extend([remove("config_tags_relation"), remove("config_info")]);
         if is_copied {
             let [.., tenant] = twin.parts();
             let columns = format!(
@@ -107,7 +131,7 @@ impl Store {
                 JOIN config_tags_relation t ON t.data_id = c.data_id AND t.group_id = c.group_id \
                 WHERE c.data_id = ? AND c.group_id = ? AND c.tenant_id = ? AND t.tenant_id <> c.tenant_id \
                 AND t.tenant_id IN ('', 'public') ORDER BY t.nid";
-            statements.extend([of_key(sql(row).bind(tenant).bind(TWIN_USER), &place.stored), of_key(sql(tags), &twin)]);
+            statements.extend([of_key(sql(row).bind(tenant).bind(TWIN_USER), &place.stored), of_key(sql(tags), twin)]);
         }
         statements
     }

@@ -37,21 +37,24 @@ impl Store {
     /// Errors of the database.
     pub async fn item(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
         let (layout, key) = (self.layout(), &self.normal(key));
-        let select = |table: &str, kind: u8, name: &str, file_type: &str| {
+        let select = |table: &str, kind: u8, name: &str, file_type: &str, condition: &str| {
             let data_key = layout.key_of(table);
             format!(
                 "SELECT {kind} AS kind, {name} AS name, {file_type} AS type, {data_key} AS data_key, {COLUMNS} \
-                 FROM {table} WHERE {KEY}"
+                 FROM {table} a WHERE {condition}"
             )
         };
-        let mut selects = vec![select("config_info", 1, "''", "type")];
+        let [data_id, group, namespace] = key.parts();
+        let (counts, tenants) = layout.configs_in(&namespace);
+        let formal = format!("data_id = ? AND group_id = ? AND {counts}");
+        let mut selects = vec![select("config_info", 1, "''", "type", &formal)];
         if layout.has_beta_tables {
             selects.extend([
-                select("config_info_beta", 2, "beta_ips", "NULL"),
-                select("config_info_tag", 3, "tag_id", "NULL"),
+                select("config_info_beta", 2, "beta_ips", "NULL", KEY),
+                select("config_info_tag", 3, "tag_id", "NULL", KEY),
             ]);
         }
-        let statement = of_key(sql(selects.join(" UNION ALL ")), &self.stored(key).await?);
+        let statement = sql(selects.join(" UNION ALL ")).bind(data_id).bind(group).bind_all(tenants);
         let statement = (1..selects.len()).fold(statement, |statement, _| of_key(statement, key));
         let mut item = Item::default();
         for row in self.database.query(statement).await? {

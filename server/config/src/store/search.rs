@@ -20,21 +20,22 @@ const PART_BYTES: u64 = 4 * 1024 * 1024;
 /// A configuration in a list. Official nodes give ids as texts and leave the sum out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(missing_docs, reason = "the official JSON keys")]
 pub struct Listed {
-    id: String,
-    data_id: String,
-    group: String,
-    content: String,
-    md5: Option<String>,
-    tenant: String,
-    app_name: Option<String>,
+    pub id: String,
+    pub data_id: String,
+    pub group: String,
+    pub content: String,
+    pub md5: Option<String>,
+    pub tenant: String,
+    pub app_name: Option<String>,
     #[serde(rename = "type")]
-    file_type: Option<String>,
+    pub file_type: Option<String>,
     /// Only of beta releases.
     #[serde(skip_serializing_if = "Option::is_none")]
-    beta_ips: Option<String>,
+    pub beta_ips: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
-    encrypted_data_key: String,
+    pub encrypted_data_key: String,
 }
 
 impl Listed {
@@ -59,6 +60,10 @@ pub struct Search<'a> {
     pub config_tags: &'a str,
     /// Whether data id and group are patterns with `*`.
     pub is_blur: bool,
+    /// A pattern with `*` for a part of the content.
+    pub content: &'a str,
+    /// Comma-separated types, of which the configuration must have one.
+    pub types: &'a str,
 }
 
 /// All that is known of a configuration besides its content.
@@ -82,28 +87,46 @@ pub struct Notes {
 /// All that is known of a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(missing_docs, reason = "the official JSON keys")]
 pub struct Detail {
-    id: String,
-    data_id: String,
-    group: String,
-    content: String,
-    md5: Option<String>,
-    tenant: String,
-    app_name: Option<String>,
+    pub id: String,
+    pub data_id: String,
+    pub group: String,
+    pub content: String,
+    pub md5: Option<String>,
+    pub tenant: String,
+    pub app_name: Option<String>,
     #[serde(rename = "type")]
-    file_type: Option<String>,
-    create_time: i64,
-    modify_time: i64,
-    create_user: Option<String>,
-    create_ip: Option<String>,
-    desc: Option<String>,
+    pub file_type: Option<String>,
+    pub create_time: i64,
+    pub modify_time: i64,
+    pub create_user: Option<String>,
+    pub create_ip: Option<String>,
+    pub desc: Option<String>,
     #[serde(rename = "use")]
-    usage: Option<String>,
-    effect: Option<String>,
-    schema: Option<String>,
-    config_tags: Option<String>,
+    pub usage: Option<String>,
+    pub effect: Option<String>,
+    pub schema: Option<String>,
+    pub config_tags: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
-    encrypted_data_key: String,
+    pub encrypted_data_key: String,
+}
+
+/// A configuration in a list without contents.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Summary {
+    /// Its id.
+    pub id: i64,
+    /// Its name.
+    pub key: ConfigKey,
+    /// The MD5 of its content.
+    pub md5: Option<String>,
+    /// The type of its content.
+    pub file_type: Option<String>,
+    /// Its application.
+    pub app_name: String,
+    /// Its last change, ms since the epoch.
+    pub modified_ms: i64,
 }
 
 /// A configuration to take elsewhere.
@@ -164,6 +187,27 @@ impl Store {
             })
         };
         self.database.page(bind(sql(count)), bind(sql(rows)), page, size, listed).await
+    }
+
+    /// The same without contents, in the order of creation.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn summaries(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>, DatabaseError> {
+        let (condition, bind) = search.condition(self.layout());
+        let select = |what: &str| bind(sql(format!("SELECT {what} FROM config_info a {condition}")));
+        let rows = select("id, data_id, group_id, tenant_id, app_name, md5, type, TO_MILLIS(gmt_modified) AS modified");
+        let summary = |row: &Row| {
+            Ok(Summary {
+                id: row.integer("id")?,
+                key: self.key(row)?,
+                md5: optional(row, "md5")?,
+                file_type: optional(row, "type")?,
+                app_name: text(row, "app_name")?,
+                modified_ms: row.integer("modified")?,
+            })
+        };
+        self.database.page(select("count(*) AS total"), rows.and(" ORDER BY a.id"), page, size, summary).await
     }
 
     /// All that is known of a configuration.
@@ -323,6 +367,15 @@ impl Search<'_> {
         if !self.app_name.trim().is_empty() {
             condition += " AND a.app_name = ?";
             values.push(self.app_name.to_owned());
+        }
+        if !self.content.trim().is_empty() {
+            condition += " AND a.content LIKE ?";
+            values.push(format!("%{}%", self.content.replace('*', "%")));
+        }
+        let types: Vec<_> = self.types.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
+        if !types.is_empty() {
+            condition += &format!(" AND a.type IN ({})", placeholders(types.len()));
+            values.extend(types.into_iter().map(str::to_owned));
         }
         let tags: Vec<_> =
             self.config_tags.split(',').filter(|tag| !tag.trim().is_empty()).map(str::to_owned).collect();

@@ -65,7 +65,8 @@ impl Store {
     ) -> Result<(), DatabaseError> {
         let (layout, keys) = (self.layout(), [self.normal(key)]);
         let [key] = &keys;
-        let gray = if layout.has_gray_table { self.gray_writes(key, special, formal, source)? } else { Vec::new() };
+        let gray =
+            if layout.has_gray_table { self.gray_writes(key, special, formal, None, source)? } else { Vec::new() };
         let mut transactions = match layout.has_beta_tables {
             true => self.beta_writes(key, special, formal, source)?.into(),
             false => vec![Vec::new()],
@@ -79,6 +80,32 @@ impl Store {
             }
         }
         Err(contested())
+    }
+
+    /// The same if the present release has this MD5, or if there is none. Returns whether it did.
+    pub(crate) async fn replace_release(
+        &self,
+        key: &ConfigKey,
+        special: &Special,
+        formal: &Formal,
+        md5: &str,
+        source: &Source,
+    ) -> Result<bool, DatabaseError> {
+        let (key, mut transaction) = (self.normal(key), Vec::new());
+        // A row with another MD5 stays, and the unique key then rejects the new one.
+        if self.layout().has_beta_tables {
+            let ((table, ..), (row, of_row)) = (special.place(), special.row(&key));
+            transaction.push(sql(format!("DELETE FROM {table} WHERE {row} AND md5 = ?")).bind_all(of_row).bind(md5));
+            let [_, created] = self.beta_writes(&key, special, formal, source)?;
+            transaction.extend(created);
+        }
+        if self.layout().has_gray_table {
+            transaction.extend(self.gray_writes(&key, special, formal, Some(md5), source)?);
+        }
+        match self.write(&[key], transaction).await {
+            Err(DatabaseError::Duplicate(_)) => Ok(false),
+            done => done.map(|_| true),
+        }
     }
 
     /// The transaction that changes the row in the older tables, and the one that creates it.
@@ -113,9 +140,14 @@ impl Store {
         key: &ConfigKey,
         special: &Special,
         formal: &Formal,
+        present_md5: Option<&str>,
         source: &Source,
     ) -> Result<Vec<Statement>, DatabaseError> {
-        let (rule, mut statements) = (special.rule(), vec![self.gray_removal(key, special)]);
+        let (rule, removal) = (special.rule(), self.gray_removal(key, special));
+        let mut statements = vec![match present_md5 {
+            Some(md5) => removal.and(" AND md5 = ?").bind(md5),
+            None => removal,
+        }];
         for (spelling, user) in self.spellings(key).iter().zip([source.user.as_deref(), Some(TWIN_USER)]) {
             let text = format!(
                 "INSERT INTO {GRAY} (content, md5, app_name, src_ip, gmt_modified, data_id, group_id, tenant_id, gray_name, \

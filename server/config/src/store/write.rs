@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tandem_database::layout::DefaultTenant;
+use tandem_database::layout::PUBLIC;
 use tandem_database::{DatabaseError, Statement, Value, sql};
 
 use super::place::Place;
@@ -148,7 +148,7 @@ impl Store {
             transaction.push(of_key(sql(text), key).bind(releases::md5(formal.content.as_bytes())));
             transaction.extend(formal.tag_relations(key));
         }
-        transaction.extend(self.renew_twin(place, true));
+        transaction.extend(self.renew_twin(place, true, source));
         Ok(self.write(std::slice::from_ref(&place.key), transaction).await?.first().is_some_and(|matched| *matched > 0))
     }
 
@@ -187,7 +187,7 @@ impl Store {
         let mut transaction = vec![created];
         transaction.extend(self.key_of_written(key, formal)?);
         transaction.push(of_key(sql(remembered), key));
-        transaction.extend(formal.tag_relations(key).chain(self.renew_twin(place, true)));
+        transaction.extend(formal.tag_relations(key).chain(self.renew_twin(place, true, source)));
         self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
 
@@ -204,7 +204,7 @@ impl Store {
     pub async fn remove(&self, key: &ConfigKey, source: &Source) -> Result<(), DatabaseError> {
         let Ok(place) = self.place(key).await?.own() else { return Ok(()) };
         let mut transaction = self.removal(&format!("WHERE {KEY}"), source, |it| of_key(it, &place.stored));
-        transaction.extend(self.renew_twin(&place, false));
+        transaction.extend(self.renew_twin(&place, false, source));
         self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
 
@@ -214,13 +214,15 @@ impl Store {
     /// Those of the database. Some may be removed then.
     pub async fn remove_ids(&self, ids: &[i64], source: &Source) -> Result<Vec<ConfigKey>, DatabaseError> {
         let mut removed = Vec::new();
+        let public = sql("SELECT 1 FROM config_info WHERE tenant_id = ? LIMIT 1").bind(PUBLIC);
+        let may_have_twins = !self.database.query(public).await?.is_empty();
         for ids in ids.chunks(IDS_MAX) {
             let condition = format!("WHERE id IN ({})", placeholders(ids.len()));
             let bind = |statement: Statement| statement.bind_all(ids.iter().copied());
             let text = format!("SELECT data_id, group_id, tenant_id FROM config_info {condition}");
             let found = self.database.query(bind(sql(text))).await?;
             let keys = found.iter().map(|row| self.key(row)).collect::<Result<Vec<_>, _>>()?;
-            if self.layout().default_tenant == DefaultTenant::Both {
+            if may_have_twins {
                 for key in &keys {
                     self.remove(key, source).await?;
                 }
@@ -233,7 +235,7 @@ impl Store {
     }
 
     /// Copies configurations into the history before they change.
-    fn remember(
+    pub(super) fn remember(
         &self,
         operation: &str,
         condition: &str,

@@ -1,6 +1,9 @@
 //! Instances as Tandem nodes exchange them: without computed fields, and without those that have the value of
 //! [`Instance::default`]. Serde reads this form in less than half the instructions.
 
+use serde::ser::{Error as _, Serialize, Serializer};
+use serde_json::value::RawValue;
+
 use crate::json::JsonBuffer;
 use crate::model::{DEFAULT_CLUSTER, Instance, InstanceId, USUAL_ID};
 
@@ -37,7 +40,24 @@ pub fn write(json: &mut JsonBuffer, instance: &Instance) {
             json.raw(name).string(text);
         }
     }
+    write_origin(json, instance);
     json.raw("}");
+}
+
+/// Writes the field with the origin, if the instance has one. Official nodes ignore it.
+pub(super) fn write_origin(json: &mut JsonBuffer, instance: &Instance) {
+    if let Some(origin) = &instance.origin {
+        json.raw(",\"tandem\":").value(origin);
+    }
+}
+
+/// The same form inside other messages.
+impl Serialize for Instance {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut json = JsonBuffer::for_members();
+        write(&mut json, self);
+        serde_json::from_slice::<&RawValue>(&json.into_bytes()).map_err(S::Error::custom)?.serialize(serializer)
+    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! to thousands of instances. The reader accepts everything that Jackson accepts, because an official node repeats a
 //! refused message for ever.
 
+use super::brief::write_origin;
 use super::keys::ephemeral_key;
 use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use crate::json::JsonBuffer;
@@ -94,6 +95,7 @@ pub fn write_instance(json: &mut JsonBuffer, instance: &Instance) {
             json.raw(name).string(text);
         }
     }
+    write_origin(json, instance);
     // Official nodes compute the remaining fields from the metadata, and ignore them when they read.
     json.raw(",\"instanceHeartBeatInterval\":").int(heart_beat_interval(instance));
     json.raw(",\"instanceHeartBeatTimeOut\":").int(heart_beat_timeout(instance));

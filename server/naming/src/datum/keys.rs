@@ -11,7 +11,7 @@ const META_PREFIX: &str = "com.alibaba.nacos.naming.domains.meta.";
 /// Key of all switches.
 pub const SWITCH_KEY: &str = "com.alibaba.nacos.naming.domains.meta.00-00---000-NACOS_SWITCH_DOMAIN-000---00-00";
 /// The last part of [`SWITCH_KEY`]. Official members compare only this part.
-const SWITCHES: &str = "00-00---000-NACOS_SWITCH_DOMAIN-000---00-00";
+pub(crate) const SWITCHES: &str = "00-00---000-NACOS_SWITCH_DOMAIN-000---00-00";
 
 /// Key of a service's ephemeral instances.
 pub fn ephemeral_key(id: &ServiceId) -> String {

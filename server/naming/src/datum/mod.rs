@@ -7,9 +7,11 @@
 //! - [`keys`]: what a key names
 //! - [`instances`]: writes and reads instance lists
 //! - [`brief`]: writes instances for Tandem nodes
+//! - [`overrides`]: an operator's changes to instances
 //! - [`record`]: writes and reads the other values
 
 pub mod brief;
 pub mod instances;
 pub mod keys;
+pub mod overrides;
 pub mod record;

@@ -27,14 +27,16 @@ pub struct Meta {
     pub enabled: bool,
     /// Clusters.
     pub clusters: IndexMap<String, Cluster>,
+    /// As [`ServiceState::declared_ephemeral`]. Official members ignore it.
+    pub declared_ephemeral: Option<bool>,
 }
 
 bean!(Meta = Meta {
         protect_threshold: 0.0, metadata: Metadata::default(), selector: Selector::None, enabled: true,
-        clusters: IndexMap::new(),
+        clusters: IndexMap::new(), declared_ephemeral: None,
     };
     "protectThreshold" => protect_threshold, "metadata" => metadata, "selector" => selector, "enabled" => enabled,
-    "clusterMap" => clusters);
+    "clusterMap" => clusters, "tandemEphemeral" => declared_ephemeral);
 
 bean!(Cluster = Cluster::default();
     "healthChecker" => health_checker, "useIPPort4Check" => use_instance_port, "metadata" => metadata,
@@ -95,7 +97,11 @@ pub fn write_meta(id: &ServiceId, state: &ServiceState, checksum: &str) -> Vec<u
         json.raw(if at > 0 { "," } else { "" }).string(name).raw(":");
         catalog_cluster(&mut json, &id.name, name, cluster, !used.contains(name));
     }
-    json.raw("},\"empty\":").bool(state.all().next().is_none()).raw("}");
+    json.raw("},\"empty\":").bool(state.all().next().is_none());
+    if let Some(is_ephemeral) = state.declared_ephemeral {
+        json.raw(",\"tandemEphemeral\":").bool(is_ephemeral);
+    }
+    json.raw("}");
     json.into_bytes()
 }
 

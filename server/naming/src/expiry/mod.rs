@@ -254,7 +254,11 @@ impl Expiry {
         let since = |grace: &BeatGrace, instance: &Instance, found: &HashSet<InstanceKey>| {
             if is_broken(Flaw::JudgesCopies) {
                 0
-            } else if health_is_replicated && !instance.healthy && !found.contains(&instance.key()) {
+            } else if health_is_replicated
+                && !instance.healthy
+                && !instance.stays_unhealthy()
+                && !found.contains(&instance.key())
+            {
                 grace.since_if_silent(heart_beat_timeout(instance), now)
             } else {
                 grace.since(now)

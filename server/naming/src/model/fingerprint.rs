@@ -44,6 +44,11 @@ impl Fingerprint {
             part(key);
             part(value);
         }
+        if let Some(origin) = &instance.origin {
+            part(&origin.connection);
+            bytes.push(origin.stays_unhealthy.into());
+            origin.twins.iter().for_each(|twin| bytes.extend(Self::of(twin).0.get().to_le_bytes()));
+        }
         Self::new(XxHash3_64::oneshot(&bytes))
     }
 

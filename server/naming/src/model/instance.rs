@@ -1,12 +1,14 @@
 //! An instance: the record that is registered, served, replicated and expired.
 
+use std::sync::Arc;
+
 use indexmap::IndexMap;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use smol_str::{SmolStr, ToSmolStr, format_smolstr};
 use tandem_common::java::double_text;
 use tandem_common::java::jackson::{Jackson, bean};
 
-use super::Metadata;
+use super::{Metadata, Origin};
 
 /// Cluster of instances without a named cluster.
 pub const DEFAULT_CLUSTER: &str = "DEFAULT";
@@ -20,7 +22,7 @@ pub const IP_DELETE_TIMEOUT: &str = "preserved.ip.delete.timeout";
 pub const INSTANCE_ID_GENERATOR: &str = "preserved.instance.id.generator";
 
 /// The identity of an instance inside a service and kind (compat/spec/naming-api.md §2.2).
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct InstanceKey {
     /// Address as registered. Nacos hardly validates it, so it can be any text.
     pub ip: SmolStr,
@@ -118,6 +120,9 @@ pub struct Instance {
     pub app: Option<SmolStr>,
     /// Tenant. 1.4.1 does not use it.
     pub tenant: Option<SmolStr>,
+    /// `None` for an instance that follows the rules of Nacos 1.4.
+    #[serde(rename = "tandem")]
+    pub origin: Option<Arc<Origin>>,
 }
 
 impl Default for Instance {
@@ -137,6 +142,7 @@ impl Default for Instance {
             marked: false,
             app: None,
             tenant: None,
+            origin: None,
         }
     }
 }
@@ -149,7 +155,8 @@ fn left_out() -> Option<Metadata> {
 bean!(Instance = Instance { last_beat: tandem_common::clock::now_ms(), ..Instance::default() };
     "instanceId" => instance_id, "ip" => ip, "port" => port, "weight" => weight, "healthy" => healthy,
     "enabled" => enabled, "ephemeral" => ephemeral, "clusterName" => cluster_name, "serviceName" => service_name,
-    "metadata" => metadata, "lastBeat" => last_beat, "marked" => marked, "app" => app, "tenant" => tenant);
+    "metadata" => metadata, "lastBeat" => last_beat, "marked" => marked, "app" => app, "tenant" => tenant,
+    "tandem" => origin);
 
 impl Instance {
     /// The identity of this instance inside its service and kind.
@@ -175,7 +182,7 @@ impl Instance {
     }
 
     /// Whether this text is the usual id of the instance.
-    pub(super) fn is_usual_id(&self, text: &str) -> bool {
+    pub fn is_usual_id(&self, text: &str) -> bool {
         let rest = text.strip_prefix(&*self.ip).and_then(|rest| rest.strip_prefix('#'));
         let rest = rest.and_then(|rest| rest.strip_prefix(&*self.port.to_smolstr())?.strip_prefix('#'));
         let rest = rest.and_then(|rest| rest.strip_prefix(&*self.cluster_name)?.strip_prefix('#'));

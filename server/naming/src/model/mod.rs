@@ -2,6 +2,7 @@
 //!
 //! # Layout
 //! - `instance`: an instance and its identity
+//! - [`origin`]: what an instance of Nacos 2.x has besides; `overrides`: an operator's changes to instances
 //! - `service`: a service with its clusters and its two lists of instances; `service_id`: its identity
 //! - `instances`: a list of instances, which knows what changed
 //! - [`fingerprint`], [`checksum`]: equality of records and lists, for Tandem and for official nodes
@@ -15,6 +16,8 @@ pub mod health_checker;
 mod instance;
 mod instances;
 pub mod metadata;
+pub mod origin;
+mod overrides;
 pub mod removals;
 pub mod selector;
 mod service;
@@ -27,5 +30,7 @@ pub use instance::{
 };
 pub use instances::{Difference, Instances};
 pub use metadata::Metadata;
+pub use origin::Origin;
+pub use overrides::{Override, Overrides};
 pub use service::{Cluster, HealthChecker, Selector, Service, ServiceState};
 pub use service_id::{ServiceId, ServiceNames};

@@ -1,15 +1,16 @@
 //! A service: its clusters, its two instance lists and its own settings.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use smol_str::SmolStr;
 use tandem_common::tasks;
 
 use super::removals::Removals;
-use super::{Instance, Instances, Metadata, ServiceId};
+use super::{Instance, InstanceKey, Instances, Metadata, Overrides, ServiceId};
 use crate::expiry::beat_grace::BeatGrace;
 use crate::read::service_checksum;
 use crate::read::view::ServiceView;
@@ -144,6 +145,14 @@ pub struct ServiceState {
     pub declared: bool,
     /// Last change, ms since the epoch.
     pub last_modified: i64,
+    /// Whether the service is for ephemeral instances, if an operator has said so by the API of Nacos 2.x.
+    pub declared_ephemeral: Option<bool>,
+    /// The operator's changes to instances. The registry keeps them, also while the service does not exist.
+    pub overrides: Option<Arc<Overrides>>,
+    /// When each of several connections last registered one address at this node, ms since the epoch.
+    pub renewals: HashMap<(InstanceKey, SmolStr), i64>,
+    /// Whether an instance was registered at this node by the rules of Nacos 2.x.
+    pub had_later_client: bool,
 }
 
 impl ServiceState {
@@ -166,6 +175,10 @@ impl ServiceState {
             has_datum: false,
             declared: false,
             last_modified: 0,
+            declared_ephemeral: None,
+            overrides: None,
+            renewals: HashMap::new(),
+            had_later_client: false,
         }
     }
 
@@ -182,6 +195,16 @@ impl ServiceState {
     /// All instances: first the persistent ones, as in official lists.
     pub fn all(&self) -> impl Iterator<Item = &Instance> {
         self.persistent.values().chain(self.ephemeral.values())
+    }
+
+    /// Whether Nacos 2.x, which has one kind of instances in a service, would call this an ephemeral service.
+    pub fn is_ephemeral(&self) -> bool {
+        self.declared_ephemeral.unwrap_or(self.persistent.is_empty() && (self.has_datum || !self.declared))
+    }
+
+    /// The protect threshold by the rules of Nacos 2.x, which protects only services that an operator has set up.
+    pub fn protection(&self) -> Option<f32> {
+        (self.declared_ephemeral.is_some() || self.protect_threshold > 0.0).then(|| self.protect_threshold.max(0.0))
     }
 
     /// Names of the clusters that have instances.

@@ -13,6 +13,7 @@ use std::net::Ipv4Addr;
 use tandem_common::java;
 
 use super::{Instance, InstanceKey, ServiceId};
+use crate::datum::keys::SWITCHES;
 use crate::error::NamingError;
 
 /// Separates group and service.
@@ -67,6 +68,27 @@ pub fn service(id: &ServiceId) -> Result<(), NamingError> {
     length("namespaceId", &id.namespace)?;
     length("serviceName", &id.name)?;
     service_name_syntax(&id.name)
+}
+
+/// Validates a service that Nacos 2.x would accept. Its name may have any character, but none of the texts that would
+/// change the meaning of its keys ([`crate::datum::keys`]).
+pub fn later_service(id: &ServiceId) -> Result<(), NamingError> {
+    length("namespaceId", &id.namespace)?;
+    length("serviceName", &id.name)?;
+    let (group, name) = split_group(&id.name).unwrap_or_default();
+    let is_ambiguous = |part: &str| part.is_empty() || part.contains("##") || part.ends_with(SWITCHES);
+    let parameter = match () {
+        () if is_ambiguous(&id.namespace) || id.namespace.ends_with('#') => "namespaceId/tenant",
+        () if is_ambiguous(group) || group.starts_with('#') => "group",
+        () if is_ambiguous(name) || name.starts_with('@') || name.contains(SPLITTER) => "serviceName",
+        () => return Ok(()),
+    };
+    Err(NamingError::illegal(illegal_characters(parameter)))
+}
+
+/// The message of Nacos 2.x for a parameter outside its alphabet.
+pub fn illegal_characters(parameter: &str) -> String {
+    format!("Param '{parameter}' is illegal, illegal characters should not appear in the param.")
 }
 
 fn length(parameter: &str, name: &str) -> Result<(), NamingError> {

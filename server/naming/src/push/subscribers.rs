@@ -152,6 +152,11 @@ impl Subscribers {
         live
     }
 
+    /// All subscribers of this node.
+    pub fn all(&self) -> Vec<Arc<Subscriber>> {
+        self.by_service.lock().values().flat_map(IndexMap::values).map(|kept| Arc::clone(&kept.subscriber)).collect()
+    }
+
     /// Removes subscribers that did not ask within `max_age` ms.
     pub fn forget_silent(&self, now: i64, max_age: i64) {
         let mut by_service = self.by_service.lock();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use regex::{Regex, RegexBuilder};
 use tandem_common::java;
 
-use super::view::{clusters_in_order, instances_in_order};
+use super::view::{clusters_in_order, shown_in_order};
 use crate::error::NamingError;
 use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use crate::json::JsonBuffer;
@@ -87,8 +87,8 @@ pub fn full_instance(json: &mut JsonBuffer, instance: &Instance) {
 
 /// `GET catalog/instances`: one page of a cluster's instances.
 pub fn instances_page(state: &ServiceState, cluster: &str, page: i32, size: i32) -> Result<Vec<u8>, NamingError> {
-    let instances: Vec<&Instance> =
-        instances_in_order(state).into_iter().filter(|(name, _)| *name == cluster).flat_map(|(_, all)| all).collect();
+    let instances: Vec<_> =
+        shown_in_order(state).into_iter().filter(|(name, _)| *name == cluster).flat_map(|(_, all)| all).collect();
     let count = i64::try_from(instances.len()).unwrap_or(i64::MAX);
     // The products wrap around, as in Java. Only the start is kept from being negative.
     let start = i64::from(page.wrapping_sub(1).wrapping_mul(size)).clamp(0, count);
@@ -99,7 +99,7 @@ pub fn instances_page(state: &ServiceState, cluster: &str, page: i32, size: i32)
     let place = |index: i64| usize::try_from(index).unwrap_or_default();
     let shown = instances.get(place(start)..place(end)).unwrap_or_default();
     let mut json = JsonBuffer::new();
-    json.raw("{\"list\":").array(shown.iter().copied(), full_instance);
+    json.raw("{\"list\":").array(shown, |json, instance| full_instance(json, instance));
     json.raw(",\"count\":").int(count).raw("}");
     Ok(json.into_bytes())
 }
@@ -203,8 +203,8 @@ pub fn services_json(services: &[Arc<Service>], total: usize) -> Vec<u8> {
     let mut json = JsonBuffer::new();
     json.raw("{\"serviceList\":").array(services, |json, service| {
         let (id, state) = (service.id(), service.read());
-        let count = state.all().count();
-        let healthy = state.all().filter(|instance| instance.healthy).count();
+        let count = state.all_shown().count();
+        let healthy = state.all_shown().filter(|instance| instance.healthy).count();
         // A service without instances gives 0/0, which is never at or below a threshold.
         let triggered = count > 0 && healthy as f32 / count as f32 <= state.protect_threshold;
         json.raw("{\"name\":").string(name_of(&id.name)).raw(",\"groupName\":").string(group_of(&id.name));
@@ -223,7 +223,7 @@ pub fn services_with_instances_json(services: &[Arc<Service>]) -> Vec<u8> {
         let (id, state) = (service.id(), service.read());
         json.raw("{\"serviceName\":").string(name_of(&id.name)).raw(",\"groupName\":").string(group_of(&id.name));
         json.raw(",\"clusterMap\":{");
-        let mut clusters = instances_in_order(&state);
+        let mut clusters = shown_in_order(&state);
         // This answer is built from a hash table of its own, which starts with eight places.
         java::sized_hash_order(&mut clusters, 8, |(name, _)| (*name).to_owned());
         for (at, (cluster, instances)) in clusters.into_iter().enumerate() {

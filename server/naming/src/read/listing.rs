@@ -88,7 +88,7 @@ fn render_view(view: &ServiceView, checksum: &str, query: &ListQuery<'_>) -> Res
 }
 
 /// Whether the protect threshold is reached, and the instances to show with the health to show.
-pub(super) fn shown<'a>(
+fn shown<'a>(
     selected: &[&'a HostView],
     protect_threshold: f32,
     healthy_only: bool,
@@ -119,7 +119,7 @@ fn one(json: &mut JsonBuffer, host: &HostView, healthy: bool, name: &[u8]) {
 }
 
 /// The instances of these clusters, in this order. As in official Nacos, a cluster that is named twice is listed twice.
-pub(super) fn select<'a>(view: &'a ServiceView, clusters: &str) -> Vec<&'a HostView> {
+fn select<'a>(view: &'a ServiceView, clusters: &str) -> Vec<&'a HostView> {
     if clusters.is_empty() {
         return view.clusters.values().flatten().collect();
     }

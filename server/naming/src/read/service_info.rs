@@ -1,9 +1,13 @@
-//! The list of instances that clients from 2.0 on get in answers and pushes (compat/spec/grpc.md §4). The instances are
-//! those of [`super::listing`].
+//! The list of instances that clients from 2.0 on get in answers and pushes (compat/spec/grpc.md §4).
+//!
+//! Unlike in [`super::listing`], the filters come first. Then the protect threshold of the service, if it has one, is compared
+//! with the share of healthy instances among those that are left.
+
+use std::collections::HashSet;
 
 use tandem_common::clock::next_ms;
+use tandem_common::java;
 
-use super::listing::{select, shown};
 use super::view::ServiceView;
 use crate::json::JsonBuffer;
 use crate::model::{ServiceId, validate};
@@ -18,6 +22,19 @@ pub struct InfoQuery<'a> {
     pub healthy_only: bool,
     /// How long the client may use the list, ms.
     pub cache_millis: i64,
+}
+
+/// The clusters in a text with commas, as a test of their names. A text without any names all.
+pub fn cluster_filter(clusters: &str) -> impl Fn(&str) -> bool {
+    let named: HashSet<_> =
+        if java::is_blank(clusters) { HashSet::new() } else { java::split(clusters, ",").into_iter().collect() };
+    move |name| named.is_empty() || named.contains(name)
+}
+
+/// Whether all instances of a list with this health must be shown as healthy.
+pub fn is_protected(protection: Option<f32>, health: impl ExactSizeIterator<Item = bool>) -> bool {
+    let count = health.len();
+    protection.is_some_and(|threshold| health.filter(|healthy| *healthy).count() as f32 / count as f32 <= threshold)
 }
 
 /// Writes the list. An unknown service has no instances.
@@ -43,13 +60,15 @@ pub fn write(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, query: 
 
 /// Writes the instances. Returns whether the protect threshold is reached.
 fn hosts(json: &mut JsonBuffer, view: &ServiceView, query: &InfoQuery<'_>) -> bool {
-    let selected = select(view, query.clusters);
-    let (protected, shown) = shown(&selected, view.protect_threshold, query.healthy_only);
+    let is_named = cluster_filter(query.clusters);
+    let named = view.clusters.iter().filter(|(name, _)| is_named(name)).flat_map(|(_, hosts)| hosts);
+    let shown: Vec<_> = named.filter(|host| host.enabled && (host.healthy || !query.healthy_only)).collect();
+    let protected = is_protected(view.protection, shown.iter().map(|host| host.healthy));
     let mut name = JsonBuffer::new();
     name.raw(",\"serviceName\":").string(&view.name);
     let name = name.into_bytes();
-    json.array(shown, |json, (host, healthy)| {
-        json.raw_bytes(&host.head).raw(",\"healthy\":").bool(healthy).raw_bytes(&host.middle);
+    json.array(shown, |json, host| {
+        json.raw_bytes(&host.head).raw(",\"healthy\":").bool(host.healthy || protected).raw_bytes(&host.middle);
         json.raw_bytes(&name).raw(&host.times).raw(host.tail);
     });
     protected

@@ -99,7 +99,7 @@ fn retain_selected(services: &mut Vec<Arc<Service>>, selector: &str) -> Result<(
     services.retain(|service| {
         let state = service.read();
         if of_instance {
-            state.all().any(|instance| instance.meta(key) == Some(&wanted))
+            state.all_shown().any(|instance| instance.meta(key) == Some(&wanted))
         } else {
             state.metadata.get(key) == Some(&wanted)
         }

@@ -26,6 +26,8 @@ pub struct ServiceView {
     pub bare_name: String,
     /// Share of healthy instances at or below which all are shown as healthy.
     pub protect_threshold: f32,
+    /// The same by the rules of Nacos 2.x ([`ServiceState::protection`]).
+    pub protection: Option<f32>,
     /// Whether the service may be listed. Only a replicated record can set it to false.
     pub enabled: bool,
     /// The service's metadata as JSON.
@@ -63,14 +65,21 @@ impl ServiceView {
             name: id.name.to_string(),
             bare_name: validate::name_of(&id.name).to_owned(),
             protect_threshold: state.protect_threshold,
+            protection: state.protection(),
             enabled: state.enabled,
             metadata_json: metadata.into_bytes(),
             clusters: instances_in_order(state)
                 .into_iter()
-                .map(|(name, instances)| (name.to_owned(), instances.into_iter().map(host).collect()))
+                .map(|(name, records)| (name.to_owned(), hosts(state, records)))
                 .collect(),
         }
     }
+}
+
+fn hosts(state: &ServiceState, records: Vec<&Instance>) -> Vec<HostView> {
+    let mut hosts = Vec::with_capacity(records.len());
+    records.into_iter().for_each(|record| state.shown(record).for_each(|instance| hosts.push(host(&instance))));
+    hosts
 }
 
 fn host(instance: &Instance) -> HostView {
@@ -145,6 +154,12 @@ pub fn instances_in_order(state: &ServiceState) -> Vec<(&str, Vec<&Instance>)> {
             (name, ordered)
         })
         .collect()
+}
+
+/// As [`instances_in_order`], with the instances that readers see ([`ServiceState::shown`]).
+pub fn shown_in_order(state: &ServiceState) -> Vec<(&str, Vec<Cow<'_, Instance>>)> {
+    let clusters = instances_in_order(state).into_iter();
+    clusters.map(|(name, records)| (name, records.into_iter().flat_map(|it| state.shown(it)).collect())).collect()
 }
 
 /// The instances of one kind in the order of their datum, which matters for instances with the same address. It is the

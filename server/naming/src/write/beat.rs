@@ -26,7 +26,8 @@ pub fn refresh(registry: &Registry, id: &ServiceId, key: &InstanceKey, at: i64) 
     let service = registry.get(id)?;
     registry.update(&service, |state| {
         let ephemeral = state.ephemeral.beat(key, at);
-        let revived = ephemeral.is_some_and(|instance| !instance.healthy && !instance.marked);
+        let revived =
+            ephemeral.is_some_and(|instance| !instance.healthy && !instance.marked && !instance.stays_unhealthy());
         let answer = ephemeral.map(BeatAnswer::of);
         if revived {
             service.keep_checksum(state);

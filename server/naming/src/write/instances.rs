@@ -6,7 +6,7 @@ use super::consistency::Consistency;
 use super::instance_id;
 use crate::changes::Change;
 use crate::error::NamingError;
-use crate::model::{HealthChecker, Instance, InstanceKey, ServiceId, ServiceState, validate};
+use crate::model::{HealthChecker, Instance, InstanceKey, Service, ServiceId, ServiceState, validate};
 use crate::registry::Registry;
 
 /// The change that a write to instances of one kind announces.
@@ -77,7 +77,7 @@ fn put(state: &mut ServiceState, mut instance: Instance) -> Result<(), NamingErr
     Ok(())
 }
 
-fn ensure_legal_cluster(state: &mut ServiceState, name: &str) -> Result<(), NamingError> {
+pub(super) fn ensure_legal_cluster(state: &mut ServiceState, name: &str) -> Result<(), NamingError> {
     if !state.clusters.contains_key(name) {
         validate::cluster_name_syntax(name)?;
         state.ensure_cluster(name);
@@ -108,31 +108,39 @@ pub fn deregister(
     if !ephemeral {
         consistency.admit("removing a persistent instance")?;
     }
-    registry.update(&service, |state| {
-        let clusters = state.clusters.len();
-        if let Err(error) = ensure_legal_cluster(state, &key.cluster) {
-            return (Err(error), Change::default());
-        }
-        // Official Nacos writes the list even if the instance was not in it.
-        service.refresh_checksum();
-        state.held[usize::from(ephemeral)] = state.instances(ephemeral).len();
-        let removed = state.instances_mut(ephemeral).shift_remove(key);
-        if ephemeral {
-            state.has_datum = true;
-            // Also remembered for an unknown instance, and told to the peers: while the owner changes or members do not
-            // reach each other, its registration may be on its way from another node.
-            let now = now_ms();
-            let until = removed.as_ref().map_or(now, |removed| removed.last_beat.max(now));
-            state.removals.record(key.clone(), until, now);
-        }
-        let changed = ephemeral || removed.is_some() || state.clusters.len() > clusters;
-        (Ok(()), if changed { written(ephemeral) } else { Change::default() })
-    })
+    registry.update(&service, |state| remove(&service, state, key, ephemeral))
+}
+
+/// Removes the record at an address from the locked state of a service.
+pub(super) fn remove(
+    service: &Service,
+    state: &mut ServiceState,
+    key: &InstanceKey,
+    ephemeral: bool,
+) -> (Result<(), NamingError>, Change) {
+    let clusters = state.clusters.len();
+    if let Err(error) = ensure_legal_cluster(state, &key.cluster) {
+        return (Err(error), Change::default());
+    }
+    // Official Nacos writes the list even if the instance was not in it.
+    service.refresh_checksum();
+    state.held[usize::from(ephemeral)] = state.instances(ephemeral).len();
+    let removed = state.instances_mut(ephemeral).shift_remove(key);
+    if ephemeral {
+        state.has_datum = true;
+        // Also remembered for an unknown instance, and told to the peers: while the owner changes or members do not
+        // reach each other, its registration may be on its way from another node.
+        let now = now_ms();
+        let until = removed.as_ref().map_or(now, |removed| removed.last_beat.max(now));
+        state.removals.record(key.clone(), until, now);
+    }
+    let changed = ephemeral || removed.is_some() || state.clusters.len() > clusters;
+    (Ok(()), if changed { written(ephemeral) } else { Change::default() })
 }
 
 /// Finds an instance of either kind, persistent ones first.
 pub fn find(state: &ServiceState, key: &InstanceKey) -> Option<Instance> {
-    state.persistent.get(key).or_else(|| state.ephemeral.get(key)).cloned()
+    state.record(key).cloned()
 }
 
 /// Changes some fields of an instance. Unlike in official Nacos, the record is validated before it is stored, so a

@@ -3,6 +3,7 @@
 //! # Layout
 //! - [`consistency`]: decides which writes the consensus group must commit first
 //! - [`instances`]: registration, deregistration, patches, health set by hand; `instance_id`: the ids they get
+//! - [`registrations`]: the same writes by the rules of Nacos 2.x
 //! - [`beat`]: heartbeats of clients
 //! - [`metadata_batch`]: metadata of many instances at once
 //! - [`services`], [`clusters`]: settings of services and clusters
@@ -13,4 +14,5 @@ pub mod consistency;
 mod instance_id;
 pub mod instances;
 pub mod metadata_batch;
+pub mod registrations;
 pub mod services;

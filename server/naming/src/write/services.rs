@@ -35,7 +35,7 @@ pub fn create(
     }
     validate::service(id)?;
     consistency.admit("a service")?;
-    set(registry, id, settings, true);
+    set(registry, id, settings, true, None);
     Ok(())
 }
 
@@ -48,12 +48,26 @@ pub fn update(
     settings: Settings,
 ) -> Result<(), NamingError> {
     consistency.admit("a service")?;
-    set(registry, id, settings, false);
+    set(registry, id, settings, false, None);
+    Ok(())
+}
+
+/// Creates or changes a service as Nacos 2.x does, which also says the kind of its instances.
+pub fn declare(
+    registry: &Registry,
+    consistency: &Consistency,
+    id: &ServiceId,
+    settings: Settings,
+    is_ephemeral: bool,
+) -> Result<(), NamingError> {
+    validate::later_service(id)?;
+    consistency.admit("a service")?;
+    set(registry, id, settings, true, Some(is_ephemeral));
     Ok(())
 }
 
 /// Stores the settings. The clusters of a service that is created here keep their order of creation.
-fn set(registry: &Registry, id: &ServiceId, settings: Settings, linked_clusters: bool) {
+fn set(registry: &Registry, id: &ServiceId, settings: Settings, linked_clusters: bool, is_ephemeral: Option<bool>) {
     registry.upsert(
         id,
         || ServiceState { linked_clusters, ..new_service(id) },
@@ -62,6 +76,7 @@ fn set(registry: &Registry, id: &ServiceId, settings: Settings, linked_clusters:
             state.metadata = settings.metadata;
             state.selector = settings.selector;
             state.declared = true;
+            state.declared_ephemeral = is_ephemeral.or(state.declared_ephemeral);
             state.recorded_clusters = state.clusters.len();
             state.last_modified = now_ms();
             ((), CHANGED)

@@ -13,7 +13,7 @@ use tandem_raft::Index;
 use tandem_raft::core::store::StoreError;
 use tandem_raft::format::{FORMAT, Format};
 
-use crate::entries::{CHECK, GROUP, NEEDS, TRANSACTION, format_of};
+use crate::entries::{CHECK, GROUP, NEEDS, RECORD, TRANSACTION, format_of};
 use crate::messages::WriteRequest;
 use crate::writer::EXPECTED;
 
@@ -112,8 +112,9 @@ impl Command {
         if format_of(request) > FORMAT {
             return Err(Skipped::Newer(format!("it has format {}", format_of(request))));
         }
-        let is_unknown =
-            |key: &&String| key.starts_with("tandem.") && ![TRANSACTION, NEEDS, CHECK, EXPECTED].contains(&&***key);
+        let is_unknown = |key: &&String| {
+            key.starts_with("tandem.") && ![TRANSACTION, RECORD, NEEDS, CHECK, EXPECTED].contains(&&***key)
+        };
         if let Some(key) = request.extend_info.keys().find(is_unknown) {
             return Err(Skipped::Newer(format!("it has the key {key:?}")));
         }
@@ -122,6 +123,13 @@ impl Command {
         }
         if request.extend_info.contains_key(CHECK) {
             return Ok(Command::Check);
+        }
+        if let Some(text) = request.extend_info.get(RECORD) {
+            return match serde_json::from_str::<(String, Option<String>)>(text) {
+                Ok((key, Some(value))) => Ok(Command::Write(vec![(key.into(), value.into())])),
+                Ok((key, None)) => Ok(Command::Delete(vec![key.into()])),
+                Err(error) => Err(Skipped::Newer(format!("its record has another form ({error})"))),
+            };
         }
         if let Some(text) = request.extend_info.get(TRANSACTION) {
             let transaction: Transaction =

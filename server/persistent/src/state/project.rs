@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tandem_common::clock::now_ms;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::keys::{Key, list_key, meta_key};
+use tandem_naming::datum::overrides;
 use tandem_naming::datum::record::{self, Meta};
 use tandem_naming::model::{Instance, Instances, ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
@@ -49,7 +50,7 @@ impl Projection {
             }
             Key::List(id) => self.list(&id, value),
             Key::Switches => self.switches(value),
-            Key::Other => {}
+            Key::Other => self.overrides(held, key),
         }
     }
 
@@ -66,7 +67,8 @@ impl Projection {
                 state.declared = false;
             }),
             // Removed switches stay in force.
-            Key::List(_) | Key::Switches | Key::Other => {}
+            Key::List(_) | Key::Switches => {}
+            Key::Other => self.overrides(held, key),
         }
     }
 
@@ -94,6 +96,7 @@ impl Projection {
                 None => self.put_list(&id, &Instances::default()),
             }
         }
+        before.keys().chain(held.keys()).for_each(|key| self.overrides(held, key));
         let switches = held.iter().find(|(key, _)| Key::of(key) == Key::Switches);
         if let Some((_, value)) = switches {
             self.switches(value);
@@ -140,6 +143,15 @@ impl Projection {
         }
     }
 
+    /// Applies the record of overrides with this key, or its absence. Other keys change nothing.
+    fn overrides(&self, held: &KeyValues, key: &Bytes) {
+        let Some(id) = overrides::service(key) else { return };
+        match held.get(key).map(|value| overrides::read(value)).transpose() {
+            Ok(found) => self.registry.set_overrides(&id, found.unwrap_or_default()),
+            Err(error) => not_readable(&overrides::key(&id), &error),
+        }
+    }
+
     fn switches(&self, value: &[u8]) {
         match record::switches(value) {
             Ok(switches) => self.switches.adopt(switches),
@@ -158,6 +170,7 @@ fn assign_meta(state: &mut ServiceState, meta: &Meta) {
     state.metadata.clone_from(&meta.metadata);
     state.selector.clone_from(&meta.selector);
     state.enabled = meta.enabled;
+    state.declared_ephemeral = meta.declared_ephemeral;
     let used: HashSet<_> = state.all().map(|one| one.cluster_name.clone()).collect();
     state.clusters.retain(|name, _| meta.clusters.contains_key(name) || used.contains(name.as_str()));
     for (name, cluster) in &meta.clusters {

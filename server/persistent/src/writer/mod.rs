@@ -11,9 +11,11 @@
 //! - `write_batch`: simultaneous writes to one service, committed as one
 //! - `remote_writes`: writes and reads that other members send to this node as the leader
 //! - `service_lock`: one change of a service at a time
+//! - `overrides`: an operator's changes to instances
 //! - `transactions`: changes of the embedded database
 
 pub mod consensus;
+mod overrides;
 mod remote_writes;
 mod service_lock;
 mod transactions;

@@ -73,7 +73,7 @@ impl Failure {
 pub(super) struct Unconfirmed(Option<Option<Persisted>>);
 
 /// The node that commits the write.
-enum Route {
+pub(super) enum Route {
     /// This node is the leader.
     Here,
     /// Another node is the leader.
@@ -84,7 +84,7 @@ impl Writer {
     /// Decides where a write goes, and makes sure that this node's state is recent enough to plan it. The leader's own
     /// state is the newest. A Tandem leader refuses a write that was planned from stale records. For an official leader
     /// this node catches up first.
-    async fn route(&self) -> Result<Route, Failure> {
+    pub(super) async fn route(&self) -> Result<Route, Failure> {
         match self.consensus.blocked() {
             None => {}
             Some(for_good @ Blocked::TooOld { .. }) => {
@@ -268,7 +268,12 @@ impl Writer {
     }
 
     /// Commits a write and waits until it is applied here.
-    async fn send(&self, route: Route, mut request: WriteRequest, expected: String) -> Result<(), NotApplied> {
+    pub(super) async fn send(
+        &self,
+        route: Route,
+        mut request: WriteRequest,
+        expected: String,
+    ) -> Result<(), NotApplied> {
         match route {
             // The lock on the service keeps its records as they were.
             Route::Here => self.propose(&request).await.map(drop),

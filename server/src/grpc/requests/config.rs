@@ -15,9 +15,11 @@ use tandem_config::releases::Reader;
 use tandem_config::store::write::{Formal, Source, Special};
 use tandem_config::{Configs, Served, file_type, validate};
 use tandem_naming::json::JsonBuffer;
+use tandem_naming::model::validate::illegal_characters;
+use tandem_naming_service::rules::Rejection;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Answer, List, Refusal, Request, SERVER_ERROR, success};
+use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
 use crate::grpc::client::Client;
 use crate::grpc::outbox::Subject;
 
@@ -71,7 +73,13 @@ impl Asked {
         resource::namespace(java::trim(&self.tenant))
     }
 
+    fn check_spelling(&self) -> Result<(), Rejection> {
+        let misspelled = validate::misspelled(&self.data_id, &self.group, &self.tenant);
+        misspelled.map_or(Ok(()), |parameter| Err(Rejection::Parameter(illegal_characters(parameter))))
+    }
+
     fn key(&self) -> Result<ConfigKey, Refusal> {
+        self.check_spelling()?;
         validate::tenant(&self.tenant)?;
         validate::names(&self.data_id, &self.group)?;
         Ok(ConfigKey::new(java::trim(&self.data_id), &self.group, self.tenant()))
@@ -82,7 +90,7 @@ impl Asked {
     }
 }
 
-fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
+pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
     if client.node.has_stale_configs() {
         return Err(Refusal::answer(SERVER_ERROR, "this node cannot apply changes at the moment"));
     }
@@ -107,7 +115,9 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     };
     let mut json = success();
     json.raw(",\"content\":").string(&String::from_utf8_lossy(&content));
-    json.raw(",\"encryptedDataKey\":").string(release.data_key.as_deref().unwrap_or_default());
+    if let Some(key) = release.data_key.as_deref().or((kind == Kind::Formal).then_some("")) {
+        json.raw(",\"encryptedDataKey\":").string(key);
+    }
     json.raw(",\"contentType\":").string(&file_type).raw(",\"md5\":").string(&release.md5);
     json.raw(",\"lastModified\":").int(release.modified_ms).raw(",\"beta\":").bool(kind == Kind::Beta);
     if let Kind::Tag(tag) = &kind {
@@ -120,6 +130,7 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
 pub(super) async fn publish(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let user = request.permit(&fields.resource(), Action::Write).await?;
+    fields.check_spelling()?;
     let additions = fields.additions.unwrap_or_default();
     let publication = Publication {
         tenant: resource::namespace(java::trim(&fields.tenant)).to_owned(),
@@ -140,6 +151,7 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
             data_key: additions.data_key.filter(|key| !java::is_blank(key)),
         },
     };
+    publication.check().map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?;
     configs(request.client)?.publish(&publication, &source(&request, user)).await?;
     Ok(success())
 }

@@ -2,6 +2,7 @@
 //! order: the node serves, the request exists, the connection is set up.
 
 mod config;
+mod fuzzy_watch;
 mod naming;
 
 use std::collections::HashMap;
@@ -18,9 +19,11 @@ use tandem_config::error::ConfigError;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
 use tandem_naming::json::JsonBuffer;
+use tandem_naming_service::rules::Rejection;
 
 use super::client::{About, Client};
 use super::outbox::Subject;
+use super::patterns::Kind;
 use super::payload::Received;
 use crate::large_requests;
 
@@ -36,10 +39,10 @@ const UN_REGISTER: u16 = 301;
 const NO_HANDLER: u16 = 302;
 
 /// The request by which an idle client tests its connection.
-pub(super) const HEALTH_CHECK: &str = "HealthCheckRequest";
+const HEALTH_CHECK: &str = "HealthCheckRequest";
 
 /// Every request with the type of its answer.
-const ANSWERS: [(&str, &str); 12] = [
+const ANSWERS: [(&str, &str); 14] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
     (HEALTH_CHECK, "HealthCheckResponse"),
     ("InstanceRequest", "InstanceResponse"),
@@ -52,6 +55,8 @@ const ANSWERS: [(&str, &str); 12] = [
     (config::PUBLISH, "ConfigPublishResponse"),
     (config::REMOVE, "ConfigRemoveResponse"),
     (config::LISTEN, "ConfigChangeBatchListenResponse"),
+    (fuzzy_watch::SERVICES, "NamingFuzzyWatchResponse"),
+    (fuzzy_watch::CONFIGS, "ConfigFuzzyWatchResponse"),
 ];
 
 /// A request that is refused.
@@ -62,7 +67,8 @@ pub(super) struct Refusal {
     message: String,
 }
 
-/// How official nodes answer a refusal.
+/// How official nodes answer a refusal. After an `ErrorResponse` the Java client moves to another node, so what only Tandem
+/// rejects gets the usual answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Form {
     /// An `ErrorResponse` of the port itself.
@@ -89,12 +95,24 @@ impl Refusal {
 
 impl From<NamingError> for Refusal {
     fn from(error: NamingError) -> Self {
-        let code = match &error {
-            NamingError::Illegal(_) => INVALID_PARAM,
-            NamingError::Nacos(code, _) => *code,
-            NamingError::NeedsConsensus(_) | NamingError::Internal(_) => SERVER_ERROR,
-        };
-        Refusal::thrown(code, error.to_string())
+        match &error {
+            NamingError::Illegal(message) => Refusal::answer(INVALID_PARAM, message),
+            NamingError::Nacos(code @ ..SERVER_ERROR, message) => Refusal::answer(*code, message),
+            NamingError::Nacos(code, message) => Refusal::thrown(*code, message),
+            NamingError::NeedsConsensus(_) => Refusal::thrown(SERVER_ERROR, error.to_string()),
+            NamingError::Internal(_) => Refusal::answer(SERVER_ERROR, error.to_string()),
+        }
+    }
+}
+
+impl From<Rejection> for Refusal {
+    fn from(rejection: Rejection) -> Self {
+        match rejection {
+            Rejection::Parameter(message) => Refusal::answer(INVALID_PARAM, format!("Param check invalid:{message}")),
+            Rejection::Instance(_) | Rejection::Kind(_) => Refusal::thrown(INVALID_PARAM, rejection.to_string()),
+            Rejection::MixedCluster(message) => Refusal::answer(INVALID_PARAM, message),
+            Rejection::Failed(error) => error.into(),
+        }
     }
 }
 
@@ -138,7 +156,7 @@ struct Request<'a> {
 impl Request<'_> {
     /// Reads the fields of the request.
     fn fields<'de, T: Jackson<'de>>(&'de self) -> Result<T, Refusal> {
-        jackson::read_bytes(self.json).map_err(|error| Refusal::thrown(SERVER_ERROR, error.to_string()))
+        jackson::read_bytes(self.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))
     }
 
     /// The user with the token in the headers. `None` if callers need not log in.
@@ -209,7 +227,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     // Parsed, a list of many small values takes a multiple of its text. Only contents are large by nature.
     let bytes_max = client.node.settings.limits.parameter_bytes;
     if kind != config::PUBLISH && received.json.len() > bytes_max {
-        return Err(Refusal::thrown(INVALID_PARAM, format!("the request has more than {bytes_max} bytes")));
+        return Err(Refusal::answer(INVALID_PARAM, format!("the request has more than {bytes_max} bytes")));
     }
     let request = Request { client, about: &about, headers: &received.headers, json: &received.json };
     // Boxed, because the largest work takes 16 KiB, and signs of life need none of it.
@@ -225,6 +243,8 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         config::PUBLISH => Box::pin(config::publish(request)),
         config::REMOVE => Box::pin(config::remove(request)),
         config::LISTEN => Box::pin(config::listen(request)),
+        fuzzy_watch::SERVICES => Box::pin(fuzzy_watch::watch(request, Kind::Services)),
+        fuzzy_watch::CONFIGS => Box::pin(fuzzy_watch::watch(request, Kind::Configs)),
         _ => return Err(Refusal::port(NO_HANDLER, "RequestHandler Not Found")),
     };
     // A large request has had its turn already, and must not leave the thread that it was given.
@@ -234,10 +254,10 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
 /// Tells a client once more what it did not acknowledge.
 pub(super) fn repeat(client: &Arc<Client>, subject: Subject) {
     match &subject {
-        Subject::Service(id) => naming::tell_again(client, id),
+        Subject::Service(id) => naming::tell(client, id, true),
         Subject::Config(key) => config::tell(client, key, true),
         // A client that answers nothing is dropped for its silence.
-        Subject::Connection(_) => {}
+        Subject::Connection(_) | Subject::Watch(_) => {}
     }
 }
 
@@ -247,6 +267,7 @@ pub(super) fn parse(json: &[u8]) {
     let _ = jackson::read_bytes::<naming::Asked>(json);
     let _ = jackson::read_bytes::<config::Asked>(json);
     let _ = jackson::read_bytes::<config::Listening>(json);
+    fuzzy_watch::parse(json);
 }
 
 /// A list of limited length.

@@ -1,15 +1,18 @@
 //! Instances and services (compat/spec/grpc.md §4).
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use smol_str::SmolStr;
 use tandem_auth::resource::{self, Action};
-use tandem_common::java;
 use tandem_common::java::jackson::bean;
+use tandem_common::{java, tasks};
 use tandem_naming::json::JsonBuffer;
-use tandem_naming::model::{Instance, ServiceId, validate};
+use tandem_naming::model::{Instance, InstanceId, ServiceId};
 use tandem_naming::read::service_info::{self, InfoQuery};
 use tandem_naming::read::service_names::{self, Query};
-use tandem_naming_service::write::checked;
+use tandem_naming_service::rules::{self, Rejection};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
 use crate::grpc::client::Client;
@@ -17,6 +20,10 @@ use crate::grpc::client::Client;
 const REGISTER: &str = "registerInstance";
 const DEREGISTER: &str = "deregisterInstance";
 const REGISTER_ALL: &str = "batchRegisterInstance";
+
+/// Time from a subscription to the push that follows it. Java clients filter the list of the response in place, and only
+/// this push restores it. It must therefore come after they have handled the response.
+const FOLLOWING_PUSH: Duration = Duration::from_millis(500);
 
 /// The fields of all requests about services and instances.
 #[derive(Debug, Default)]
@@ -45,23 +52,22 @@ bean!(Asked = Asked::default();
     "selector" => selector);
 
 impl Asked {
-    fn namespace(&self) -> &str {
-        if java::is_blank(&self.namespace) { "public" } else { java::trim(&self.namespace) }
+    /// The service, after the check of the permission for it.
+    async fn service(&self, request: &Request<'_>, action: Action) -> Result<ServiceId, Refusal> {
+        let (namespace, group) = (rules::namespace(&self.namespace), rules::group(&self.group_name));
+        request.permit(&resource::of_service(namespace, group, java::trim(&self.service_name)), action).await?;
+        Ok(request.client.node.naming.service(namespace, group, &self.service_name)?)
     }
+}
 
-    fn group(&self) -> &str {
-        if java::is_blank(&self.group_name) { "DEFAULT_GROUP" } else { java::trim(&self.group_name) }
-    }
-
-    fn id(&self) -> Result<ServiceId, Refusal> {
-        let name = format!("{}@@{}", self.group(), java::trim(&self.service_name));
-        validate::service_name_format(&name)?;
-        Ok(ServiceId::new(self.namespace(), name))
-    }
-
-    fn resource(&self) -> String {
-        resource::of_service(self.namespace(), self.group(), java::trim(&self.service_name))
-    }
+/// The registration of an instance: an ephemeral one of this connection, or a persistent one.
+fn admitted(client: &Client, id: &ServiceId, given: Instance, ephemeral: bool) -> Result<Instance, Rejection> {
+    let instance_id = match given.instance_id {
+        InstanceId::Other(text) if !text.is_empty() => InstanceId::Other(text),
+        _ => InstanceId::Usual,
+    };
+    let connection = if ephemeral { &client.id } else { &SmolStr::default() };
+    client.node.naming.admitted(id, Instance { instance_id, ephemeral, ..given }, connection)
 }
 
 fn answer_with_type(kind: &str) -> JsonBuffer {
@@ -78,10 +84,9 @@ fn unsupported(kind: &str) -> Refusal {
 /// one removes it.
 pub(super) async fn instance(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&fields.resource(), Action::Write).await?;
-    let id = fields.id()?;
+    let id = fields.service(&request, Action::Write).await?;
     let instances = match fields.kind.as_str() {
-        REGISTER => vec![checked(&id, fields.instance.unwrap_or_default(), true)?],
+        REGISTER => vec![[admitted(request.client, &id, fields.instance.unwrap_or_default(), true)?].into()],
         DEREGISTER => Vec::new(),
         other => return Err(unsupported(other)),
     };
@@ -92,25 +97,23 @@ pub(super) async fn instance(request: Request<'_>) -> Answer {
 /// `BatchInstanceRequest`: replaces all instances of the client in a service.
 pub(super) async fn batch(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&fields.resource(), Action::Write).await?;
-    let id = fields.id()?;
+    let id = fields.service(&request, Action::Write).await?;
     if fields.kind != REGISTER_ALL {
         return Err(unsupported(&fields.kind));
     }
-    let checked = fields.instances.0.into_iter().map(|instance| checked(&id, instance, true));
-    request.client.publish(&id, checked.collect::<Result<_, _>>()?).await;
+    let batch = fields.instances.0.into_iter().map(|instance| admitted(request.client, &id, instance, true));
+    request.client.publish(&id, rules::by_address(batch.collect::<Result<_, _>>()?)?).await;
     Ok(answer_with_type(&fields.kind))
 }
 
 /// `PersistentInstanceRequest`. No connection holds such an instance.
 pub(super) async fn persistent(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&fields.resource(), Action::Write).await?;
-    let id = fields.id()?;
-    let (naming, instance) = (&request.client.node.naming, checked(&id, fields.instance.unwrap_or_default(), false));
+    let id = fields.service(&request, Action::Write).await?;
+    let (naming, given) = (&request.client.node.naming, fields.instance.unwrap_or_default());
     match fields.kind.as_str() {
-        REGISTER => naming.register(&id, instance?).await?,
-        DEREGISTER => naming.deregister(&id, &instance?).await?,
+        REGISTER => naming.register_all(&id, &[admitted(request.client, &id, given, false)?]).await?,
+        DEREGISTER => naming.deregister(&id, &naming.addressed(Instance { ephemeral: false, ..given })?).await?,
         other => return Err(unsupported(other)),
     }
     Ok(answer_with_type(&fields.kind))
@@ -119,12 +122,13 @@ pub(super) async fn persistent(request: Request<'_>) -> Answer {
 /// `SubscribeServiceRequest`.
 pub(super) async fn subscribe(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&fields.resource(), Action::Read).await?;
-    let (id, client) = (fields.id()?, request.client);
+    let (id, client) = (fields.service(&request, Action::Read).await?, request.client);
     // Subscribed before the list is read, so that no change falls between the two.
     if !fields.is_subscribe {
         client.unsubscribe(request.about, &id);
-    } else if !client.subscribe(request.about, &id, &fields.clusters) {
+    } else if client.subscribe(request.about, &id, &fields.clusters) {
+        client.follow(&id, Some(push_soon(client, &id)));
+    } else {
         return Err(Refusal::thrown(SERVER_ERROR, "this node has too many subscribers"));
     }
     let mut json = success();
@@ -135,8 +139,8 @@ pub(super) async fn subscribe(request: Request<'_>) -> Answer {
 /// `ServiceQueryRequest`.
 pub(super) async fn query(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&fields.resource(), Action::Read).await?;
-    Ok(with_list(success(), request.client, &fields.id()?, &fields.cluster, fields.is_healthy_only))
+    let id = fields.service(&request, Action::Read).await?;
+    Ok(with_list(success(), request.client, &id, &fields.cluster, fields.is_healthy_only))
 }
 
 fn with_list(mut json: JsonBuffer, client: &Client, id: &ServiceId, clusters: &str, healthy_only: bool) -> JsonBuffer {
@@ -151,21 +155,35 @@ fn write_list(json: &mut JsonBuffer, client: &Client, id: &ServiceId, clusters: 
     service_info::write(json, &client.node.registry, id, &query);
 }
 
-/// Sends the present list of a service to a client that did not acknowledge an earlier one.
-pub(super) fn tell_again(client: &Arc<Client>, id: &ServiceId) {
+fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
+    let (client, id) = (Arc::downgrade(client), id.clone());
+    AbortOnDropHandle::new(tasks::spawn(async move {
+        tokio::time::sleep(FOLLOWING_PUSH).await;
+        if let Some(client) = client.upgrade() {
+            tell(&client, &id, false);
+            client.follow(&id, None);
+        }
+    }))
+}
+
+/// Sends the present list of a service to a subscriber. `is_repeated` means that it did not acknowledge an earlier one.
+pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
     let Some(clusters) = client.subscription(id) else { return };
     let mut list = JsonBuffer::new();
     write_list(&mut list, client, id, &clusters, false);
-    client.outbox.repeat_list(id, &list.into_bytes());
+    if !is_repeated {
+        client.node.pushes.sent();
+    }
+    client.outbox.list(id, &list.into_bytes(), is_repeated);
 }
 
 /// `ServiceListRequest`.
 pub(super) async fn list(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&resource::of_service(fields.namespace(), "", ""), Action::Read).await?;
+    request.permit(&resource::of_service(rules::namespace(&fields.namespace), "", ""), Action::Read).await?;
     let query = Query {
-        namespace: fields.namespace(),
-        group: fields.group(),
+        namespace: rules::namespace(&fields.namespace),
+        group: rules::group(&fields.group_name),
         selector: java::trim(&fields.selector),
         page: fields.page,
         size: fields.page_size,

@@ -42,9 +42,23 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// The origin of a change.
-pub(super) fn source(request: &Request) -> Source {
+pub(in crate::http) fn source(request: &Request) -> Source {
     let user = request.user.as_ref().map(|user| user.name.clone());
     Source { address: request.client_address(), user, now_ms: now_ms() }
+}
+
+/// The MD5 that the present content must have, which Nacos 2.x has added as a header.
+pub(in crate::http) fn present_md5(request: &Request) -> Option<String> {
+    let given = [request.header("casmd5"), request.params.get("casMd5").unwrap_or_default()];
+    given.into_iter().map(java::trim).find(|md5| !md5.is_empty()).map(str::to_owned)
+}
+
+/// Rejects the general gray releases of Nacos 2.5. Without their rule, all clients would get the content.
+pub(in crate::http) fn refuse_gray_rule(params: &Params) -> Result<(), ApiError> {
+    match ["grayName", "grayRuleExp"].into_iter().find(|name| params.get(name).is_some_and(|it| !java::is_blank(it))) {
+        Some(name) => Err(ApiError::illegal(format!("{name} is not supported: use the header betaIps, or tag"))),
+        None => Ok(()),
+    }
 }
 
 /// Data id, group and namespace, checked. A missing namespace is the default one.
@@ -70,6 +84,7 @@ fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         return config_transfer::clone(node, request);
     }
     Box::pin(async move {
+        refuse_gray_rule(params)?;
         let given = |name| params.get_joined(name).map(str::to_owned);
         let required = |name| params.spring_required(name).map(str::to_owned);
         let publication = Publication {
@@ -78,7 +93,7 @@ fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             tenant: given("tenant").unwrap_or_default(),
             tag: given("tag").unwrap_or_default(),
             beta_ips: request.header("betaips").to_owned(),
-            replaces: None,
+            replaces: present_md5(request),
             formal: Formal {
                 content: params.spring_required("content")?.into(),
                 app_name: given("appName"),

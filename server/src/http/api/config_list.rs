@@ -16,7 +16,11 @@ use crate::node::Node;
 
 /// The endpoints. Further ones share the path of single configurations.
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::local("GET", "/v1/cs/configs/catalog", catalog).reads(Resource::Config)]
+    vec![
+        Route::local("GET", "/v1/cs/configs/catalog", catalog).reads(Resource::Config),
+        // It has the parameters and the response of v1.
+        Route::local("GET", "/v2/cs/config/searchDetail", search).reads(Resource::Config),
+    ]
 }
 
 /// An object, or nothing at all where there is none.
@@ -63,6 +67,8 @@ pub(super) fn search<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
             app_name: params.spring_optional("appName", ""),
             config_tags: params.spring_optional("config_tags", ""),
             is_blur: params.get("search") == Some("blur"),
+            content: params.spring_optional("config_detail", ""),
+            types: params.spring_optional("types", ""),
         };
         let (page, size) = (params.spring_required_int("pageNo")?, params.spring_required_int("pageSize")?);
         if page <= 0 || size <= 0 {

@@ -12,11 +12,12 @@ use tandem_auth::resource::Action;
 use tandem_common::budget::Asker;
 use tandem_common::java;
 use tandem_common::peers::client::encode;
+use tandem_config::Configs;
 use tandem_config::key::ConfigKey;
 use tandem_config::poll_time::{self, Hold};
 use tandem_config::probe::{self, Probe};
 
-use super::config::NOT_CACHED;
+use super::config::{NOT_CACHED, plain_tenant};
 use crate::http::guard::Resource;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, JSON, Response};
@@ -31,7 +32,7 @@ const SAMPLE_PERIOD: Duration = Duration::from_millis(100);
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Client or configuration, with the MD5 that the client has.
-type Listeners = HashMap<String, String>;
+pub(in crate::http) type Listeners = HashMap<String, String>;
 
 /// The endpoints. Members ask each other for their own listeners.
 pub(super) fn routes() -> Vec<Route> {
@@ -50,13 +51,17 @@ const WATCHER_CONFIGS: &str = "/v1/cs/communication/watcherConfigs";
 fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let configs = node.configs()?;
-        let probe = probe::read(request.params.get("Listening-Configs").unwrap_or_default())?;
+        let sent = probe::read(request.params.get("Listening-Configs").unwrap_or_default())?;
+        let (probe, spellings) = Spellings::take(configs, sent);
         for key in probe.keys() {
             request.check(key, Action::Read)?;
         }
         let (address, tag) = (request.client_address(), request.header("vipserver-tag").to_owned());
         if request.headers.get("long-pulling-timeout").is_none() {
-            return Ok(at_once(configs.outdated(&probe, &address, &tag), request.header("client-version")));
+            return Ok(at_once(
+                spellings.of(configs.outdated(&probe, &address, &tag)),
+                request.header("client-version"),
+            ));
         }
         let client_ms = java::parse_long(request.header("long-pulling-timeout")).map_err(ApiError::illegal)?;
         let asker = Asker { address: request.peer.ip(), is_member: false };
@@ -70,7 +75,7 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
                 Ok(Response::later(async move {
                     tokio::time::sleep(time).await;
                     drop(waiting);
-                    changed(configs.outdated(&probe, &address, &tag))
+                    changed(spellings.of(configs.outdated(&probe, &address, &tag)))
                 }))
             }
             Hold::UntilChange(time) => {
@@ -78,15 +83,37 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
                 let outdated = configs.outdated(&probe, &address, &tag);
                 let is_urgent = request.header("long-pulling-timeout-no-hangup").eq_ignore_ascii_case("true");
                 if !outdated.is_empty() || is_urgent {
-                    return Ok(changed(outdated));
+                    return Ok(changed(spellings.of(outdated)));
                 }
                 Ok(Response::later(async move {
                     let key = tokio::time::timeout(time, waiting.changed()).await;
-                    changed(key.into_iter().collect())
+                    changed(spellings.of(key.into_iter().collect()))
                 }))
             }
         }
     })
+}
+
+/// The names of a poll that call the default namespace `public`. The client must be told the same names.
+struct Spellings(HashMap<ConfigKey, Vec<ConfigKey>>);
+
+impl Spellings {
+    fn take(configs: &Configs, sent: Probe) -> (Probe, Self) {
+        let (mut probe, mut spellings) = (Probe::new(), HashMap::<_, Vec<_>>::new());
+        if !sent.keys().any(|key| key.as_str().ends_with("+public")) {
+            return (sent, Spellings(spellings));
+        }
+        for (key, md5) in sent {
+            let normal = configs.store.normal(&key);
+            spellings.entry(normal.clone()).or_default().push(key);
+            probe.insert(normal, md5);
+        }
+        (probe, Spellings(spellings))
+    }
+
+    fn of(&self, keys: Vec<ConfigKey>) -> Vec<ConfigKey> {
+        keys.into_iter().flat_map(|key| self.0.get(&key).cloned().unwrap_or_else(|| vec![key])).collect()
+    }
 }
 
 fn nothing() -> Response {
@@ -161,47 +188,53 @@ async fn everywhere(node: &Node, path: &str, own: impl Future<Output = Listeners
 }
 
 /// The configuration that is asked about.
-fn key(request: &Request) -> Result<(ConfigKey, String), ApiError> {
+fn key(request: &Request) -> Result<ConfigKey, ApiError> {
     let params = &request.params;
     let (data_id, group) = (params.spring_required("dataId")?, params.spring_required("group")?);
     let group = if java::is_blank(group) { "DEFAULT_GROUP" } else { group };
-    let tenant = params.spring_optional("tenant", "");
-    let mut query = format!("dataId={}&group={}", encode(data_id), encode(group));
-    if !java::is_blank(tenant) {
-        query += &format!("&tenant={}", encode(tenant));
+    Ok(ConfigKey::new(data_id, group, plain_tenant(params.spring_optional("tenant", ""))))
+}
+
+/// The clients that listen to a configuration at any member.
+pub(in crate::http) async fn listeners_of(node: &Node, key: &ConfigKey) -> Result<Listeners, ApiError> {
+    let ([data_id, group, tenant], configs) = (key.parts(), node.configs()?);
+    let mut query = format!("dataId={}&group={}", encode(&data_id), encode(&group));
+    if !java::is_blank(&tenant) {
+        query += &format!("&tenant={}", encode(&tenant));
     }
-    Ok((ConfigKey::new(data_id, group, tenant), query))
+    Ok(everywhere(node, &format!("{CONFIG_WATCHERS}?{query}"), sampled(|| configs.polls.of_config(key))).await)
 }
 
 fn of_config<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let ((key, query), configs) = (key(request)?, node.configs()?);
-        let own = sampled(|| configs.polls.of_config(&key));
-        told(Some(200), everywhere(node, &format!("{CONFIG_WATCHERS}?{query}"), own).await, 16)
-    })
+    Box::pin(async { told(Some(200), listeners_of(node, &key(request)?).await?, 16) })
 }
 
 fn own_of_config<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let ((key, _), configs) = (key(request)?, node.configs()?);
+        let (key, configs) = (key(request)?, node.configs()?);
         told(None, sampled(|| configs.polls.of_config(&key)).await, 64)
     })
 }
 
 fn of_client<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let params = &request.params;
-        let (address, all) = (params.spring_required("ip")?, params.spring_bool("all")?);
-        let (tenant, configs) = (params.spring_optional("tenant", ""), node.configs()?);
-        let own = sampled(|| configs.polls.of_client(address));
-        let mut listeners = everywhere(node, &format!("{WATCHER_CONFIGS}?ip={}", encode(address)), own).await;
-        listeners.retain(|key, _| match java::is_blank(tenant) {
-            true => all || key.matches('+').count() < 2,
-            false => key.contains(tenant),
-        });
-        listeners.retain(|key, _| request.check(&ConfigKey::of_text(key), Action::Read).is_ok());
-        told(Some(200), listeners, 128)
+        let tenant = request.params.spring_optional("tenant", "");
+        told(Some(200), listened_by(node, request, tenant).await?, 128)
     })
+}
+
+/// The configurations of a namespace that the client in the parameter `ip` listens to at any member.
+pub(in crate::http) async fn listened_by(node: &Node, request: &Request, tenant: &str) -> Result<Listeners, ApiError> {
+    let (address, all) = (request.params.spring_required("ip")?, request.params.spring_bool("all")?);
+    let (tenant, configs) = (plain_tenant(tenant), node.configs()?);
+    let own = sampled(|| configs.polls.of_client(address));
+    let mut listeners = everywhere(node, &format!("{WATCHER_CONFIGS}?ip={}", encode(address)), own).await;
+    listeners.retain(|key, _| match java::is_blank(tenant) {
+        true => all || key.matches('+').count() < 2,
+        false => key.contains(tenant),
+    });
+    listeners.retain(|key, _| request.check(&ConfigKey::of_text(key), Action::Read).is_ok());
+    Ok(listeners)
 }
 
 fn own_of_client<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

@@ -5,7 +5,7 @@ use std::io::{self, BufReader, Cursor, Read, Seek};
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use tandem_auth::resource::Action;
 use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
@@ -26,7 +26,7 @@ use crate::console::namespaces;
 use crate::http::form;
 use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
-use crate::http::rest_result::{self, with_status};
+use crate::http::rest_result;
 use crate::http::routes::Answer;
 use crate::http::streams::Download;
 use crate::node::Node;
@@ -45,8 +45,22 @@ const CLONE: &str = "public com.alibaba.nacos.common.model.RestResult<java.util.
     SameNamespaceCloneConfigBean>,com.alibaba.nacos.config.server.model.SameConfigPolicy) \
     throws com.alibaba.nacos.api.exception.NacosException";
 
-fn refused((code, message): (u32, &str)) -> Result<Response, ApiError> {
-    with_status(200, code, message, Some(json!({"succCount": 0})))
+/// The result of an import or a clone. Its status is always 200.
+#[derive(Debug, Serialize)]
+pub(in crate::http) struct Transferred {
+    /// 200, or why nothing was done.
+    pub code: u32,
+    pub message: String,
+    pub data: Value,
+}
+
+fn transferred(code: u32, message: &str, data: impl Serialize) -> Result<Transferred, ApiError> {
+    let data = serde_json::to_value(data).map_err(|error| ApiError::internal(error.to_string()))?;
+    Ok(Transferred { code, message: message.to_owned(), data })
+}
+
+fn refused((code, message): (u32, &str)) -> Result<Transferred, ApiError> {
+    transferred(code, message, json!({"succCount": 0}))
 }
 
 /// How to treat configurations that already exist.
@@ -82,40 +96,51 @@ pub(super) fn export<'a>(node: &'a Arc<Node>, request: &'a Request, layout: Layo
             app_name: params.spring_optional("appName", ""),
             ..Search::default()
         };
-        let configs = node.configs()?;
-        let _turn = configs.lists.acquire().await;
-        let in_memory = node.settings.limits.client_body_bytes;
-        let mut packer =
-            Packer::in_layout(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
-        for ids in configs.store.export_parts(&ids, search).await? {
-            let found = configs.store.export(&ids, search).await?;
-            found.iter().try_for_each(|config| request.check(&config.key, Action::Read))?;
-            tasks::wait(|| packer.add(&found)).map_err(unwritable)?;
+        archive(node, request, &ids, search, layout).await
+    })
+}
+
+/// The archive of the configurations with these ids, or without ids of all that a search finds.
+pub(in crate::http) async fn archive(
+    node: &Node,
+    request: &Request,
+    ids: &[i64],
+    search: Search<'_>,
+    layout: Layout,
+) -> Result<Response, ApiError> {
+    let configs = node.configs()?;
+    let _turn = configs.lists.acquire().await;
+    let in_memory = node.settings.limits.client_body_bytes;
+    let mut packer =
+        Packer::in_layout(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
+    for ids in configs.store.export_parts(ids, search).await? {
+        let found = configs.store.export(&ids, search).await?;
+        found.iter().try_for_each(|config| request.check(&config.key, Action::Read))?;
+        tasks::wait(|| packer.add(&found)).map_err(unwritable)?;
+    }
+    let (body, download) = match packer.finish().map_err(unwritable)?.into_inner() {
+        SpooledData::InMemory(archive) => (archive.into_inner(), None),
+        SpooledData::OnDisk(mut file) => {
+            let (turn, length) = (node.large_transfer()?, file.metadata().map_err(unwritable)?.len());
+            let download = Download::of(Some(length), move |out| {
+                let _turn = turn;
+                file.rewind()?;
+                Ok(io::copy(&mut file, out).map(drop)?)
+            });
+            (Vec::new(), Some(Box::new(download)))
         }
-        let (body, download) = match packer.finish().map_err(unwritable)?.into_inner() {
-            SpooledData::InMemory(archive) => (archive.into_inner(), None),
-            SpooledData::OnDisk(mut file) => {
-                let (turn, length) = (node.large_transfer()?, file.metadata().map_err(unwritable)?.len());
-                let download = Download::of(Some(length), move |out| {
-                    let _turn = turn;
-                    file.rewind()?;
-                    Ok(io::copy(&mut file, out).map(drop)?)
-                });
-                (Vec::new(), Some(Box::new(download)))
-            }
-        };
-        let format = format_description!("[year][month][day][hour][minute][second]");
-        let time = OffsetDateTime::now_utc().format(format).unwrap_or_default();
-        let name = format!("attachment;filename=nacos_config_export_{time}.zip");
-        Ok(Response {
-            status: 200,
-            content_type: Some("application/octet-stream;charset=UTF-8".into()),
-            headers: vec![("Content-Disposition", name)],
-            body: body.into(),
-            download,
-            is_fixed: true,
-            ..Response::default()
-        })
+    };
+    let format = format_description!("[year][month][day][hour][minute][second]");
+    let time = OffsetDateTime::now_utc().format(format).unwrap_or_default();
+    let name = format!("attachment;filename=nacos_config_export_{time}.zip");
+    Ok(Response {
+        status: 200,
+        content_type: Some("application/octet-stream;charset=UTF-8".into()),
+        headers: vec![("Content-Disposition", name)],
+        body: body.into(),
+        download,
+        is_fixed: true,
+        ..Response::default()
     })
 }
 
@@ -125,31 +150,38 @@ fn unwritable(error: impl std::fmt::Display) -> ApiError {
 
 /// `import=true`
 pub(super) fn import<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let mut params = request.params.clone();
-        match request.upload.as_ref().and_then(|upload| upload.take()) {
-            Some(pieces) => {
-                let _turn = node.large_transfer()?;
-                let file = config_upload::receive(node, request, pieces, &mut params).await?;
-                import_file(node, request, &params, file.map(BufReader::new)).await
-            }
-            None => {
-                let file = form::file(request.header("content-type"), &request.body, "file");
-                import_file(node, request, &params, file.map(Cursor::new)).await
-            }
+    Box::pin(async { Response::json(&import_into(node, request, "namespace").await?) })
+}
+
+/// Imports the archive of a request into the namespace that this parameter names.
+pub(in crate::http) async fn import_into(
+    node: &Node,
+    request: &Request,
+    namespace: &str,
+) -> Result<Transferred, ApiError> {
+    let mut params = request.params.clone();
+    match request.upload.as_ref().and_then(|upload| upload.take()) {
+        Some(pieces) => {
+            let _turn = node.large_transfer()?;
+            let file = config_upload::receive(node, request, pieces, (&mut params, namespace)).await?;
+            import_file(node, request, (&params, namespace), file.map(BufReader::new)).await
         }
-    })
+        None => {
+            let file = form::file(request.header("content-type"), &request.body, "file");
+            import_file(node, request, (&params, namespace), file.map(Cursor::new)).await
+        }
+    }
 }
 
 async fn import_file(
     node: &Node,
     request: &Request,
-    params: &Params,
+    (params, namespace): (&Params, &str),
     file: Option<impl Read + Seek + Send>,
-) -> Result<Response, ApiError> {
+) -> Result<Transferred, ApiError> {
     let policy = policy(params.spring_optional("policy", ""))?;
-    let Some(file) = file else { return with_status(200, NO_DATA.0, NO_DATA.1, Some(json!({}))) };
-    let (configs, tenant) = (node.configs()?, plain_tenant(params.spring_optional("namespace", "")));
+    let Some(file) = file else { return transferred(NO_DATA.0, NO_DATA.1, json!({})) };
+    let (configs, tenant) = (node.configs()?, plain_tenant(params.spring_optional(namespace, "")));
     request.check(&ConfigKey::new("", "", tenant), Action::Write)?;
     if !namespaces::exists(node.database()?, tenant).await? {
         return refused(NO_NAMESPACE);
@@ -168,7 +200,7 @@ async fn import_file(
     let unreadable = |_| ConfigError::Refused("the archive cannot be read any more".to_owned());
     let mut imported = unpacker.map(|config| config.map(stored).map_err(unreadable));
     let outcome = configs.transfer_each(&mut imported, policy, &source(request)).await?;
-    with_status(200, 200, "导入成功", Some(Naming::these(outcome, &skipped)))
+    transferred(200, "导入成功", Naming::these(outcome, &skipped))
 }
 
 /// The data of a response, with the entries that were not imported if there are any.
@@ -186,7 +218,7 @@ impl<'a, T> Naming<'a, T> {
     }
 }
 
-fn refused_archive(refusal: &Refusal) -> Result<Response, ApiError> {
+fn refused_archive(refusal: &Refusal) -> Result<Transferred, ApiError> {
     let (large_content, large) = (validate::too_large(), archive::too_large());
     let (code, message) = match refusal.why {
         Unusable::Meta => BAD_META,
@@ -195,7 +227,7 @@ fn refused_archive(refusal: &Refusal) -> Result<Response, ApiError> {
         Unusable::LargeContent => (BAD_NAME.0, &*large_content),
         Unusable::Large => (BAD_NAME.0, &*large),
     };
-    with_status(200, code, message, Some(Naming::these(json!({"succCount": 0}), &refusal.findings)))
+    transferred(code, message, Naming::these(json!({"succCount": 0}), &refusal.findings))
 }
 
 /// A configuration to clone, and its new name.
@@ -206,42 +238,51 @@ struct Chosen {
     group: String,
 }
 
-bean!(Chosen = Chosen::default(); "cfgId" => id, "dataId" => data_id, "group" => group);
+bean!(Chosen = Chosen::default();
+    "cfgId" => id, "dataId" => data_id, "group" => group,
+    "configId" => id, "targetDataId" => data_id, "targetGroupName" => group);
 
 /// `clone=true`
 pub(super) fn clone<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let tenant = plain_tenant(request.params.spring_required("tenant")?);
-        let chosen: Vec<Chosen> = rest_result::body(request, CLONE)?;
-        let policy = policy(request.params.spring_optional("policy", ""))?;
-        if chosen.is_empty() {
-            return refused(NOTHING_CHOSEN);
-        }
-        let configs = node.configs()?;
-        if !namespaces::exists(node.database()?, tenant).await? {
-            return refused(NO_NAMESPACE);
-        }
-        let ids: Vec<_> = chosen.iter().map(|chosen| chosen.id).collect();
-        let _turn = configs.transfers.acquire().await;
-        let found = configs.store.export(&ids, Search::default()).await?;
-        if found.is_empty() {
-            return refused(NO_DATA);
-        }
-        for config in &found {
-            request.check(&config.key, Action::Read)?;
-        }
-        let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
-        let clones = found.into_iter().map(|config| {
-            let Exported { id, key, content, app_name, file_type, data_key, .. } = config;
-            let [data_id, group, _] = key.parts();
-            let renamed = |name: fn(&Chosen) -> &String, old: String| {
-                chosen.get(&id).map(name).filter(|name| !java::is_blank(name)).cloned().unwrap_or(old)
-            };
-            let (data_id, group) = (renamed(|it| &it.data_id, data_id), renamed(|it| &it.group, group));
-            let formal = Formal { content, app_name: Some(app_name), file_type, data_key, ..Formal::default() };
-            (ConfigKey::new(&data_id, &group, tenant), formal)
-        });
-        let outcome = configs.transfer(clones.collect(), policy, &source(request)).await?;
-        with_status(200, 200, "Clone Completed Successfully", Some(outcome))
-    })
+    Box::pin(async { Response::json(&clone_into(node, request, request.params.spring_required("tenant")?).await?) })
+}
+
+/// Copies the configurations that the body of a request names into a namespace.
+pub(in crate::http) async fn clone_into(
+    node: &Node,
+    request: &Request,
+    namespace: &str,
+) -> Result<Transferred, ApiError> {
+    let tenant = plain_tenant(namespace);
+    let chosen: Vec<Chosen> = rest_result::body(request, CLONE)?;
+    let policy = policy(request.params.spring_optional("policy", ""))?;
+    if chosen.is_empty() {
+        return refused(NOTHING_CHOSEN);
+    }
+    let configs = node.configs()?;
+    if !namespaces::exists(node.database()?, tenant).await? {
+        return refused(NO_NAMESPACE);
+    }
+    let ids: Vec<_> = chosen.iter().map(|chosen| chosen.id).collect();
+    let _turn = configs.transfers.acquire().await;
+    let found = configs.store.export(&ids, Search::default()).await?;
+    if found.is_empty() {
+        return refused(NO_DATA);
+    }
+    for config in &found {
+        request.check(&config.key, Action::Read)?;
+    }
+    let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
+    let clones = found.into_iter().map(|config| {
+        let Exported { id, key, content, app_name, file_type, data_key, .. } = config;
+        let [data_id, group, _] = key.parts();
+        let renamed = |name: fn(&Chosen) -> &String, old: String| {
+            chosen.get(&id).map(name).filter(|name| !java::is_blank(name)).cloned().unwrap_or(old)
+        };
+        let (data_id, group) = (renamed(|it| &it.data_id, data_id), renamed(|it| &it.group, group));
+        let formal = Formal { content, app_name: Some(app_name), file_type, data_key, ..Formal::default() };
+        (ConfigKey::new(&data_id, &group, tenant), formal)
+    });
+    let outcome = configs.transfer(clones.collect(), policy, &source(request)).await?;
+    transferred(200, "Clone Completed Successfully", outcome)
 }

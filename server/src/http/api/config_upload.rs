@@ -24,14 +24,14 @@ const BETWEEN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Allowance for the form and the entry names, on top of an archive's contents.
 const ENVELOPE_BYTES: u64 = 1024 * 1024 * 1024;
 
-/// Returns the file of the form, and adds its fields `policy` and `namespace` to `params`.
+/// Returns the file of the form, and adds its fields for the policy and the namespace to `params`.
 pub(super) async fn receive(
     node: &Node,
     request: &Request,
     mut pieces: Pieces,
-    params: &mut Params,
+    (params, namespace): (&mut Params, &str),
 ) -> Result<Option<File>, ApiError> {
-    if let Some(namespace) = params.get("namespace") {
+    if let Some(namespace) = params.get(namespace) {
         request.check(&ConfigKey::new("", "", plain_tenant(namespace)), Action::Write)?;
     }
     let refused = |error| match error {
@@ -62,7 +62,7 @@ pub(super) async fn receive(
                     waiting.store(0, Ordering::Relaxed);
                 }
             }
-            name @ ("policy" | "namespace") if params.get(name).is_none() => {
+            name if ["policy", namespace].contains(&name) && params.get(name).is_none() => {
                 params.set(name, field.text().await.map_err(refused)?);
             }
             _ => {}

@@ -16,6 +16,7 @@ use tandem_naming::read::view::instances_in_order;
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
+use tandem_naming_service::overrides::Patch;
 use tandem_naming_service::v1::{BEAT, INSTANCE};
 
 use super::{instance_beat, instance_list, instance_metadata};
@@ -124,19 +125,28 @@ pub(in crate::http) async fn register_by(node: &Node, params: &Params) -> Result
     Ok(Response::text("ok"))
 }
 
-/// Java clients can only update an existing instance. For other clients this is a registration.
 fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let (id, instance) = parse(node, &request.params)?;
-        let agent = Agent::parse(&request.agent());
-        let strict = agent.client == ClientType::Java
-            && agent.version.ok_or_else(|| ApiError::internal(instance_list::NO_VERSION))? >= [1, 0, 0];
-        match strict {
-            true => node.naming.update_here(&id, instance).await?,
-            false => node.naming.register_here(&id, instance).await?,
-        }
-        Ok(Response::text("ok"))
-    })
+    Box::pin(async { update_by(node, &request.params, &request.agent()).await })
+}
+
+/// `PUT instance`. Java clients can only update an existing instance. For other clients this is a registration.
+pub(in crate::http) async fn update_by(node: &Node, params: &Params, agent: &str) -> Result<Response, ApiError> {
+    let (id, instance) = parse(node, params)?;
+    let (agent, key) = (Agent::parse(agent), instance.key());
+    let strict = agent.client == ClientType::Java
+        && agent.version.ok_or_else(|| ApiError::internal(instance_list::NO_VERSION))? >= [1, 0, 0];
+    match strict {
+        _ if node.naming.is_layered(&id, &key) => node.naming.patch(&id, &key, instance.into()).await?,
+        true => node.naming.update_here(&id, instance).await?,
+        false => node.naming.register_here(&id, instance).await?,
+    }
+    Ok(Response::text("ok"))
+}
+
+/// Whether changes to the instance that the parameters name are a layer over its registration.
+pub(in crate::http) fn is_layered(node: &Node, params: &Params) -> bool {
+    let named = service_id(params).ok().zip(address(node, params).ok());
+    named.is_some_and(|(id, instance)| node.naming.is_layered(&id, &instance.key()))
 }
 
 fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -146,11 +156,25 @@ fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let ip = params.required("ip")?.into();
         let port = int(&params.required("port")?)?;
         let key = InstanceKey { ip, port, cluster: cluster(params) };
+        let is_registered = || !node.naming.registered(&id, std::slice::from_ref(&key)).is_empty();
+        if node.naming.is_layered(&id, &key) && is_registered() {
+            node.naming.patch(&id, &key, layer_patch(params)?).await?;
+            return Ok(Response::text("ok"));
+        }
         let patch = |registry: &Registry, consistency: &Consistency| {
             instances::patch(registry, consistency, &id, &key, |instance| apply_patch(params, instance))
         };
         node.consistency.write(&node.registry, &id, Subject::Instances, patch).await?;
         Ok(Response::text("ok"))
+    })
+}
+
+fn layer_patch(params: &Params) -> Result<Patch, NamingError> {
+    let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
+    Ok(Patch {
+        weight: given("weight").map(|text| double(&text)).transpose()?,
+        enabled: given("enabled").map(|text| java::lang_bool(&text)),
+        metadata: given("metadata").map(|text| metadata::parse(&text)).transpose()?.flatten(),
     })
 }
 
@@ -205,7 +229,7 @@ fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             return Err(NamingError::not_found(message).into());
         }
         let key = InstanceKey { ip: ip.into(), port, cluster: cluster.into() };
-        let known = state.persistent.get(&key).or_else(|| state.ephemeral.get(&key));
+        let known = state.record(&key).and_then(|record| state.shown(record).next());
         let instance = known.ok_or_else(|| NamingError::not_found("no matched ip found!"))?;
         let mut json = JsonBuffer::new();
         json.raw("{\"service\":").string(&id.name).raw(",\"ip\":").string(&instance.ip);

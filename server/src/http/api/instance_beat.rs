@@ -157,6 +157,14 @@ pub(in crate::http) fn written(node: &Node, known: Option<BeatAnswer>) -> Respon
     Response::json_text(json.into_bytes())
 }
 
+/// The instance that the parameter `beat` describes, if there is one.
+pub(in crate::http) fn described(params: &Params) -> Result<Option<Instance>, ApiError> {
+    Ok(full_beat(params)?.map(|RsInfo { ip, port, cluster, weight, ephemeral, metadata, .. }| {
+        let (ip, cluster_name) = (ip.unwrap_or_default(), cluster.unwrap_or_default());
+        Instance { ip, port, cluster_name, weight, ephemeral, metadata, ..Instance::default() }
+    }))
+}
+
 /// Registers an unknown instance by its full beat. Only the names are checked.
 async fn register(node: &Node, id: &ServiceId, full: RsInfo, key: InstanceKey) -> Result<BeatAnswer, ApiError> {
     let instance = Instance {

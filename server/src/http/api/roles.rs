@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use tandem_auth::manage::Filter;
 use tandem_common::java;
 
+use super::users;
 use crate::http::guard::Resource;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
@@ -33,7 +35,8 @@ fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (page, size) = request.params.spring_page()?;
         let user = request.params.spring_optional("username", "");
-        Response::json(&node.auth()?.roles(user, page, size).await?)
+        let filter = users::filter(&request.params).unwrap_or(Filter { user, ..Filter::default() });
+        Response::json(&node.auth()?.roles_by(filter, page, size).await?)
     })
 }
 
@@ -62,7 +65,8 @@ fn permissions<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (page, size) = request.params.spring_page()?;
         let role = request.params.spring_optional("role", "");
-        Response::json(&node.auth()?.permissions(role, page, size).await?)
+        let filter = users::filter(&request.params).unwrap_or(Filter { role, ..Filter::default() });
+        Response::json(&node.auth()?.permissions_by(filter, page, size).await?)
     })
 }
 

@@ -42,7 +42,7 @@ fn spring_id(request: &Request) -> Result<ServiceId, ApiError> {
 }
 
 /// Parses a selector, which is URL-decoded once more than other parameters.
-fn parse_selector(text: &str) -> Result<Selector, NamingError> {
+pub(in crate::http) fn parse_selector(text: &str) -> Result<Selector, NamingError> {
     if java::is_blank(text) {
         return Ok(Selector::None);
     }
@@ -61,8 +61,12 @@ fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let metadata = metadata::parse(params.spring_optional("metadata", ""))?.unwrap_or_default();
         let selector = parse_selector(params.spring_optional("selector", ""))?;
         let settings = services::Settings { protect_threshold, metadata, selector };
+        // Nacos 2.x has added this parameter.
+        let kind =
+            params.get("ephemeral").filter(|it| !it.is_empty()).map(|_| params.spring_bool("ephemeral")).transpose()?;
         let create = |registry: &Registry, consistency: &Consistency| {
-            services::create(registry, consistency, &id, settings.clone())
+            services::create(registry, consistency, &id, settings.clone())?;
+            kind.map_or(Ok(()), |kind| services::declare(registry, consistency, &id, settings.clone(), kind))
         };
         node.consistency.write_persistent(&node.registry, &id, Subject::Service, create).await?;
         Ok(Response::text("ok"))

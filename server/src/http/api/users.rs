@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
-use tandem_auth::{Denied, resource};
+use rand::distr::{Alphanumeric, SampleString as _};
+use serde_json::{Value, json};
+use tandem_auth::manage::Filter;
+use tandem_auth::{DEFAULT_USER, Denied, resource};
 use tandem_common::budget::Asker;
+use tandem_common::java;
 
 use crate::http::guard::{self, Resource};
-use crate::http::request::Request;
+use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::rest_result;
 use crate::http::routes::{Answer, Caller, Route};
@@ -26,7 +29,7 @@ pub fn routes() -> Vec<Route> {
         };
     }
     [
-        both!["POST" "/login" login].to_vec(),
+        both!["POST" "/login" login, "POST" "/admin" admin].to_vec(),
         both!["POST" "" create, "DELETE" "" remove, "GET" "/search" search]
             .map(|route| route.meant_for(Caller::Operator).writes(USERS))
             .to_vec(),
@@ -40,7 +43,12 @@ pub fn routes() -> Vec<Route> {
 
 /// Logins are answered without authentication as well, because some clients do not start when a login fails.
 fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
+    log_in(node, request, false)
+}
+
+/// A login. Later versions also tell the name of the user.
+pub(in crate::http) fn log_in<'a>(node: &'a Arc<Node>, request: &'a Request, is_name_told: bool) -> Answer<'a> {
+    Box::pin(async move {
         request.params.spring_required("username")?;
         request.params.spring_required("password")?;
         // The console of 1.4 sends the name twice (alibaba/nacos#7750); the first one counts.
@@ -51,12 +59,41 @@ fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         };
         let (token, valid_seconds) = node.auth()?.token(&user);
         let bearer = format!("Bearer {token}");
-        let answer = json!({"accessToken": token, "tokenTtl": valid_seconds, "globalAdmin": user.is_admin()});
+        let mut answer = json!({"accessToken": token, "tokenTtl": valid_seconds, "globalAdmin": user.is_admin()});
+        if is_name_told {
+            answer["username"] = user.name.into();
+        }
         Ok(Response { headers: vec![("authorization", bearer)], ..Response::json(&answer)? })
     })
 }
 
-fn asker(request: &Request) -> Asker {
+/// Sets up the administrator with the password of a request, or with a random one. Returns name and password, or `None` if
+/// that was done before.
+pub(in crate::http) async fn set_up_admin(node: &Node, request: &Request) -> Result<Option<Value>, ApiError> {
+    let password = match request.params.get("password").filter(|password| !java::is_blank(password)) {
+        Some(password) => password.to_owned(),
+        None => Alphanumeric.sample_string(&mut rand::rng(), 20),
+    };
+    let is_first = node.auth()?.set_up_admin(&password, asker(request), guard::speaks_as_member(node, request)).await?;
+    Ok(is_first.then(|| json!({"username": DEFAULT_USER, "password": password})))
+}
+
+fn admin<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async {
+        match set_up_admin(node, request).await? {
+            Some(admin) => Response::json(&admin),
+            None => rest_result::failed(409, "have admin user cannot use it"),
+        }
+    })
+}
+
+/// The filter of a list. It counts only beside `search`, because the console of 1.4 adds its user's name to every request.
+pub(super) fn filter(params: &Params) -> Option<Filter<'_>> {
+    let [user, role] = ["username", "role"].map(|name| params.get(name).unwrap_or_default());
+    params.get("search").map(|search| Filter { user, role, is_blur: search == "blur" })
+}
+
+pub(in crate::http) fn asker(request: &Request) -> Asker {
     Asker { address: request.peer.ip(), is_member: false }
 }
 
@@ -75,24 +112,28 @@ fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Users change their own password, administrators any. Official nodes answer 403 to others, and change it all the
-/// same.
 fn change_password<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let name = request.params.spring_once("username")?;
-        let password = request.params.spring_required("newPassword")?;
-        if request.user.as_ref().is_some_and(|user| !user.is_admin() && user.name != name) {
-            return Err(Denied::NotAllowed.into());
-        }
-        node.auth()?.change_password(name, password, asker(request)).await?;
+        replace_password(node, request).await?;
         rest_result::said("update user ok!")
     })
+}
+
+/// Users change their own password, administrators any. Official nodes answer 403 to others, and change it all the
+/// same.
+pub(in crate::http) async fn replace_password(node: &Node, request: &Request) -> Result<(), ApiError> {
+    let name = request.params.spring_once("username")?;
+    let password = request.params.spring_required("newPassword")?;
+    if request.user.as_ref().is_some_and(|user| !user.is_admin() && user.name != name) {
+        return Err(Denied::NotAllowed.into());
+    }
+    Ok(node.auth()?.change_password(name, password, asker(request)).await?)
 }
 
 fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (page, size) = request.params.spring_page()?;
-        Response::json(&node.auth()?.users(page, size).await?)
+        Response::json(&node.auth()?.users_by(filter(&request.params).unwrap_or_default(), page, size).await?)
     })
 }
 

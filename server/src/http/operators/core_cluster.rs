@@ -97,23 +97,21 @@ fn server_leave<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Commands for the consensus group. A standalone node makes snapshots, and otherwise answers as if it had no group.
 fn raft_ops<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let commands: IndexMap<String, String> = body(request, SIGNATURES.raft_ops)?;
-        let text = |key| commands.get(key).map_or("null", String::as_str);
-        let is_ours = commands.get("groupId").is_none_or(|group| group == GROUP);
-        let is_possible = !node.settings.standalone || text("command") == "doSnapshot";
-        if let Some(raft) = node.persistent.get().filter(|_| is_ours && is_possible) {
-            return match raft.maintain(text("command"), text("value")).await {
-                Ok(()) => done(),
-                Err(why) => failed(500, why),
-            };
-        }
-        match commands.contains_key("groupId") {
-            true => failed(500, format!("not this raft group : {}", text("groupId"))),
-            false => failed(500, format!("Not support command : {}", text("command"))),
-        }
+    Box::pin(async { maintain(node, request).await?.map_or_else(|why| failed(500, why), |()| done()) })
+}
+
+/// Runs the command for the consensus group in the body of a request. A standalone node makes snapshots, and otherwise
+/// answers as if it had no group.
+pub(in crate::http) async fn maintain(node: &Node, request: &Request) -> Result<Result<(), String>, ApiError> {
+    let commands: IndexMap<String, String> = body(request, SIGNATURES.raft_ops)?;
+    let text = |key| commands.get(key).map_or("null", String::as_str);
+    let is_ours = commands.get("groupId").is_none_or(|group| group == GROUP);
+    let is_possible = !node.settings.standalone || text("command") == "doSnapshot";
+    Ok(match node.persistent.get().filter(|_| is_ours && is_possible) {
+        Some(raft) => raft.maintain(text("command"), text("value")).await.map_err(|why| why.to_string()),
+        None if commands.contains_key("groupId") => Err(format!("not this raft group : {}", text("groupId"))),
+        None => Err(format!("Not support command : {}", text("command"))),
     })
 }
 

@@ -45,27 +45,32 @@ fn switches<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     Box::pin(async { Response::json(&*node.switches.get()) })
 }
 
-/// With `debug` the change concerns this node only. Otherwise it concerns all members and must be committed by the
-/// consensus group.
 fn set_switch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
         let debug = params.spring_bool("debug")?;
-        let entry = params.spring_required("entry")?;
-        let value = params.spring_required("value")?;
-        let mut changed = (*node.switches.get()).clone();
-        switch_entries::apply(&mut changed, entry, value)?;
-        if debug {
-            node.switches.change_here(|switches| switch_entries::apply(switches, entry, value))?;
-        } else {
-            node.consistency.switch(entry, value).await?;
-        }
+        change_switch(node, params.spring_required("entry")?, params.spring_required("value")?, debug).await?;
         Ok(Response::text("ok"))
     })
 }
 
-fn metrics<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
+/// With `debug` the change concerns this node only. Otherwise it concerns all members and must be committed by the
+/// consensus group.
+pub(in crate::http) async fn change_switch(node: &Node, entry: &str, value: &str, debug: bool) -> Result<(), ApiError> {
+    let mut changed = (*node.switches.get()).clone();
+    switch_entries::apply(&mut changed, entry, value)?;
+    match debug {
+        true => Ok(node.switches.change_here(|switches| switch_entries::apply(switches, entry, value))?),
+        false => Ok(node.consistency.switch(entry, value).await?),
+    }
+}
+
+fn metrics<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
+        // Nacos 2.x has added this parameter. The counts of clients are in `/v2`.
+        if request.params.get("onlyStatus").is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+            return Response::json(&serde_json::json!({"status": node.status.current().as_str()}));
+        }
         // The numbers of all services and instances, and of those that this node owns.
         let (mut services, mut instances, mut own_services, mut own_instances) = (0, 0, 0, 0);
         for service in node.registry.services() {

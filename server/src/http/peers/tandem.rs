@@ -7,7 +7,7 @@ use serde::Serialize;
 use tandem_common::peers::client::{BEATS, CHANGES, DIGEST, WRITES};
 use tandem_common::peers::read_json;
 use tandem_common::telemetry::metrics;
-use tandem_distro::forward_writes::{Answered, Kind, Write};
+use tandem_distro::forward_writes::{Action, Answered, Kind, Typed, Write};
 use tandem_distro::receive::Sender;
 use tandem_naming_service::v1;
 
@@ -82,6 +82,9 @@ fn beats<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 
 /// Applies one write of a batch. The response is the one that the write would get alone.
 async fn one_write(node: &Node, peer: SocketAddr, write: Write) -> Response {
+    if let Some(typed) = write.typed {
+        return typed_write(node, *typed);
+    }
     let stopwatch = metrics::Stopwatch::start();
     let (params, accept): (Params, _) = (write.params.into_iter().collect(), Accept(&write.accept));
     let (method, path) = v1::endpoint(write.kind);
@@ -90,12 +93,30 @@ async fn one_write(node: &Node, peer: SocketAddr, write: Write) -> Response {
     } else {
         let applied = match write.kind {
             Kind::Beat => instance_beat::beat_by(node, &params).await,
-            // A forwarded update has the agent of a member, for which it is a registration.
-            Kind::Register | Kind::Update => instance::register_by(node, &params).await,
+            Kind::Register => instance::register_by(node, &params).await,
+            // A forwarded update has the agent of a member.
+            Kind::Update => Box::pin(instance::update_by(node, &params, "")).await,
             Kind::Deregister => instance::deregister_by(node, &params).await,
         };
         applied.map_or_else(|error| error_page::of_error(&error, accept), |it| pipeline::negotiate(it, accept))
     };
+    metrics::request(method, path, answer.status, stopwatch);
+    answer
+}
+
+/// Applies a write by the rules of Nacos 2.x. A failure has its cause as its body.
+fn typed_write(node: &Node, typed: Typed) -> Response {
+    let failed = |status, cause: String| Response { status, ..Response::text(cause) };
+    if !node.naming.owns(&typed.name) {
+        return failed(503, format!("the members disagree about the owner of {}", typed.name));
+    }
+    let stopwatch = metrics::Stopwatch::start();
+    let (method, path) = v1::endpoint(match typed.action {
+        Action::Register(_) => Kind::Register,
+        Action::Deregister { .. } => Kind::Deregister,
+        Action::Health { .. } => Kind::Update,
+    });
+    let answer = node.naming.apply(typed).map_or_else(|error| failed(400, error.to_string()), |()| Response::text(""));
     metrics::request(method, path, answer.status, stopwatch);
     answer
 }

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 mod client_writes;
 mod headers;
+mod mixed;
 mod raw;
 mod replication;
 mod snapshot;

@@ -119,7 +119,9 @@ async fn ask(
 
 #[test]
 fn every_route_that_changes_something_names_its_callers() {
-    for route in routes::all() {
+    // The tests in `permissions` ask the routes of later versions.
+    let all: Vec<_> = routes::all().into_iter().filter(|route| !crate::permissions::is_later(route)).collect();
+    for route in &all {
         let at = (route.method, route.path);
         let named: Vec<Caller> = [
             (FOR_CLIENTS.contains(&at), Caller::Client),
@@ -134,8 +136,8 @@ fn every_route_that_changes_something_names_its_callers() {
         let expected = if route.method == "GET" && named.is_empty() { vec![Caller::Client] } else { named };
         assert_eq!(expected, [route.caller], "{at:?}");
     }
-    assert_eq!(routes::all().iter().filter(|route| route.caller == Caller::Member).count(), FOR_MEMBERS.len());
-    assert_eq!(routes::all().iter().filter(|route| route.caller == Caller::Operator).count(), FOR_OPERATORS.len());
+    assert_eq!(all.iter().filter(|route| route.caller == Caller::Member).count(), FOR_MEMBERS.len());
+    assert_eq!(all.iter().filter(|route| route.caller == Caller::Operator).count(), FOR_OPERATORS.len());
 }
 
 #[tokio::test]

@@ -86,13 +86,13 @@ async fn instances_are_kept_at_the_responsible_member() {
 async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
     let (nodes, _homes) = cluster().await;
     let provider = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
-    let names = [true, false].map(|is_owned| {
-        let fits = |name: &String| nodes[0].naming.owns(&format!("DEFAULT_GROUP@@{name}")) == is_owned;
-        (0..).map(|number| format!("s{number}")).find(fits).unwrap()
-    });
     let instance = json!({"instanceId": "mine", "ip": " 10.0.0.9", "port": 1, "weight": 0.001, "enabled": false,
         "marked": true, "clusterName": "", "metadata": {"z": "1", "a": "&=\"é"}});
     for (kind, ephemeral) in [("InstanceRequest", true), ("PersistentInstanceRequest", false)] {
+        let names = [true, false].map(|is_owned| {
+            let fits = |name: &String| nodes[0].naming.owns(&format!("DEFAULT_GROUP@@{name}")) == is_owned;
+            (0..).map(|number| format!("{kind}{number}")).find(fits).unwrap()
+        });
         let mut records = Vec::new();
         for name in &names {
             provider.done(kind, with(registration(name, 1), json!({"instance": instance}))).await;
@@ -100,7 +100,7 @@ async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
             let owner = nodes.iter().find(|node| node.naming.owns(&grouped)).unwrap();
             let service = owner.registry.find("public", &grouped).unwrap();
             let record = service.read().instances(ephemeral).values().next().cloned().unwrap();
-            assert_eq!(record.id().unwrap(), format!("10.0.0.9#1#DEFAULT#{grouped}"));
+            assert_eq!((record.id().unwrap().as_ref(), record.weight), ("mine", 0.001));
             assert_eq!(record.metadata.iter().flat_map(|it| it.keys()).collect::<Vec<_>>(), ["z", "a"]);
             // Health checks may have judged a persistent instance already.
             records.push(Instance { service_name: "".into(), last_beat: 0, healthy: true, ..record });

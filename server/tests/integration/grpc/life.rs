@@ -66,7 +66,8 @@ async fn a_batch_replaces_the_whole_set() {
 async fn the_node_beats_for_its_clients() {
     let server = server(|_| {}).await;
     let provider = Client::start(port(&server)).await;
-    let times = json!({"preserved.heart.beat.timeout": "3000", "preserved.ip.delete.timeout": "4000"});
+    let times = json!({"preserved.heart.beat.interval": "3000", "preserved.heart.beat.timeout": "3000",
+         "preserved.ip.delete.timeout": "4000"});
     let instance = json!({"ip": "10.0.0.9", "port": 1, "metadata": times});
     let register = with(service("alive"), json!({"type": "registerInstance", "instance": instance}));
     provider.done("InstanceRequest", register).await;
@@ -184,6 +185,7 @@ async fn a_push_without_acknowledgement_is_repeated() {
     consumer.set_up(json!({"abilityTable": {}}), false).await;
     consumer.told("SetupAckRequest").await;
     consumer.done("SubscribeServiceRequest", subscription("shop")).await;
+    consumer.told_ports(&[]).await;
     register_over_http(&server, "shop", 1).await;
     consumer.told_ports(&[1]).await;
     let first = Instant::now();

@@ -1,10 +1,9 @@
 //! No client of this port stops or starves a node, and none gets around its permissions.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::json;
 use tandem_common::budget::Shares;
-use tandem_common::clock;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -81,26 +80,4 @@ async fn tokens_open_what_they_open_over_http() {
     client.done("InstanceRequest", registration("shop", 1)).await;
     client.headers.insert("accessToken".to_owned(), "forged".to_owned());
     assert_eq!(client.ask("ServiceQueryRequest", service("shop")).await.1["errorCode"], 403);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn health_checks_of_many_clients_are_answered_in_rounds() {
-    const ROUND: Duration = Duration::from_millis(200);
-    /// Sends ten requests, and counts those that are sent and answered between two rounds.
-    async fn answered_at_once(client: &Client, kind: &str) -> usize {
-        let mut count = 0;
-        for _ in 0..10 {
-            tokio::time::sleep(ROUND / 4).await;
-            let (sent, passed) = (Instant::now(), clock::since_tick(ROUND));
-            client.done(kind, json!({})).await;
-            count += usize::from(passed > ROUND / 5 && passed + sent.elapsed() < ROUND * 9 / 10);
-        }
-        count
-    }
-    let server = server(|settings| settings.limits.clients_checked_at_once = 1).await;
-    let client = Client::start(port(&server)).await;
-    assert!(answered_at_once(&client, "HealthCheckRequest").await > 0);
-    let _second = Client::start(port(&server)).await;
-    assert_eq!(answered_at_once(&client, "HealthCheckRequest").await, 0);
-    assert!(answered_at_once(&client, "ServerCheckRequest").await > 0);
 }

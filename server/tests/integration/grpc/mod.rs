@@ -2,8 +2,10 @@
 
 mod client;
 mod cluster;
+mod fuzzy_watch;
 mod life;
 mod limits;
+mod operators;
 mod recorded;
 mod slow_clients;
 mod tls;

@@ -105,5 +105,6 @@ pub fn received(instance: Instance) -> Instance {
         "" => DEFAULT_CLUSTER.into(),
         _ => instance.cluster_name,
     };
-    Instance { weight: stored_weight(instance.weight), cluster_name, ..instance }
+    let weight = if instance.origin.is_some() { instance.weight } else { stored_weight(instance.weight) };
+    Instance { weight, cluster_name, ..instance }
 }

@@ -1,0 +1,140 @@
+//! Takes the writes of gRPC, `/v2` and `/v3` to the owner of their service. While a member follows the rules of Nacos 1.4,
+//! they become the writes of [`crate::write`].
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tandem_common::peers::PeerError;
+use tandem_distro::forward_writes::{Action, Typed, Write};
+use tandem_naming::error::NamingError;
+use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::consistency::{Consistency, Subject};
+use tandem_naming::write::{instances, registrations};
+
+use crate::forward::Effect;
+use crate::rules::Rejection;
+use crate::v1::QUERY_BYTES_MAX;
+use crate::write::checked;
+use crate::{NamingService, Parts};
+
+impl NamingService {
+    /// Replaces what one client has at one address by [`Self::admitted`] instances.
+    ///
+    /// # Errors
+    /// As [`Self::register`].
+    pub async fn register_all(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
+        let Some(last) = given.last() else { return Ok(()) };
+        let Parts { registry, consistency, .. } = &self.parts;
+        self.started().await?;
+        match self.other_owner(id) {
+            owner if !self.takes_typed(owner.as_deref()) => {
+                self.register(id, checked(id, last.clone(), last.ephemeral)?).await
+            }
+            // The Raft group orders persistent writes, so they need no owner.
+            _ if !last.ephemeral => {
+                let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
+                consistency.write_persistent(registry, id, Subject::Instances, write).await
+            }
+            Some(owner) => self.forward_typed(&owner, id, Action::Register(given.to_vec())).await,
+            None => registrations::register(registry, consistency, id, given),
+        }
+    }
+
+    /// Removes what the connection of `given` has at its address ([`registrations::deregister`]).
+    ///
+    /// # Errors
+    /// As [`Self::register`].
+    pub async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
+        self.started().await?;
+        let owner = self.other_owner(id);
+        let Some(connection) = given.connection().filter(|_| self.takes_typed(owner.as_deref())) else {
+            return self.deregister(id, given).await;
+        };
+        let action = Action::Deregister { key: given.key(), connection: connection.clone(), is_asking };
+        self.act(owner.as_deref(), id, action).await
+    }
+
+    /// Sets the health of an instance whose cluster has no health check.
+    ///
+    /// # Errors
+    /// As [`Self::register`], when the cluster has a check, and when the owner follows the rules of Nacos 1.4.
+    pub async fn set_health(&self, id: &ServiceId, key: InstanceKey, healthy: bool) -> Result<(), Rejection> {
+        self.started().await?;
+        let owner = self.other_owner(id);
+        if owner.as_ref().is_some_and(|owner| !self.parts.distro.takes_typed(owner)) {
+            self.need_later_rules("set the health by /v1/ns/health/instance")?;
+        }
+        Ok(self.act(owner.as_deref(), id, Action::Health { key, healthy }).await?)
+    }
+
+    /// Whether a heartbeat is enough for these registrations of a connection. Otherwise they must be repeated: the record
+    /// lacks them or their origin, or other connections share the address.
+    pub fn is_settled(&self, id: &ServiceId, given: &[Instance]) -> bool {
+        let (Some(first), Some(service)) = (given.first(), self.parts.registry.get(id)) else { return true };
+        let is_complete = |record: &Instance| {
+            record.connection().is_some()
+                && record.twins().iter().all(|twin| twin.connection() == record.connection())
+                && given.iter().all(|one| record.registrations().any(|known| known.has_data_of(one)))
+        };
+        let is_complete = service.read().ephemeral.get(&first.key()).is_none_or(is_complete);
+        is_complete || !self.has_later_rules()
+    }
+
+    /// Applies a write that another member has forwarded.
+    ///
+    /// # Errors
+    /// When the write is invalid.
+    pub fn apply(&self, typed: Typed) -> Result<(), NamingError> {
+        self.act_here(&ServiceId::new(typed.namespace, typed.name), typed.action)
+    }
+
+    fn takes_typed(&self, owner: Option<&str>) -> bool {
+        self.has_later_rules() && owner.is_none_or(|owner| self.parts.distro.takes_typed(owner))
+    }
+
+    async fn act(&self, owner: Option<&str>, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+        match owner {
+            Some(owner) => self.forward_typed(owner, id, action).await,
+            None => self.act_here(id, action),
+        }
+    }
+
+    fn act_here(&self, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+        let Parts { registry, consistency, .. } = &self.parts;
+        match action {
+            Action::Register(given) => registrations::register(registry, consistency, id, &given),
+            Action::Deregister { key, connection, is_asking } => {
+                registrations::deregister(registry, id, &key, &connection, is_asking)
+            }
+            Action::Health { key, healthy } => instances::set_health(registry, id, &key, healthy),
+        }
+    }
+
+    async fn forward_typed(&self, owner: &str, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+        let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
+        let effect = Effect { service: Some(id.clone()), is_persistent: false, removed };
+        let typed = Typed { namespace: id.namespace.clone(), name: Arc::clone(&id.name), action };
+        self.send_to(owner, effect, self.send_typed(owner, typed)).await.map(drop)
+    }
+
+    async fn send_typed(&self, owner: &str, typed: Typed) -> Result<(u16, Bytes), PeerError> {
+        let is_small = match &typed.action {
+            Action::Register(given) => given.iter().map(text_bytes).sum::<usize>() < QUERY_BYTES_MAX,
+            Action::Deregister { .. } | Action::Health { .. } => true,
+        };
+        let (write, distro) = (Write { typed: Some(Box::new(typed)), ..Write::default() }, &self.parts.distro);
+        // Large writes are rare, and a full batch of them would be too large for the owner.
+        let batched = if is_small { distro.forward_write(owner, write.clone()).await } else { None };
+        let (status, body) = match batched {
+            Some(response) => response?,
+            None => Box::pin(distro.forward_alone(owner, write)).await?,
+        };
+        Ok((status, body.into()))
+    }
+}
+
+/// About the size of an instance in a message.
+fn text_bytes(instance: &Instance) -> usize {
+    256 + instance.metadata.iter().flatten().map(|(name, value)| name.len() + value.len()).sum::<usize>()
+}

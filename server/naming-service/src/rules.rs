@@ -1,0 +1,245 @@
+//! Validates what comes by gRPC, `/v2` and `/v3`, by the rules of Nacos 2.x (compat/spec/grpc.md §4).
+//!
+//! | | Nacos 1.4, and HTTP v1 | Nacos 2.x |
+//! |---|---|---|
+//! | name of a service | letters, digits and `. : _ -` | anything but white space, Chinese, `@@` and `##` |
+//! | port | any number | 0 to 65,535 |
+//! | weight | 0, or 0.01 to 10,000 | as registered |
+//! | id | made by the server | the client's, if it has one |
+//! | health of an ephemeral instance | by its heartbeats | as its connection says |
+//! | kinds of instances in a service | both | ephemeral or persistent |
+//! | an operator's change | replaces the record | [a layer over it](crate::overrides) |
+//! | registrations at one address | one | [one for each client](tandem_naming::write::registrations) |
+//!
+//! Official 1.4 members and earlier Tandem nodes cannot hold the right column. While the cluster has one, the left column
+//! applies, and a request that it would reject names that member.
+
+use std::sync::Arc;
+
+use smol_str::{SmolStr, format_smolstr};
+use tandem_common::clock::next_ms;
+use tandem_common::java;
+use tandem_naming::error::NamingError;
+use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
+use tandem_naming::model::origin::REGISTRATIONS_MAX;
+use tandem_naming::model::validate::{self, illegal_characters};
+use tandem_naming::model::{DEFAULT_CLUSTER, INSTANCE_ID_GENERATOR, Instance, InstanceId, Origin, ServiceId, USUAL_ID};
+
+use crate::NamingService;
+use crate::write::checked;
+
+/// The official message for an invalid port.
+pub const ILLEGAL_PORT: &str = "Param 'port' is illegal, the value should be between 0 and 65535.";
+/// Maximum length of an id that a client chooses, bytes.
+const ID_BYTES_MAX: usize = 4096;
+
+/// Why a request is rejected. Each protocol renders the kinds in its own way.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Rejection {
+    /// A parameter is outside its alphabet or its limit.
+    #[error("{0}")]
+    Parameter(String),
+    /// The instance contradicts itself.
+    #[error("{0}")]
+    Instance(String),
+    /// The service has instances of the other kind.
+    #[error("errCode: 400, errMsg: {0} ")]
+    Kind(String),
+    /// A member could not hold the result.
+    #[error("{0}")]
+    MixedCluster(String),
+    /// The write itself failed.
+    #[error(transparent)]
+    Failed(#[from] NamingError),
+}
+
+fn parameter(error: NamingError) -> Rejection {
+    Rejection::Parameter(error.to_string())
+}
+
+/// The namespace that a client means by a text.
+pub fn namespace(text: &str) -> &str {
+    if java::is_blank(text) { "public" } else { java::trim(text) }
+}
+
+/// The group that a client means by a text.
+pub fn group(text: &str) -> &str {
+    if java::is_blank(text) { "DEFAULT_GROUP" } else { java::trim(text) }
+}
+
+/// Whether Nacos 2.x rejects a character in the name of a service and in an address.
+fn is_excluded(character: char) -> bool {
+    character.is_whitespace() || ('\u{4e00}'..='\u{9fa5}').contains(&character)
+}
+
+impl NamingService {
+    /// Whether all members can hold instances by the rules of Nacos 2.x.
+    pub fn has_later_rules(&self) -> bool {
+        self.is_standalone || self.parts.members.lacking_later_rules().is_none()
+    }
+
+    /// Rejects `what` unless all members follow the rules of Nacos 2.x.
+    pub(crate) fn need_later_rules(&self, what: impl std::fmt::Display) -> Result<(), Rejection> {
+        let Some(member) = self.parts.members.lacking_later_rules().filter(|_| !self.is_standalone) else {
+            return Ok(());
+        };
+        Err(Rejection::MixedCluster(format!("the member {member} follows the rules of Nacos 1.4: {what}")))
+    }
+
+    fn check(&self, name: &str, is_legal: impl FnOnce() -> bool) -> Result<(), Rejection> {
+        match !self.settings.checks_parameters || is_legal() {
+            true => Ok(()),
+            false => Err(Rejection::Parameter(illegal_characters(name))),
+        }
+    }
+
+    /// The service with these names. A blank namespace or group is the default one.
+    ///
+    /// # Errors
+    /// When a name is invalid.
+    pub fn service(&self, space: &str, group_name: &str, name: &str) -> Result<ServiceId, Rejection> {
+        let (space, group, name) = (namespace(space), group(group_name), java::trim(name));
+        self.check("namespaceId/tenant", || !space.contains(char::is_whitespace))?;
+        self.check("serviceName", || !name.contains(is_excluded))?;
+        self.check("group", || group.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_:.".contains(&byte)))?;
+        if group.contains('@') {
+            return Err(Rejection::Parameter(illegal_characters("group")));
+        }
+        let id = ServiceId::new(space, [group, validate::SPLITTER, name].concat());
+        validate::later_service(&id).map_err(parameter)?;
+        Ok(id)
+    }
+
+    /// Validates a service that an operator creates.
+    ///
+    /// # Errors
+    /// When a member could not hold its name.
+    pub fn check_new_service(&self, id: &ServiceId) -> Result<(), Rejection> {
+        validate::service(id).or_else(|error| self.need_later_rules(error))
+    }
+
+    /// Validates the address of an instance, and gives it the default cluster if it has none.
+    ///
+    /// # Errors
+    /// When a part of the address is invalid.
+    pub fn addressed(&self, given: Instance) -> Result<Instance, Rejection> {
+        let is_default = java::is_blank(&given.cluster_name);
+        let cluster_name = if is_default { DEFAULT_CLUSTER.into() } else { given.cluster_name };
+        let instance = Instance { ip: java::trim(&given.ip).into(), cluster_name, ..given };
+        let Instance { ip, port, cluster_name, .. } = &instance;
+        self.check("cluster", || {
+            cluster_name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+        })?;
+        self.check("ip", || !ip.contains(is_excluded))?;
+        if self.settings.checks_parameters && u16::try_from(*port).is_err() {
+            return Err(Rejection::Parameter(ILLEGAL_PORT.to_owned()));
+        }
+        if ip.is_empty() {
+            return Err(Rejection::Parameter("Param 'ip' is required.".to_owned()));
+        }
+        validate::size(&instance).map_err(parameter)?;
+        Ok(instance)
+    }
+
+    /// As [`Self::addressed`], and validates the data of the instance as well.
+    ///
+    /// # Errors
+    /// When the instance is invalid.
+    pub fn described(&self, given: Instance) -> Result<Instance, Rejection> {
+        let instance = self.addressed(given)?;
+        let interval = heart_beat_interval(&instance);
+        if heart_beat_timeout(&instance) < interval || ip_delete_timeout(&instance) < interval {
+            let message = "Instance 'heart beat interval' must less than 'heart beat timeout' and 'ip delete timeout'.";
+            return Err(Rejection::Instance(message.to_owned()));
+        }
+        if validate::cluster_name_syntax(&instance.cluster_name).is_err() {
+            return Err(Rejection::Instance(format!(
+                "Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {})",
+                instance.cluster_name
+            )));
+        }
+        Ok(instance)
+    }
+
+    /// Validates an instance, and returns the registration to write. `connection` is the id of the gRPC connection that
+    /// will hold it, or empty. An instance without an id keeps none.
+    ///
+    /// # Errors
+    /// When the instance is invalid, or does not fit its service or the members.
+    pub fn admitted(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
+        let Instance { instance_id, ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } =
+            self.described(given)?;
+        let stays_unhealthy = !healthy && !connection.is_empty();
+        let mut instance = Instance {
+            instance_id,
+            ip,
+            port,
+            weight,
+            healthy,
+            enabled,
+            ephemeral,
+            cluster_name,
+            service_name: Arc::clone(&id.name).into(),
+            metadata: Some(metadata.filter(|metadata| !metadata.is_empty()).unwrap_or_default()),
+            app: Some("DEFAULT".into()),
+            origin: Some(Arc::new(Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() })),
+            ..Instance::default()
+        };
+        instance.instance_id = own_id(&instance)?;
+        if self.has_later_rules() {
+            self.check_kind(id, ephemeral)?;
+        } else if let Err(error) = checked(id, instance.clone(), ephemeral) {
+            self.need_later_rules(error)?;
+        }
+        Ok(instance)
+    }
+
+    fn check_kind(&self, id: &ServiceId, is_ephemeral: bool) -> Result<(), Rejection> {
+        let Some(service) = self.parts.registry.get(id) else { return Ok(()) };
+        let state = service.read();
+        // Clients of 1.x may have given the service both kinds.
+        let has_only_others = || state.instances(is_ephemeral).is_empty() && !state.instances(!is_ephemeral).is_empty();
+        if !state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral) {
+            return Ok(());
+        }
+        let (kind, other) = if is_ephemeral { ("ephemeral", "persistent") } else { ("persistent", "ephemeral") };
+        Err(Rejection::Kind(format!("Current service {} is {other} service, can't register {kind} instance.", id.name)))
+    }
+}
+
+/// Groups the registrations of a batch by their addresses. Equal ones count once.
+///
+/// # Errors
+/// When an address has too many.
+pub fn by_address(batch: Vec<Instance>) -> Result<Vec<Arc<[Instance]>>, Rejection> {
+    let mut addresses = indexmap::IndexMap::<_, Vec<Instance>>::with_capacity(batch.len());
+    for instance in batch {
+        let known = addresses.entry(instance.key()).or_insert_with(|| Vec::with_capacity(1));
+        if !known.iter().any(|one| one.has_data_of(&instance)) {
+            known.push(instance);
+        }
+        if known.len() > REGISTRATIONS_MAX {
+            return Err(Rejection::Parameter(format!("an address may have {REGISTRATIONS_MAX} different instances")));
+        }
+    }
+    Ok(addresses.into_values().map(Arc::from).collect())
+}
+
+/// The id of a registration, in the form that lists store. [`InstanceId::Usual`] asks the server to make one.
+fn own_id(instance: &Instance) -> Result<InstanceId, Rejection> {
+    let is_snowflake = || instance.meta(INSTANCE_ID_GENERATOR).is_some_and(|it| it.eq_ignore_ascii_case("snowflake"));
+    match &instance.instance_id {
+        InstanceId::Other(text) if text.len() > ID_BYTES_MAX => {
+            Err(Rejection::Parameter(format!("Param 'instanceId' has more than {ID_BYTES_MAX} bytes")))
+        }
+        InstanceId::Other(text) if text == USUAL_ID || instance.is_usual_id(text) => Ok(InstanceId::Usual),
+        InstanceId::Usual if is_snowflake() => {
+            /// The start of time in official ids, ms since the epoch.
+            const EPOCH_MS: i64 = 1_533_429_240_000;
+            // Random bits stand for the number of the node and its sequence.
+            let number = (next_ms() - EPOCH_MS) << 22 | rand::random_range(0..1 << 22);
+            Ok(format_smolstr!("{number}#{}#{}", instance.cluster_name, instance.service_name).into())
+        }
+        other => Ok(other.clone()),
+    }
+}

@@ -1,0 +1,108 @@
+//! The settings of a cluster, and the health of instances where they have no check.
+
+use serde::Serialize;
+use serde_json::{Value, json};
+use tandem_naming::model::validate::{group_of, name_of};
+use tandem_naming::model::{Cluster, HealthChecker, Metadata, health_checker};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::clusters;
+use tandem_naming::write::consistency::{Consistency, Subject};
+
+use super::call::Call;
+use super::envelope::{Outcome, PARAMETER_INVALID, SERVER_ERROR, ok};
+use super::host::Host;
+use crate::http::guard::Resource;
+use crate::http::routes::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        route!(V2 "PUT" "/v2/ns/health" => set_health).writes(Resource::NamedService),
+        route!(V2 "PUT" "/v2/ns/health/instance" => set_health).writes(Resource::NamedService),
+        route!(V3 "PUT" "/v3/admin/ns/health/instance" => set_health).writes(Resource::NamedService),
+        route!(V3 "GET" "/v3/admin/ns/health/checkers" => checkers).reads(Resource::FoundServices),
+        route!(V3 "PUT" "/v3/admin/ns/cluster" => update).writes(Resource::NamedService),
+    ]
+}
+
+/// A cluster in the details of its service.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ClusterInfo {
+    cluster_name: String,
+    health_checker: Value,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    healthy_check_port: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    use_instance_port_for_check: Option<bool>,
+    metadata: Metadata,
+    pub(super) hosts: Option<Vec<Host>>,
+}
+
+impl ClusterInfo {
+    pub(super) fn of(call: Call<'_>, name: &str, cluster: &Cluster) -> Self {
+        ClusterInfo {
+            cluster_name: name.to_owned(),
+            health_checker: match &cluster.health_checker {
+                HealthChecker::Tcp => json!({"type": "TCP"}),
+                HealthChecker::None => json!({"type": "NONE"}),
+                HealthChecker::Http { path, headers, expected_response_code: code } => {
+                    json!({"type": "HTTP", "path": path, "headers": headers, "expectedResponseCode": code})
+                }
+                HealthChecker::Mysql { user, pwd, cmd } => {
+                    json!({"type": "MYSQL", "user": user, "pwd": pwd, "cmd": cmd})
+                }
+            },
+            healthy_check_port: (!call.is_v2()).then_some(cluster.check_port),
+            use_instance_port_for_check: (!call.is_v2()).then_some(cluster.use_instance_port),
+            metadata: cluster.metadata.clone(),
+            hosts: None,
+        }
+    }
+}
+
+async fn update(call: Call<'_>) -> Outcome {
+    let (id, name) = (call.service()?, call.field("clusterName", "String")?);
+    call.field("checkPort", "Integer")?;
+    call.field("useInstancePort4Check", "Boolean")?;
+    let health_checker = health_checker::parse(call.field("healthChecker", "String")?)?;
+    let port = call.number::<u16>("checkPort")?.filter(|port| *port > 0);
+    let port = port.ok_or_else(|| PARAMETER_INVALID.because("Param 'checkPort' must not be 0"))?.into();
+    if call.node.registry.get(&id).is_none() {
+        let (group, name) = (group_of(&id.name), name_of(&id.name));
+        return Err(SERVER_ERROR.because(format!("service not found groupName: {group},serviceName: {name}")));
+    }
+    let settings = Cluster {
+        health_checker,
+        check_port: port,
+        default_port: port,
+        use_instance_port: call.flag("useInstancePort4Check")? == Some(true),
+        metadata: call.metadata()?.unwrap_or_default(),
+    };
+    let update = |to: &Registry, by: &Consistency| clusters::update(to, by, &id, name, settings.clone());
+    call.node.consistency.write_persistent(&call.node.registry, &id, Subject::Service, update).await?;
+    ok("ok")
+}
+
+async fn set_health(call: Call<'_>) -> Outcome {
+    call.field("healthy", "Boolean")?;
+    let (id, key) = (call.service()?, call.address()?.key());
+    let is_unchecked = call.node.registry.get(&id).is_some_and(|service| {
+        service.read().clusters.get(&*key.cluster).is_some_and(|cluster| cluster.health_checker == HealthChecker::None)
+    });
+    if !is_unchecked {
+        let cause = format!("health check is still working, service: {}, cluster: {}", id.name, key.cluster);
+        return Err(SERVER_ERROR.because(cause));
+    }
+    call.node.naming.set_health(&id, key, call.flag("healthy")? == Some(true)).await?;
+    ok("ok")
+}
+
+/// The types of health checks, with the defaults of their settings.
+async fn checkers(_: Call<'_>) -> Outcome {
+    ok(json!({
+        "TCP": {},
+        "HTTP": {"path": "", "headers": "", "expectedResponseCode": 200},
+        "MYSQL": {"user": null, "pwd": null, "cmd": null},
+        "NONE": {},
+    }))
+}

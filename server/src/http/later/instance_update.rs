@@ -1,0 +1,87 @@
+//! An operator's changes to instances ([`tandem_naming_service::overrides`]).
+
+use serde_json::json;
+use tandem_naming::model::validate::{group_of, name_of};
+use tandem_naming::write::metadata_batch::Action;
+use tandem_naming_service::overrides::Patch;
+
+use super::call::Call;
+use super::envelope::{INSTANCE_ERROR, Outcome, PARAMETER_INVALID, ok};
+use super::instance_list::find;
+use crate::http::api::instance_metadata;
+use crate::http::guard::Resource;
+use crate::http::response::Response;
+use crate::http::routes::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    [
+        route!(V2 "PUT" "/v2/ns/instance" => update),
+        route!(V2 "PATCH" "/v2/ns/instance" => patch),
+        route!(V2 "PUT" "/v2/ns/instance/metadata/batch" => add_metadata),
+        route!(V2 "DELETE" "/v2/ns/instance/metadata/batch" => remove_metadata),
+        route!(V3 "PUT" "/v3/admin/ns/instance" => update),
+        route!(V3 "PUT" "/v3/admin/ns/instance/partial" => partial),
+        route!(V3 "PUT" "/v3/admin/ns/instance/metadata/batch" => add_metadata),
+        route!(V3 "DELETE" "/v3/admin/ns/instance/metadata/batch" => remove_metadata),
+    ]
+    .map(|route| route.writes(Resource::NamedService))
+    .to_vec()
+}
+
+/// Replaces all earlier changes. The instance need not be registered.
+async fn update(call: Call<'_>) -> Outcome {
+    let (id, instance) = (call.service()?, call.instance()?);
+    if call.node.registry.get(&id).is_none() {
+        let (namespace, group, name) = (&id.namespace, group_of(&id.name), name_of(&id.name));
+        return Err(INSTANCE_ERROR.because(format!(
+            "service not found, namespace: {namespace}, service: Service{{namespace='{namespace}', group='{group}', \
+             name='{name}', ephemeral={}, revision=0}}",
+            instance.ephemeral
+        )));
+    }
+    call.node.naming.patch(&id, &instance.key(), instance.into()).await?;
+    ok("ok")
+}
+
+async fn patch(call: Call<'_>) -> Outcome {
+    let id = call.asked_service()?;
+    for (name, class) in [("weight", "Double"), ("enabled", "Boolean"), ("metadata", "String")] {
+        call.argument(name, class)?;
+    }
+    let mut key = call.address()?.key();
+    // This route alone calls the parameter `cluster`.
+    key.cluster = call.given("cluster").map_or(key.cluster, Into::into);
+    find(call, &id, &key)?;
+    let patch = Patch { weight: call.weight()?, enabled: call.flag("enabled")?, metadata: call.metadata()? };
+    call.node.naming.patch(&id, &key, patch).await?;
+    Ok(Response::text("ok"))
+}
+
+/// As at Nacos 3.1, only omitted metadata stays: weight and `enabled` return to their defaults.
+async fn partial(call: Call<'_>) -> Outcome {
+    let (id, instance) = (call.service()?, call.instance()?);
+    let key = instance.key();
+    find(call, &id, &key)?;
+    call.node.naming.patch(&id, &key, Patch { metadata: call.metadata()?, ..instance.into() }).await?;
+    ok("ok")
+}
+
+async fn add_metadata(call: Call<'_>) -> Outcome {
+    edit_metadata(call, Action::Update).await
+}
+
+async fn remove_metadata(call: Call<'_>) -> Outcome {
+    edit_metadata(call, Action::Remove).await
+}
+
+async fn edit_metadata(call: Call<'_>, action: Action) -> Outcome {
+    let (id, naming) = (call.service()?, &call.node.naming);
+    call.field("metadata", "String")?;
+    // Nacos takes a list that it cannot parse for all instances.
+    let invalid = || PARAMETER_INVALID.because("Param 'instances' is no JSON array of instances");
+    let named =
+        call.given("instances").map(|text| instance_metadata::addresses(text).ok_or_else(invalid)).transpose()?;
+    let addresses = naming.registered(&id, &named.unwrap_or_default());
+    let updated = naming.edit_metadata(&id, &addresses, &call.metadata()?.unwrap_or_default(), action).await?;
+    ok(json!({"updated": updated}))
+}

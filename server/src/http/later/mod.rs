@@ -1,0 +1,71 @@
+//! The HTTP APIs of Nacos 2.x and 3.x (compat/spec/http-v2-v3.md). Most endpoints of `/v2` and `/v3` differ only in a few
+//! names, so they share their handlers.
+//!
+//! # Layout
+//! - `envelope`: results and errors; `call`: the parameters of a request
+//! - `instance`, `instance_list`, `instance_update`: writes of clients, reads, and an operator's changes; `host`: their JSON
+//! - `service`, `service_list`, `cluster`: services, and the settings and health of their clusters
+//! - `clients`: who registers and subscribes; `loader`: moves gRPC clients between nodes
+//! - `config`, `config_list`, `history`: configurations
+//! - `namespace`, `state`, `auth`: namespaces, the node and its members, users
+//! - `prometheus`: service discovery
+
+/// A route whose handler is an `async fn(Call) -> Outcome`.
+macro_rules! route {
+    ($version:ident $method:literal $path:expr => $handler:path) => {
+        $crate::http::routes::Route::local($method, $path, |node, request| {
+            let call = $crate::http::later::call::Call {
+                node,
+                request,
+                version: $crate::http::later::call::Version::$version,
+            };
+            Box::pin(async move { $handler(call).await.or_else($crate::http::later::envelope::Failure::into_response) })
+        })
+    };
+}
+
+mod auth;
+mod call;
+mod clients;
+mod cluster;
+mod config;
+mod config_list;
+mod envelope;
+mod history;
+mod host;
+mod instance;
+mod instance_list;
+mod instance_update;
+mod loader;
+mod namespace;
+mod prometheus;
+mod service;
+mod service_list;
+mod state;
+
+pub(super) use self::call::{service_names, text};
+pub(super) use self::config_list::IMPORT;
+use super::guard::Resource;
+use super::routes::{Family, Route};
+
+/// The data of all namespaces. Unlike for [`Resource::Everything`], the host of a member needs a token as well.
+const ADMIN: Resource = Resource::Named(tandem_auth::resource::ADMIN);
+
+/// The endpoints.
+pub(super) fn routes() -> Vec<Route> {
+    [
+        Family::Naming.of([
+            instance::routes(),
+            instance_list::routes(),
+            instance_update::routes(),
+            service::routes(),
+            service_list::routes(),
+            cluster::routes(),
+            clients::routes(),
+        ]),
+        Family::Config.of([config::routes(), config_list::routes(), history::routes()]),
+        Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), auth::routes()]),
+        Family::Prometheus.of([prometheus::routes()]),
+    ]
+    .concat()
+}

@@ -1,0 +1,151 @@
+//! Creates, changes, removes and shows a service.
+
+use indexmap::IndexMap;
+use serde::Serialize;
+use serde_json::{Value, json};
+use tandem_naming::error::NamingError;
+use tandem_naming::model::validate::{group_of, name_of};
+use tandem_naming::model::{Metadata, Selector, ServiceId, ServiceState};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::consistency::{Consistency, Subject};
+use tandem_naming::write::services::{self, Settings};
+
+use super::call::Call;
+use super::cluster::ClusterInfo;
+use super::envelope::{Code, Failure, Outcome, ok};
+use crate::http::api::service::parse_selector;
+use crate::http::guard::Resource;
+use crate::http::routes::Route;
+
+const EXISTS: Code = Code(21_007, "service already exist");
+const UNKNOWN: Code = Code(21_008, "service not exist");
+const IN_USE: Code = Code(21_009, "service delete failure");
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        route!(V2 "POST" "/v2/ns/service" => create).writes(Resource::NamedService),
+        route!(V2 "PUT" "/v2/ns/service" => update).writes(Resource::NamedService),
+        route!(V2 "DELETE" "/v2/ns/service" => remove).writes(Resource::NamedService),
+        route!(V2 "GET" "/v2/ns/service" => detail).reads(Resource::NamedService),
+        route!(V3 "POST" "/v3/admin/ns/service" => create).writes(Resource::NamedService),
+        route!(V3 "PUT" "/v3/admin/ns/service" => update).writes(Resource::NamedService),
+        route!(V3 "DELETE" "/v3/admin/ns/service" => remove).writes(Resource::NamedService),
+        route!(V3 "GET" "/v3/admin/ns/service" => detail).reads(Resource::NamedService),
+        route!(V3 "GET" "/v3/admin/ns/service/selector/types" => selector_types).reads(Resource::FoundServices),
+    ]
+}
+
+fn settings(call: Call<'_>) -> Result<Settings, Failure> {
+    let no_selector = |_| Code(21_006, "selector error").because("not match any type of selector!");
+    Ok(Settings {
+        protect_threshold: call.number("protectThreshold")?.unwrap_or(0.0),
+        metadata: call.metadata()?.unwrap_or_default(),
+        selector: parse_selector(call.text("selector")).map_err(no_selector)?,
+    })
+}
+
+/// Commits a write whose conditions are checked against the state of the Raft group.
+async fn write(
+    call: Call<'_>,
+    id: &ServiceId,
+    write: impl Fn(&Registry, &Consistency) -> Result<Result<(), Failure>, NamingError> + Send + Sync,
+) -> Outcome {
+    // A write that returns an error is not logged.
+    let failure = parking_lot::Mutex::new(None);
+    let checked = |registry: &Registry, consistency: &Consistency| {
+        *failure.lock() = write(registry, consistency)?.err();
+        if failure.lock().is_some() { Err(NamingError::illegal("refused")) } else { Ok(()) }
+    };
+    match call.node.consistency.write_persistent(&call.node.registry, id, Subject::Service, checked).await {
+        Ok(()) => ok("ok"),
+        Err(error) => Err(failure.into_inner().unwrap_or_else(|| error.into())),
+    }
+}
+
+fn not_found(id: &ServiceId) -> Failure {
+    UNKNOWN.because(format!("service {} not found!", id.name))
+}
+
+async fn create(call: Call<'_>) -> Outcome {
+    let (id, settings, is_ephemeral) = (call.service()?, settings(call)?, call.flag("ephemeral")? == Some(true));
+    call.node.naming.check_new_service(&id)?;
+    write(call, &id, |registry, consistency| match registry.get(&id) {
+        Some(_) => Ok(Err(EXISTS.because(format!("specified service {} already exists!", id.name)))),
+        None => services::declare(registry, consistency, &id, settings.clone(), is_ephemeral).map(Ok),
+    })
+    .await
+}
+
+/// Replaces all settings but the kind of the service.
+async fn update(call: Call<'_>) -> Outcome {
+    let (id, settings) = (call.service()?, settings(call)?);
+    write(call, &id, |registry, consistency| match registry.get(&id).map(|service| service.read().is_ephemeral()) {
+        Some(is_ephemeral) => services::declare(registry, consistency, &id, settings.clone(), is_ephemeral).map(Ok),
+        None => Ok(Err(not_found(&id))),
+    })
+    .await
+}
+
+async fn remove(call: Call<'_>) -> Outcome {
+    let id = call.asked_service()?;
+    let in_use = || format!("Service {} is not empty, can't be delete. Please unregister instance first", id.name);
+    write(call, &id, |registry, consistency| match registry.get(&id).map(|service| service.read().all().count()) {
+        Some(0) => services::delete(registry, consistency, &id).map(Ok),
+        Some(_) => Ok(Err(IN_USE.because(in_use()))),
+        None => Ok(Err(not_found(&id))),
+    })
+    .await
+}
+
+/// The official `ServiceDetailInfo`.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Detail {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    namespace: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    namespace_id: Option<String>,
+    service_name: String,
+    group_name: String,
+    pub(super) cluster_map: IndexMap<String, ClusterInfo>,
+    metadata: Metadata,
+    protect_threshold: f32,
+    selector: Value,
+    ephemeral: bool,
+}
+
+impl Detail {
+    /// Has the clusters with instances.
+    pub(super) fn of(call: Call<'_>, id: &ServiceId, state: &ServiceState) -> Self {
+        let used = state.used_clusters();
+        let clusters = state.clusters.iter().filter(|(name, _)| used.contains(name.as_str()));
+        Detail {
+            namespace: call.is_v2().then(|| id.namespace.to_string()),
+            namespace_id: (!call.is_v2()).then(|| id.namespace.to_string()),
+            service_name: name_of(&id.name).to_owned(),
+            group_name: group_of(&id.name).to_owned(),
+            cluster_map: clusters.map(|(name, it)| (name.clone(), ClusterInfo::of(call, name, it))).collect(),
+            metadata: state.metadata.clone(),
+            protect_threshold: state.protect_threshold,
+            selector: match &state.selector {
+                Selector::None => json!({"type": "none", "contextType": "NONE"}),
+                Selector::Label { expression, labels } => {
+                    json!({"expression": expression, "labels": labels, "type": "label", "contextType": "CMDB"})
+                }
+            },
+            ephemeral: state.is_ephemeral(),
+        }
+    }
+}
+
+async fn detail(call: Call<'_>) -> Outcome {
+    let id = call.asked_service()?;
+    let unknown =
+        || UNKNOWN.because(format!("service not found, namespace: {}, serviceName: {}", id.namespace, id.name));
+    let service = call.node.registry.get(&id).ok_or_else(unknown)?;
+    ok(Detail::of(call, &id, &service.read()))
+}
+
+async fn selector_types(_: Call<'_>) -> Outcome {
+    ok(["label", "none"])
+}
