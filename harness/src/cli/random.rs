@@ -4,16 +4,17 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
 use super::measure::run_id;
-use crate::cluster::spec::Kind;
+use crate::cluster::options::PUSH_DELAY;
+use crate::cluster::spec::{Kind, is_first_generation};
 use crate::cluster::{Cluster, LaunchOptions, interrupted};
 use crate::compare::record::Record;
 use crate::conformance::case::{SEQUENCES, Topology};
-use crate::conformance::random::keep;
 use crate::conformance::random::session::{Options, check, run as play};
+use crate::conformance::random::{keep, later};
 use crate::conformance::session;
 use crate::report;
 use crate::results::Random;
@@ -25,7 +26,7 @@ const BODY_CHARS: usize = 600;
 #[derive(Debug, Clone, Args)]
 pub(super) struct RandomArgs {
     /// Instead of the recorded requests, make this many generated ones in sequences, beside real Nacos; differences are
-    /// shrunk to the shortest sequence
+    /// shrunk to the shortest sequence. With --as 2.3.2, they are calls of gRPC clients and changes by an operator
     #[arg(long, value_name = "OPERATIONS", value_parser = clap::value_parser!(u64).range(1..=10_000_000),
           conflicts_with_all = ["recordings_only", "areas"])]
     pub(super) random: Option<u64>,
@@ -64,20 +65,28 @@ pub(super) async fn run(args: &RandomArgs, operations: u64, context: Around<'_>)
         progress: Some(Arc::new(move |done, all| progress.status(&format!("{done} of {all} sequences")))),
     };
     let mut record = Record::begin(&run_id("random"), "random", seed);
+    let is_later = !is_first_generation(context.version);
+    ensure!(!context.version.starts_with("3."), "generated sequences are for --as 1.4.1 and --as 2.3.2");
+    let mut launch = context.launch.clone();
+    if is_later {
+        // Otherwise, every call would have to wait for this delay until queries show it.
+        launch.properties.entry(PUSH_DELAY.to_owned()).or_insert_with(|| "0".to_owned());
+    }
     for kind in &context.subjects {
-        let subject = start(kind, &context.launch).await?;
-        if let Err(error) = check(&subject).await {
+        let subject = start(kind, &launch).await?;
+        if !is_later && let Err(error) = check(&subject).await {
             record.skip(&format!("generated sequences at {kind}"), &format!("{error:#}"));
             subject.shutdown().await?;
             continue;
         }
-        let reference = start(&Kind::Nacos(Some(context.version.to_owned())), &context.launch)
+        let reference = start(&Kind::Nacos(Some(context.version.to_owned())), &launch)
             .await
             .context("generated sequences need real Nacos beside the target")?;
         record.target(&reference);
         record.target(&subject);
         let random = tokio::select! {
-            random = play(&reference, &subject, &options) => random,
+            random = play(&reference, &subject, &options), if !is_later => random,
+            random = later::run(&reference, &subject, &options), if is_later => random,
             signal = interrupted() => bail!("{signal}: stopped before all sequences were played"),
         };
         subject.shutdown().await?;

@@ -50,6 +50,12 @@ pub fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<Differs>
     noticed.chain(found.into_iter().map(|it| Differs { level: it.level, what: it.what })).collect()
 }
 
+/// Describes the differences that a client would notice. Returns `None` if there are none.
+pub fn noticed(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<String> {
+    let found = levels(expected, observed, rules).into_iter().filter(|it| it.level == Level::Meaning);
+    Some(found.map(|it| it.what).collect::<Vec<_>>().join("; ")).filter(|it| !it.is_empty())
+}
+
 /// Status and body of every answer of a case. A conversation in raw bytes may have several.
 fn bare_answers(rules: &Rules, status: u32, body: &str) -> Vec<BareAnswer> {
     if rules.is_raw { raw::bare_answers(body) } else { vec![BareAnswer { status, body: body.to_owned() }] }

@@ -12,10 +12,12 @@
 //! - [`keep`]: writes a difference as a case file
 //! - [`switches`]: turns health checks off, and resets changed switches
 //! - [`session`]: runs many sequences
+//! - [`later`]: sequences of gRPC clients and an operator, for Nacos 2.x
 
 pub mod generator;
 pub mod keep;
 pub mod known;
+pub mod later;
 pub mod operation;
 pub mod pair;
 pub mod play;

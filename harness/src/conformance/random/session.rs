@@ -65,7 +65,7 @@ impl std::fmt::Debug for Options {
 
 impl Options {
     /// How many sequences, and how many calls the one with this number has.
-    fn shape(&self) -> (u64, impl Fn(u64) -> usize) {
+    pub(super) fn shape(&self) -> (u64, impl Fn(u64) -> usize) {
         let sequences =
             self.sequences.unwrap_or_else(|| self.operations.div_ceil(LENGTH)).clamp(1, self.operations.max(1));
         let (each, more) = (self.operations / sequences, self.operations % sequences);
@@ -175,7 +175,7 @@ fn record(reference: &Cluster, subject: &Cluster, options: &Options, found: Foun
 }
 
 /// Names of two runs at one server must differ.
-fn stamp() -> u64 {
+pub(super) fn stamp() -> u64 {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     now.map_or(0, |it| it.as_secs() % 100_000_000)
 }
