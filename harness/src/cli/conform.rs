@@ -264,7 +264,7 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
     if args.json {
         println!("{}", serde_json::to_string_pretty(&verdicts.conformance)?);
     } else {
-        print(verdicts, args.verbose);
+        print(verdicts, args.verbose, args.level);
         if !args.cases.is_empty() {
             print_answers(&verdicts.conformance);
         }
@@ -364,13 +364,13 @@ fn subjects(targets: &[TargetSpec]) -> Result<Vec<Kind>> {
         .collect()
 }
 
-fn print(verdicts: &Verdicts, verbose: bool) {
+fn print(verdicts: &Verdicts, verbose: bool, level: Level) {
     say!("compared with {}", verdicts.conformance.reference);
     for (target, areas) in &verdicts.conformance.summary {
         let is_informative = verdicts.conformance.informative.contains(target);
         say!("{target}{}", if is_informative { " (another version: shown, not held to anything)" } else { "" });
         areas.iter().for_each(|(area, counts)| line(area, counts));
-        say!("{}", summary(target, &verdicts.conformance));
+        say!("{}", summary(target, &verdicts.conformance, level));
         let holes = hole::told(target, &verdicts.conformance.cases);
         holes.iter().for_each(|it| say!("  known security holes: {it}"));
         let Some(levels) = report::levels_of(target, &verdicts.conformance) else { continue };
@@ -384,7 +384,7 @@ fn print(verdicts: &Verdicts, verbose: bool) {
     }
     report::clients_text(&verdicts.clients).iter().for_each(|it| say!("{it}"));
     for case in &verdicts.conformance.cases {
-        if verbose && case.outcome != Outcome::Pass {
+        if verbose && case.outcome != Outcome::Pass && !(case.outcome == Outcome::Fail && case.is_alike(level)) {
             say!("{:?} {} {} {}: {}", case.outcome, case.target, case.id, case.request, case.reason);
         }
     }
@@ -414,12 +414,13 @@ fn line(area: &str, counts: &Counts) {
     say!("  {area:<22} {pass:>5} of {judged:>5}, {kept} kept, {skip} skipped");
 }
 
-/// `  1,190 of 1,213 recorded requests; 21 of 23 field cases; …; 23 kept differences, 0 unexplained`.
-fn summary(target: &str, conformance: &Conformance) -> String {
+/// `  1,190 of 1,213 recorded requests; 21 of 23 field cases; …; 23 kept differences, 0 unexplained`. Only
+/// differences at the level count as unexplained.
+fn summary(target: &str, conformance: &Conformance, level: Level) -> String {
     let covered = report::coverage_of(target, Some(conformance), &[]);
     let cases = conformance.cases.iter().filter(|case| case.target == target);
     let kept = cases.clone().filter(|case| case.outcome == Outcome::Kept).count();
-    let open = cases.filter(|case| matches!(case.outcome, Outcome::Fail | Outcome::Error));
+    let open = cases.filter(|case| matches!(case.outcome, Outcome::Fail | Outcome::Error) && !case.is_alike(level));
     let (known, unexplained): (Vec<_>, Vec<_>) = open.partition(|case| is_known(case));
     let (known, unexplained) = (known.len(), unexplained.len());
     let known = if known == 0 { String::new() } else { format!("{known} known shortcomings, ") };

@@ -180,6 +180,9 @@ pub struct Case {
     /// Why the response is not judged for the version at hand.
     #[serde(skip)]
     pub unjudged: Option<String>,
+    /// Whether the version at hand has switched off the API of the case, which Tandem still serves.
+    #[serde(skip)]
+    pub is_retired: bool,
     /// Whether the version at hand lists the methods in `Allow` in no fixed order.
     #[serde(skip)]
     pub has_unordered_methods: bool,
@@ -334,7 +337,8 @@ impl Case {
         for kept in &self.kept {
             let known = [Topology::Standalone, Topology::Cluster3].into_iter().find(|it| it.suffix() == kept.at);
             let judged = known.is_some_and(|it| self.topology.contains(&it) && self.judged(it));
-            ensure!(judged, "keeps a difference at `{}`, where it is not judged", kept.at);
+            let is_version = !is_first_generation(&self.since) && GRPC_REFERENCES.contains(&kept.at.as_str());
+            ensure!(judged || is_version, "keeps a difference at `{}`, where it is not judged", kept.at);
             ensure!(kept.between.is_empty(), "keeps a difference `between` members (`cases/cluster`)");
         }
         self.check_alone()

@@ -13,7 +13,7 @@ fn compat() -> PathBuf {
 
 fn both() -> (CaseSet, Recordings) {
     let load = |name: &&str| CaseSet::load(&compat().join("cases").join(name)).expect("cases").cases;
-    let cases = CaseSet { cases: SEQUENCES.iter().flat_map(load).collect() };
+    let cases = CaseSet { cases: SEQUENCES.iter().flat_map(load).filter(|case| case.applies_to("1.4.1")).collect() };
     let recordings = Recordings::load(&compat().join("recordings/1.4.1")).expect("recordings");
     (cases, recordings)
 }
@@ -35,7 +35,7 @@ fn every_recorded_answer_has_one_case_and_every_case_its_answer() {
     let recorded: BTreeSet<_> = recordings.keys().cloned().collect();
     assert_eq!(recorded.difference(&judged).collect::<Vec<_>>(), Vec::<&(String, Topology)>::new());
     let count = |topology| judged.iter().filter(|(_, t)| *t == topology).count();
-    assert_eq!((count(Topology::Standalone), count(Topology::Cluster3)), (1919, 318));
+    assert_eq!((count(Topology::Standalone), count(Topology::Cluster3)), (1920, 318));
 }
 
 #[test]

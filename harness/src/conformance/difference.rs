@@ -112,7 +112,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::conformance::case::{CaseSet, GRPC, SEQUENCES};
+    use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
 
     #[test]
     fn rows_name_cases_and_headings_say_whether_they_stay() {
@@ -131,7 +131,7 @@ mod tests {
     fn rows_name_the_cases_that_name_them() {
         let compat = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat");
         let load = |name: &&str| CaseSet::load(&compat.join("cases").join(name)).expect("the cases").cases;
-        let cases: Vec<_> = SEQUENCES.iter().chain([&GRPC]).flat_map(load).collect();
+        let cases: Vec<_> = ALL_SEQUENCES.iter().flat_map(load).collect();
         let between = crate::conformance::members::case::load(&compat.join("cases/cluster")).expect("the cases");
         let between: Vec<_> = between.into_iter().flat_map(|file| file.cases).collect();
         let all = || cases.iter().chain(&between);

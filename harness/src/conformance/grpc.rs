@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::normal::MASKED;
+use super::place::Place;
 use super::raw::Step;
 use crate::client::grpc::{self, GrpcClient, Message, Stream};
 
@@ -67,11 +68,12 @@ impl Drop for Connected {
 }
 
 impl Clients {
-    /// Runs a step at the node with this HTTP address. Returns what the server said.
+    /// Runs a step at a server. Returns what the server said.
     ///
     /// # Errors
     /// The text that ends the conversation.
-    pub(super) async fn step(&mut self, step: &Step, address: &str) -> Result<Option<String>, String> {
+    pub(super) async fn step(&mut self, step: &Step, place: &Place) -> Result<Option<String>, String> {
+        let address = place.asked();
         match step {
             Step::Client(name) | Step::Silent(name) | Step::Stranger(name) => {
                 if !self.by_name.contains_key(name) {
@@ -100,7 +102,7 @@ impl Clients {
             }
             Step::Ask(text) => {
                 let (kind, json) = text.split_once(' ').unwrap_or((text, "{}"));
-                let answer = self.connected()?.client.ask(&Message::new(kind, json.to_owned())).await;
+                let answer = self.connected()?.client.ask(&Message::new(kind, place.fill(json))).await;
                 answer.map(|it| Some(shown(&it))).map_err(|error| failed("answer", &error))
             }
             Step::Told(kind) => Ok(Some(self.told(kind).await?)),

@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::answer::{Answer, Origin};
 use super::case::Compare;
-use super::compare::{At, differences};
+use super::compare::{At, differences, noticed};
 use super::normal::{Rules, set_field};
 use crate::client::wire::Framing;
 use crate::results::Outcome;
@@ -20,7 +20,8 @@ use crate::results::Outcome;
 pub struct Kept {
     /// Id of the row in `compat/DIFFERENCES.md`.
     pub difference: String,
-    /// The part of the result's id after the `@`: `cluster`, `tandem-asked`, …; empty for a single server.
+    /// The part of the result's id after the `@`: `cluster`, `tandem-asked`, …; empty for a single server. In the cases
+    /// of later versions, the version that Tandem differs from; empty for all.
     #[serde(default)]
     pub at: String,
     /// Why the reference itself may sometimes show the difference. An answer like the reference's passes then.
@@ -50,6 +51,9 @@ pub struct Kept {
     /// every text must occur.
     #[serde(default)]
     pub between: Vec<String>,
+    /// Whether responses are compared by their meaning alone, as in the cases of later versions.
+    #[serde(skip)]
+    pub in_meaning: bool,
 }
 
 /// Framing of a body.
@@ -128,13 +132,18 @@ impl Kept {
         } else if self.body.is_some() {
             rules.compare = Compare::All;
         }
-        if let Some(text) = differences(At { answer: &expected, ..reference }, observed, &rules) {
+        if let Some(text) = self.differences(At { answer: &expected, ..reference }, observed, &rules) {
             return Err(text);
         }
         match self.lacks(observed.answer, fill) {
             Some(text) => Err(format!("the body does not contain `{text}`")),
             None => Ok(()),
         }
+    }
+
+    /// The differences that count for this entry.
+    pub fn differences(&self, expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<String> {
+        if self.in_meaning { noticed(expected, observed, rules) } else { differences(expected, observed, rules) }
     }
 
     /// The first required text that is missing in the body.

@@ -1,11 +1,12 @@
-//! Adapts the cases of 1.x to later versions of Nacos, by the file `compat/cases/later.toml`.
+//! Adapts the cases to later versions of Nacos, by the file `compat/cases/later.toml`.
 
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use serde::Deserialize;
 
-use super::case::{Case, read_file};
+use super::case::{Case, Topology, read_file};
+use super::kept::Kept;
 use crate::cluster::spec::is_first_generation;
 
 /// The exceptions of later versions.
@@ -46,13 +47,21 @@ impl Later {
         Ok(later)
     }
 
-    /// Adds the exceptions of a version to a case.
+    /// Adds the exceptions of a version to a case. A case that was written for later versions is judged in a cluster as at
+    /// one server.
     pub(super) fn adapt(&self, case: &mut Case, version: &str) {
         if is_first_generation(&case.since) {
             case.volatile.extend(self.volatile.iter().cloned());
             case.patterns.extend(self.patterns.iter().cloned());
             case.unordered_keys.extend(self.unordered_keys.iter().cloned());
             case.unordered.get_or_insert_with(|| self.unordered.clone());
+        } else {
+            case.cluster.get_or_insert_default();
+            case.is_retired = case.area.starts_with("v2") && !version.starts_with("2.");
+            let kept = case.kept.iter().find(|it| it.at.is_empty() || it.at == version).cloned();
+            let at =
+                |topology: Topology| Some(Kept { at: topology.suffix().into(), in_meaning: true, ..kept.clone()? });
+            case.kept = [Topology::Standalone, Topology::Cluster3].into_iter().filter_map(at).collect();
         }
         case.has_unordered_methods = true;
         let applies = |it: &&Unjudged| it.versions.is_empty() || it.versions.iter().any(|it| it == version);

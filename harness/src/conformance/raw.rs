@@ -133,7 +133,7 @@ impl Talk<'_> {
             | Step::Ask(_)
             | Step::Told(_)
             | Step::Leave
-            | Step::Tls => match self.clients.step(step, self.place.asked()).await {
+            | Step::Tls => match self.clients.step(step, self.place).await {
                 Ok(said) => said.iter().for_each(|it| self.said.note(it)),
                 Err(why) => return Ok(self.said.end(&why)),
             },

@@ -26,6 +26,9 @@ use crate::results::{CaseResult, Conformance, Counts, Outcome};
 /// cases for a cluster in that state.
 const DESTRUCTIVE: [&str; 2] = ["destroys-cluster", "destroyed-cluster"];
 
+/// Why Tandem does not get a case of an API that the reference has switched off.
+const RETIRED: &str = "this version has switched /v2 off; Tandem serves it as 2.3.2 does, which --as 2.3.2 compares";
+
 /// Callback after each case, with the target, the number of finished cases and the total number.
 pub type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
 
@@ -237,7 +240,8 @@ impl<'a> Sequence<'a> {
                 Some(feed) => Some(feed.recv().await),
                 None => None,
             };
-            if let Some(reason) = options.withheld.get(target).and_then(|it| it.get(&case.id)) {
+            let withheld = options.withheld.get(target).and_then(|it| it.get(&case.id)).copied();
+            if let Some(reason) = withheld.or((case.is_retired && known.is_some()).then_some(RETIRED)) {
                 out.extend(verdict.result(Outcome::Skip, reason));
                 continue;
             }

@@ -10,6 +10,7 @@ use super::normal::Rules;
 use super::place::Place;
 use super::play::described;
 use super::recording::Recordings;
+use crate::cluster::spec::is_first_generation;
 use crate::results::{CaseResult, Differs, Level, Outcome};
 
 /// An answer, or the reason for its absence.
@@ -82,9 +83,10 @@ impl Expected {
     }
 }
 
-/// The recorded answer of a case.
+/// The recorded answer of a case. For the cases of later versions, that of one server holds in a cluster, too.
 fn recording_of(recordings: &Recordings, case: &Case, topology: Topology) -> Option<(Given, Place)> {
-    let found = recordings.get(&case.id, topology)?;
+    let alone = || recordings.get(&case.id, Topology::Standalone).filter(|_| !is_first_generation(&case.since));
+    let found = recordings.get(&case.id, topology).or_else(alone)?;
     Some((Ok(found.answer.clone()), found.place.clone()))
 }
 
@@ -190,8 +192,8 @@ impl Verdict<'_> {
             }
         };
         let (left, right) = (At { answer: wanted, place: at }, At { answer: observed, place });
-        let difference = differences(left, right, rules);
         if let Some((kept, known)) = self.kept().zip(self.known) {
+            let difference = kept.differences(left, right, rules);
             let said = kept.check(left, right, rules, |text| at.fill(text));
             let (outcome, reason) = kept.verdict(known.row(&kept.difference), difference.as_deref(), said);
             let mut result = self.result(outcome, &reason)?;
@@ -201,7 +203,7 @@ impl Verdict<'_> {
             result.difference = Some(kept.difference.clone());
             return Some(expected.shown(result, left, right));
         }
-        let Some(difference) = difference else {
+        let Some(difference) = differences(left, right, rules) else {
             return self.result(Outcome::Pass, "");
         };
         // Tandem members never get the tolerance for late answers.
