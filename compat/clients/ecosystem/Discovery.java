@@ -12,6 +12,7 @@ import com.alibaba.nacos.api.naming.listener.FuzzyWatchChangeEvent;
 import com.alibaba.nacos.api.naming.listener.NamingEvent;
 import com.alibaba.nacos.api.naming.pojo.Instance;
 import java.util.List;
+import java.util.Properties;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReference;
@@ -24,13 +25,20 @@ public final class Discovery {
     }
 
     /** The argument is the address of the server. */
-    public static void main(String[] arguments) throws Exception {
-        NamingService provider = NacosFactory.createNamingService(arguments[0]);
-        NamingService consumer = NacosFactory.createNamingService(arguments[0]);
+    public static void main(String[] arguments) {
+        Steps.run(Discovery::run, arguments[0]);
+    }
+
+    private static void run(String server) throws Exception {
+        NamingService provider = NacosFactory.createNamingService(server);
+        NamingService consumer = NacosFactory.createNamingService(server);
         filters(provider, consumer);
         watchServices(provider, consumer);
-        watchConfigurations(NacosFactory.createConfigService(arguments[0]));
-        Steps.end();
+        Properties properties = new Properties();
+        properties.setProperty("serverAddr", server);
+        // With the default of a small machine, the client has no thread left to send a fuzzy watch.
+        properties.setProperty("clientWorkerThreadCount", "4");
+        watchConfigurations(NacosFactory.createConfigService(properties));
     }
 
     private static void filters(NamingService provider, NamingService consumer) throws Exception {

@@ -5,6 +5,8 @@ import static tandem.Steps.soon;
 
 import com.alibaba.nacos.api.NacosFactory;
 import com.alibaba.nacos.api.config.ConfigService;
+import java.io.IOException;
+import java.net.ServerSocket;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
@@ -24,15 +26,12 @@ public final class Dubbo {
     private Dubbo() {
     }
 
-    /** A nested interface, so that the names of its services have a dollar sign. */
-    public interface Stock {
-        /** The name of the application that responds. */
-        String who();
+    /** The argument is the address of the server. */
+    public static void main(String[] arguments) {
+        Steps.run(Dubbo::run, arguments[0]);
     }
 
-    /** The argument is the address of the server. */
-    public static void main(String[] arguments) throws Exception {
-        String server = arguments[0];
+    private static void run(String server) throws Exception {
         DubboBootstrap east = provider("east", server);
         Map<String, Stock> consumers = Map.of(
                 "application", consumer("FORCE_APPLICATION", server), "interface", consumer("FORCE_INTERFACE", server));
@@ -45,7 +44,6 @@ public final class Dubbo {
         east.stop();
         reach("loses the provider that has stopped", Set.of("west"), consumers);
         once("the other one responds", "west", consumers.get("application")::who);
-        Steps.end();
     }
 
     private static void reach(String what, Set<String> wanted, Map<String, Stock> consumers) throws Exception {
@@ -69,11 +67,15 @@ public final class Dubbo {
                 .registry(new RegistryConfig("nacos://" + server));
     }
 
-    private static DubboBootstrap provider(String name, String server) {
+    private static DubboBootstrap provider(String name, String server) throws IOException {
         ServiceConfig<Stock> service = new ServiceConfig<>();
         service.setInterface(Stock.class);
         service.setRef(() -> name);
-        return application(name, server).protocol(new ProtocolConfig("dubbo", -1)).service(service).start();
+        ProtocolConfig protocol = new ProtocolConfig("dubbo");
+        try (ServerSocket free = new ServerSocket(0)) {
+            protocol.setPort(free.getLocalPort());
+        }
+        return application(name, server).protocol(protocol).service(service).start();
     }
 
     private static Stock consumer(String step, String server) {

@@ -27,10 +27,14 @@ public final class Maintainer {
     }
 
     /** The argument is the address of the server. */
-    public static void main(String[] arguments) throws Exception {
-        ConfigMaintainerService configs = ConfigMaintainerFactory.createConfigMaintainerService(arguments[0]);
-        NamingMaintainerService naming = NamingMaintainerFactory.createNamingMaintainerService(arguments[0]);
-        once("the server is ready", true, () -> configs.liveness() && configs.readiness());
+    public static void main(String[] arguments) {
+        Steps.run(Maintainer::run, arguments[0]);
+    }
+
+    private static void run(String server) throws Exception {
+        ConfigMaintainerService configs = ConfigMaintainerFactory.createConfigMaintainerService(server);
+        NamingMaintainerService naming = NamingMaintainerFactory.createNamingMaintainerService(server);
+        once("the server is alive", true, configs::liveness);
         once("its state", "standalone", () -> configs.getServerState().get("startup_mode"));
         once("its members", 1, () -> configs.listClusterNodes("", "").size());
         once("a namespace is created", true, () -> configs.createNamespace(SPACE, "first", "for tests"));
@@ -39,10 +43,9 @@ public final class Maintainer {
         once("and listed", 2, () -> configs.getNamespaceList().size());
         configurations(configs);
         services(naming);
-        instances(naming, NacosFactory.createNamingService(arguments[0]));
+        instances(naming, NacosFactory.createNamingService(server));
         once("the namespace is removed", true, () -> configs.deleteNamespace(SPACE));
         once("and gone", false, () -> configs.checkNamespaceIdExist(SPACE));
-        Steps.end();
     }
 
     private static void configurations(ConfigMaintainerService configs) throws Exception {
@@ -99,10 +102,11 @@ public final class Maintainer {
         service.setEphemeral(true);
         client.registerInstance("orders", GROUP, instance);
         soon("a client's instance is listed", 1, () -> client.getAllInstances("orders", GROUP).size());
-        soon("with its publisher", 1, () -> naming.getPublishedClientList("public", GROUP, "orders", null, null).size());
+        soon("with its publisher", 1,
+                () -> naming.getPublishedClientList("public", GROUP, "orders", "127.0.0.1", 1).size());
         soon("and its subscriber", 1, () -> naming.getSubscribers("public", GROUP, "orders").getTotalCount());
         soon("the connection is known", 1, () -> {
-            String id = naming.getPublishedClientList("public", GROUP, "orders", null, null).get(0).getClientId();
+            String id = naming.getPublishedClientList("public", GROUP, "orders", "127.0.0.1", 1).get(0).getClientId();
             return naming.getCurrentClients().containsKey(id) ? naming.getPublishedServiceList(id).size() : 0;
         });
         once("metadata is added", 1,

@@ -22,8 +22,19 @@ final class Steps {
         judge(what, wanted, read, PATIENCE_MS);
     }
 
-    /** The threads of the libraries would keep the program alive. */
-    static void end() {
+    /** The steps of a program. */
+    interface Program {
+        void run(String server) throws Exception;
+    }
+
+    /** Runs a program and halts, because the threads of the libraries would keep it alive. */
+    static void run(Program program, String server) {
+        try {
+            program.run(server);
+        } catch (Exception error) {
+            System.out.println("FAILED: " + error);
+            hasFailed = true;
+        }
         Runtime.getRuntime().halt(hasFailed ? 1 : 0);
     }
 
