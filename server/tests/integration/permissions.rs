@@ -27,7 +27,7 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
     let open = [
         // Probes, logins, and the first password, which has a test of its own.
         "GET /(v1|v2|v3)/console/health/(liveness|readiness)",
-        "GET /v3/admin/core/state(/liveness|/readiness)?",
+        "GET /v3/admin/core/(state|state/liveness|state/readiness|ops/readiness)",
         "POST /(v1/auth|v1/auth/users|v3/auth/user)/(login|admin)",
         // Figures about the node and its members, and the names of namespaces, as at official nodes.
         "GET /actuator/(health|info|prometheus)",

@@ -24,6 +24,8 @@ pub(super) fn routes() -> Vec<Route> {
         route!(V3 "GET" "/v3/console/health/readiness" => readiness),
         route!(V3 "GET" "/v3/admin/core/state/liveness" => liveness),
         route!(V3 "GET" "/v3/admin/core/state/readiness" => readiness),
+        // The maintainer client 3.1.0 asks here.
+        route!(V3 "GET" "/v3/admin/core/ops/readiness" => readiness),
         route!(V3 "GET" "/v3/admin/core/state" => state),
         route!(V2 "GET" "/v2/ns/operator/switches" => switches),
         route!(V2 "GET" "/v2/ns/ops/switches" => switches),
