@@ -78,7 +78,12 @@ impl ServiceView {
 
 fn hosts(state: &ServiceState, records: Vec<&Instance>) -> Vec<HostView> {
     let mut hosts = Vec::with_capacity(records.len());
-    records.into_iter().for_each(|record| state.shown(record).for_each(|instance| hosts.push(host(&instance))));
+    for record in records {
+        match record.origin.is_none() && state.overrides.is_none() {
+            true => hosts.push(host(record)),
+            false => hosts.extend(state.shown(record).map(|instance| host(&instance))),
+        }
+    }
     hosts
 }
 
