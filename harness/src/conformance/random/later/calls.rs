@@ -4,7 +4,6 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
@@ -50,7 +49,7 @@ struct Dice(StdRng);
 
 impl Dice {
     fn pick<T: Copy>(&mut self, values: &[T]) -> T {
-        *values.choose(&mut self.0).expect("the lists of values are not empty")
+        values[self.0.random_range(0..values.len())]
     }
 
     fn call(&mut self) -> Call {
