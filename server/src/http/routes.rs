@@ -225,7 +225,9 @@ mod tests {
 
     #[test]
     fn every_route_states_the_family_whose_filters_see_its_path() {
-        for route in all().iter().filter(|route| route.path.starts_with("/v1/")) {
+        // The official filters of 1.4 know nothing of what later versions have added.
+        let first = [api::routes(), peers::routes(), operators::routes()].concat();
+        for route in first.iter().filter(|route| !route.path.starts_with("/v2/")) {
             assert_eq!(route.family, Family::by_filters(route.path), "{}", route.path);
         }
     }
