@@ -68,6 +68,8 @@ pub struct Limits {
     pub silence: Duration,
     /// How long it may take to answer that question. The official time.
     pub sign_of_life: Duration,
+    /// Has no effect, because health checks are always answered at once. Kept for programs that set it.
+    pub clients_checked_at_once: usize,
     /// Slowest rate at which a body may arrive and an answer may be read.
     pub pace: Pace,
     /// Bytes of pushed lists that wait for acknowledgements. Further lists are sent without a retry.
@@ -112,6 +114,7 @@ impl Default for Limits {
             idle: Duration::from_secs(60),
             silence: Duration::from_secs(20),
             sign_of_life: Duration::from_secs(5),
+            clients_checked_at_once: 500,
             pace: Pace { grace: Duration::from_secs(20), bytes_per_second: 64 * 1024 },
             push_bytes: 32 * MIB,
             unacknowledged_pushes: 100_000,
