@@ -346,7 +346,7 @@ impl Member {
             }
         }
         self.feed(peer, store)?;
-        self.tell_next_leader(peer);
+        self.tell_next_leader();
         Ok(())
     }
 

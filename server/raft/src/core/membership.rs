@@ -55,7 +55,7 @@ impl Member {
         self.done(token, result.map(|_| ()));
         if let Some(to) = to {
             self.feed(&to, store)?;
-            self.tell_next_leader(&to);
+            self.tell_next_leader();
         }
         Ok(())
     }
@@ -85,14 +85,18 @@ impl Member {
         Ok(Some(to))
     }
 
-    /// Asks the next leader to start an election, once it has the log.
-    pub(super) fn tell_next_leader(&mut self, peer: &PeerId) {
+    /// Asks the next leader to start an election, once it has the log. The log should be committed as well: otherwise
+    /// the writes at its end get no clear answer. A leader whose disk fails may never commit, so that wait is limited.
+    pub(super) fn tell_next_leader(&mut self) {
+        let (commit, hurry_ms) = (self.commit, self.now_ms + self.options.timing.election_ms * 2 / 3);
         let Some(leadership) = self.leadership() else { return };
         let Some(transfer) = &mut leadership.transfer else { return };
-        let next = leadership.followers.get(peer).filter(|follower| follower.agreed).map_or(0, |it| it.next);
-        if transfer.to == *peer && !transfer.sent && next > transfer.index {
+        let next = leadership.followers.get(&transfer.to).filter(|follower| follower.agreed).map_or(0, |it| it.next);
+        let is_due = commit >= transfer.index || hurry_ms >= transfer.deadline_ms;
+        if !transfer.sent && next > transfer.index && is_due {
             transfer.sent = true;
-            self.send_timeout_now(peer.clone());
+            let to = transfer.to.clone();
+            self.send_timeout_now(to);
         }
     }
 
@@ -113,6 +117,7 @@ impl Member {
     }
 
     pub(super) fn tick_transfer(&mut self) {
+        self.tell_next_leader();
         let now_ms = self.now_ms;
         if let Some(leadership) = self.leadership() {
             // The transfer failed, and the leader goes on.
@@ -232,6 +237,7 @@ impl Member {
 
     /// Continues a change after a commit: appends the final configuration after the joint one, or ends the change.
     pub(super) fn on_commit(&mut self, store: &dyn Store) -> Result<(), StoreError> {
+        self.tell_next_leader();
         let configuration = self.log.configuration().clone();
         if self.log.configuration_index() > self.commit {
             return Ok(());
