@@ -1,12 +1,12 @@
 //! `tandem-server`: starts a node with its settings, and stops it.
 //!
 //! # Order at SIGTERM
-//! 1. [`http::server`](server) closes the port. Open requests may finish within its `DRAIN_MAX`. [`grpc::server`](grpc)
-//!    asks its clients to connect to other nodes.
-//! 2. [`Node::stop`] stops the background tasks within its `STOP_MAX`. A Raft leader transfers its leadership first.
-//!    Changes that were not replicated yet are not sent any more: the next beats of the clients bring them to the new
-//!    owner.
-//! 3. The process ends: with 0, or with 1 when a background task had failed. A node that stopped in order to mend its
+//! 1. [`Node::leave`]: the node turns unready, and hands its services and the Raft leadership over. It goes on serving
+//!    for `tandem.shutdown-delay-secs`. A second signal ends this step, and a node that has failed skips it.
+//! 2. [`grpc::server`](grpc) asks its clients to connect to other nodes. Then [`http::server`](server) closes its port.
+//!    Open requests may finish within their `DRAIN_MAX`.
+//! 3. [`Node::resign`] sends the last changes, and [`Node::stop`] stops the background tasks within its `STOP_MAX`.
+//! 4. The process ends: with 0, or with 1 when a background task had failed. A node that stopped in order to mend its
 //!    persistent data starts again in the same process.
 
 use std::collections::BTreeMap;
@@ -138,7 +138,7 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
     let node = Node::new(settings);
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
-    let stopping = CancellationToken::new();
+    let [stopping, closing_grpc, closing_http] = std::array::from_fn(|_| CancellationToken::new());
     let (stop, signalled) = (stopping.clone(), tokio::spawn(signal).map(drop).shared());
     let either = futures::future::select(signalled.clone(), Box::pin(failed));
     tokio::spawn(either.map(move |_| stop.cancel()));
@@ -148,10 +148,10 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
         listener,
         https,
         Arc::clone(&node),
-        Box::pin(stopping.clone().cancelled_owned()),
+        Box::pin(closing_http.clone().cancelled_owned()),
     ));
     let serving_grpc = grpc_listener.map(|listener| {
-        tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), stopping.clone().cancelled_owned()))
+        tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), closing_grpc.clone().cancelled_owned()))
     });
     // A node with damaged data may wait for the other members for long.
     if stopping.run_until_cancelled(node.start()).await.transpose()?.is_some() {
@@ -167,9 +167,20 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
             "serving"
         );
     }
-    let served = serving.await;
+    stopping.cancelled().await;
+    let is_graceful = !node.tasks.has_failed()
+        && tokio::select! {
+            () = node.leave() => true,
+            () = stop_signal()? => false,
+        };
+    closing_grpc.cancel();
     if let Some(serving) = serving_grpc {
         serving.await.context("serving clients from 2.0 on ended early")?;
+    }
+    closing_http.cancel();
+    let served = serving.await;
+    if is_graceful {
+        node.resign().await;
     }
     node.stop().await;
     tracing::info!("stopped");

@@ -1,4 +1,9 @@
 //! Connects the parts of a node. Only this module knows all of them.
+//!
+//! # Layout
+//! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
+
+mod life;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,16 +17,18 @@ use tandem_cluster::callers::Callers;
 use tandem_cluster::leave::Departures;
 use tandem_cluster::lookup::Lookup;
 use tandem_cluster::members::Members;
+use tandem_cluster::phase::Phase;
 use tandem_cluster::readiness::Status;
 use tandem_cluster::reporter::Reporter;
+use tandem_cluster::secret::PROOF;
 use tandem_common::budget::Asker;
 use tandem_common::clock;
 use tandem_common::limits::Budgets;
-use tandem_common::peers::client::PeerClient;
+use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::Settings;
 use tandem_common::settings::auth::Access;
 use tandem_common::settings::storage::StorageSettings;
+use tandem_common::settings::{Settings, discovery};
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::metrics;
 use tandem_config::Configs;
@@ -39,7 +46,7 @@ use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming_service::{NamingService, Parts};
 use tandem_persistent::before_jraft::BeforeJraft;
-use tandem_persistent::member::{Dependencies, GroupMember, Stored};
+use tandem_persistent::member::{Dependencies, GroupMember, Stored, formats};
 use tokio::sync::Semaphore;
 
 use crate::connections::Connections;
@@ -50,6 +57,9 @@ use crate::large_requests::LargeRequests;
 const STOP_MAX: Duration = Duration::from_secs(5);
 /// Time between two updates of status and expiry from the switches. Official nodes compute their status every 5 s.
 const SWITCHES_PERIOD: Duration = Duration::from_secs(1);
+
+/// Time between two proofs of the secret. Each is valid for minutes.
+const PROOF_PERIOD: Duration = Duration::from_secs(10);
 
 /// A running node: handles of its parts. The parts do not know the node, but controllers do.
 #[derive(Debug)]
@@ -76,6 +86,10 @@ pub struct Node {
     pub members: Arc<Members>,
     /// Tells members and operators from other callers.
     pub callers: Arc<Callers>,
+    /// Sends the reports of this node.
+    reporter: Reporter,
+    /// Whether the other members were told that this node serves.
+    has_joined: Arc<AtomicBool>,
     /// Where the member list comes from.
     pub lookup: Lookup,
     /// Departures of members that this node has announced.
@@ -116,13 +130,8 @@ impl Node {
         let tasks = Tasks::default();
         let registry = Arc::new(Registry::new());
         let switches = Arc::new(Switches::default());
-        let listed = Arc::clone(&members);
-        let peer_client = Arc::new(PeerClient::new(
-            members.self_address(),
-            Box::new(move |address| listed.is_member(address)),
-            &settings.context_path,
-            &settings.identities(),
-        ));
+        formats::announce(&members);
+        let peer_client = Arc::new(peer_client(&settings, &members));
         let before_jraft = Arc::new(BeforeJraft::new(Arc::clone(&members), Arc::clone(&peer_client)));
         let wait_for_data = settings.naming.data_warmup && !settings.standalone;
         let distro = Distro::new(
@@ -151,6 +160,8 @@ impl Node {
             pushes: Arc::new(PushCount::default()),
             lookup: Lookup::new(&settings, Arc::clone(&members), http.clone(), tasks.clone()),
             callers: Arc::new(Callers::new(Arc::clone(&members), &settings)),
+            reporter: Reporter::new(Arc::clone(&members), &settings, tasks.clone()),
+            has_joined: Arc::new(settings.standalone.into()),
             departures: Departures::default(),
             status,
             distro,
@@ -282,7 +293,14 @@ impl Node {
 
     /// Applies changed settings of authentication.
     pub async fn reconfigure(&self, access: &Access) {
-        self.distro.client().set_identities(&access.identities());
+        match (self.members.secret(), discovery::secret(access.identity.as_ref())) {
+            (Some(secret), Some(value)) => secret.set(value),
+            (Some(_), None) => {
+                tracing::error!("the identity is too short for a secret; the members keep the former one")
+            }
+            (None, _) => {}
+        }
+        self.distro.client().set_identities(&identities(&self.members, || access.identities()));
         self.callers.set_identities(access.identities());
         self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
         self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
@@ -297,8 +315,13 @@ impl Node {
         Asker { address, is_member: is_this_host || self.callers.is_member(address) }
     }
 
-    /// Whether clients are served now.
+    /// Whether this node should get new clients.
     pub fn is_ready(&self) -> bool {
+        self.serves_clients() && self.has_joined.load(Ordering::Relaxed) && !self.is_leaving()
+    }
+
+    /// Whether clients are served now. A node that leaves still serves them.
+    pub fn serves_clients(&self) -> bool {
         let has_configs = self.configs.get().is_some() || !self.serves_configs();
         let has_parts = has_configs && self.auth.get().is_some();
         self.status.current().serves_clients() && has_parts && !self.tasks.has_failed() && !self.is_behind()
@@ -321,8 +344,16 @@ impl Node {
 
     /// Starts the reports to the other members, and learns their state from the answers.
     pub fn start_reporter(&self) {
-        let reporter = Reporter::new(Arc::clone(&self.members), &self.settings, self.tasks.clone());
-        self.tasks.keep("reporter", reporter.run());
+        self.tasks.keep("reporter", self.reporter.clone().run());
+        if self.members.secret().is_some() {
+            let (client, members) = (Arc::clone(self.distro.client()), Arc::clone(&self.members));
+            self.tasks.keep("proofs of the secret", async move {
+                loop {
+                    client.set_identities(&identities(&members, Vec::new));
+                    clock::next_tick(PROOF_PERIOD).await;
+                }
+            });
+        }
     }
 
     async fn start_persistent(&self, stored: Stored, database: &Arc<Database>) -> anyhow::Result<()> {
@@ -392,28 +423,34 @@ impl Node {
 
     /// Starts the removal of instances without beats and of empty services.
     pub fn start_upkeep(&self) {
+        self.serve_when_up();
         let naming = &self.settings.naming;
-        let distro = Arc::clone(&self.distro);
-        let responsible = Box::new(move |service: &str| distro.responsible(service));
+        let (distro, members) = (Arc::clone(&self.distro), Arc::clone(&self.members));
+        // A node that joins may be in its own ring without being in those of the others, and then gets no heartbeats.
+        let responsible = move |service: &str| members.phase() == Phase::Serving && distro.responsible(service);
         let switches = Arc::clone(&self.switches);
         let members = Arc::clone(&self.members);
         let health_is_replicated = Box::new(move || members.all_stream());
         let registry = Arc::clone(&self.registry);
-        let expiry = Expiry::new(registry, responsible, health_is_replicated, switches, naming.expire_instance);
+        let expiry = Expiry::new(
+            registry,
+            Box::new(responsible.clone()),
+            health_is_replicated,
+            switches,
+            naming.expire_instance,
+        );
         self.tasks.keep("expiry", expiry.run(self.members.subscribe()));
         let clean = CleanSettings {
             enabled: naming.empty_service_auto_clean,
             initial_delay: naming.empty_service_initial_delay,
             period: naming.empty_service_period,
         };
-        let distro = Arc::clone(&self.distro);
         let (tasks, member) = (self.tasks.clone(), self.persistent.get().cloned());
         let removed = move |id: &ServiceId| {
             let Some(member) = member.clone() else { return };
             let id = id.clone();
             tasks.spawn("removal of an empty service", async move { member.writer.remove_empty(&id).await });
         };
-        let responsible = move |service: &str| distro.responsible(service);
         self.tasks.keep(
             "removal of empty services",
             empty_services::run(Arc::clone(&self.registry), clean, responsible, removed),
@@ -424,4 +461,18 @@ impl Node {
     pub async fn stop(&self) {
         self.tasks.stop(STOP_MAX).await;
     }
+}
+
+fn peer_client(settings: &Settings, members: &Arc<Members>) -> PeerClient {
+    let (listed, located) = (Arc::clone(members), Arc::clone(members));
+    let is_member = Box::new(move |address: &str| listed.is_member(address));
+    let locate: Locate = Box::new(move |address| located.place(address).map(|place| place.to_string()));
+    let identities = identities(members, || settings.identities());
+    PeerClient::new(members.self_address(), is_member, &settings.context_path, &identities)
+        .locating(members.secret().and(Some(locate)))
+}
+
+/// The headers by which members know this node. Members from DNS get a proof instead of the `configured` ones.
+fn identities(members: &Members, configured: impl FnOnce() -> Vec<(String, String)>) -> Vec<(String, String)> {
+    members.secret().map_or_else(configured, |secret| vec![(PROOF.to_owned(), secret.proof())])
 }

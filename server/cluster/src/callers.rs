@@ -1,5 +1,7 @@
 //! Decides which callers count as members or operators: those that call from the address of a member, from this host or
-//! from a network of `tandem.peer.trusted`, and those that send the identity of the cluster.
+//! from a network of `tandem.peer.trusted`, and those that send the identity of the cluster. Among members from
+//! DNS the address of a member counts for nothing, because platforms reuse addresses: they send a proof
+//! ([`crate::secret`]).
 //!
 //! | call | from a stranger |
 //! |---|---|
@@ -22,6 +24,7 @@ use futures::future::join_all;
 use parking_lot::RwLock;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
+use tandem_common::settings::auth::is_published;
 use tandem_common::settings::trusted::Trusted;
 use tandem_common::telemetry::logs::Seldom;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -29,6 +32,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::members::Members;
+use super::secret::PROOF;
 
 /// Time between two lookups of members that are listed by name. A container has another address after each start.
 const RESOLVE_PERIOD: Duration = Duration::from_secs(2);
@@ -38,8 +42,6 @@ const RESOLVE_MAX: Duration = Duration::from_secs(2);
 const WARNING_PERIOD: Duration = Duration::from_secs(30);
 /// Questions to members at a time that unknown callers can cause.
 const QUESTIONS_MAX: usize = 8;
-/// The default identity of the official image. This node sends it but does not accept it, because it is public.
-const PUBLISHED_IDENTITY: (&str, &str) = ("serverIdentity", "security");
 /// The property that admits further callers.
 const PROPERTY: &str = "tandem.peer.trusted";
 
@@ -53,6 +55,7 @@ pub struct Callers {
     resolved: RwLock<HashMap<String, Vec<IpAddr>>>,
     /// The gateway of this host, see [`Self::is_translated`].
     gateway: RwLock<Option<IpAddr>>,
+    is_in_pod: bool,
     warning: Seldom,
     questions: Arc<Semaphore>,
 }
@@ -66,6 +69,7 @@ impl Callers {
             identities: secret(settings.identities()).into(),
             resolved: RwLock::default(),
             gateway: RwLock::default(),
+            is_in_pod: settings.members.is_in_pod,
             warning: Seldom::every(WARNING_PERIOD),
             questions: Arc::new(Semaphore::new(QUESTIONS_MAX)),
         }
@@ -79,18 +83,24 @@ impl Callers {
     /// Whether an address is a member's, this host's or a trusted one.
     pub fn is_known(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
-        address.is_loopback() || self.trusted.contains(address) || self.is_member(address)
+        address.is_loopback()
+            || self.trusted.contains(address)
+            || self.members.secret().is_none() && self.is_member(address)
     }
 
     /// Whether the address belongs to a listed member.
     pub fn is_member(&self, address: IpAddr) -> bool {
-        self.members.any_host(|host| self.is_host(host, address))
+        match self.members.secret() {
+            Some(_) => self.members.places().iter().any(|place| place.ip() == address.to_canonical()),
+            None => self.members.any_host(|host| self.is_host(host, address)),
+        }
     }
 
     /// Whether the address is the gateway of this host. Members may arrive from there behind published ports of a
-    /// container: those on the same host, or all of them when the container engine translates every address.
+    /// container: those on the same host, or all of them when the container engine translates every address. In a pod,
+    /// everybody arrives from there through a node port, and members never do.
     pub fn is_translated(&self, address: IpAddr) -> bool {
-        *self.gateway.read() == Some(address.to_canonical())
+        !self.is_in_pod && *self.gateway.read() == Some(address.to_canonical())
     }
 
     /// Whether a host of the member list has this address.
@@ -109,17 +119,25 @@ impl Callers {
         self.identities.read().iter().any(is_sent)
     }
 
+    /// Whether a request from this address carries an identity, or the proof of a member from DNS.
+    pub fn has_secret<'a>(&self, address: IpAddr, header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
+        let proof = self.members.secret().and_then(|secret| Some((secret, header(PROOF)?)));
+        proof.is_some_and(|(secret, proof)| secret.accepts(proof, address)) || self.has_identity(header)
+    }
+
     /// Logs that a caller was refused and which property would admit it, at most every 30 s.
     pub fn log_stranger(&self, address: IpAddr, what: &str) {
         if !self.warning.is_due() {
             return;
         }
-        warn!(
-            %address,
-            what,
-            "refused: the caller is not known as a member; if it is one behind address translation, or an operator, add its \
-             address to {PROPERTY}"
-        );
+        let advice = match self.members.secret() {
+            Some(_) => "members need the same secret and clock; operators send the identity or log in".to_owned(),
+            None if !self.resolved.read().is_empty() => format!(
+                "a member that is listed by name is known once DNS has its new address; add other callers to {PROPERTY}"
+            ),
+            None => format!("if it is one behind address translation, or an operator, add its address to {PROPERTY}"),
+        };
+        warn!(%address, what, "refused: the caller is not known as a member; {advice}");
     }
 
     /// A permit to ask a member about a claim of an unknown caller, held until dropped. `None` when too many questions
@@ -128,11 +146,12 @@ impl Callers {
         Arc::clone(&self.questions).try_acquire_owned().ok()
     }
 
-    /// Looks up the addresses of members that are listed by name. A name keeps its addresses when the lookup fails.
+    /// Looks up the addresses of members that are listed by name. When the lookup fails, a name keeps its addresses
+    /// only while its member is not down: the name server may be away, or a stranger may inherit the address.
     pub async fn resolve(&self) {
         let mut names = Vec::new();
         self.members.any_host(|host| {
-            if literal(host).is_none() {
+            if literal(host).is_none() && self.members.secret().is_none() {
                 names.push(host.to_owned());
             }
             false
@@ -147,8 +166,9 @@ impl Callers {
         // This file is in memory, so reading it takes less time than leaving it to another thread.
         let gateway = std::fs::read_to_string("/proc/net/route").ok().and_then(|routes| gateway(&routes));
         *self.gateway.write() = gateway;
+        let members = self.members.all();
         let mut resolved = self.resolved.write();
-        resolved.retain(|name, _| found.contains_key(name));
+        resolved.retain(|name, _| members.iter().any(|member| member.ip == *name && member.state.is_healthy()));
         resolved.extend(found.into_iter().filter_map(|(name, addresses)| Some((name, addresses?))));
     }
 
@@ -169,9 +189,7 @@ impl Callers {
 
 /// The identities that not everybody knows.
 fn secret(identities: Vec<(String, String)>) -> Vec<(String, String)> {
-    let (name, value) = PUBLISHED_IDENTITY;
-    let is_secret = |known: &(String, String)| !known.0.eq_ignore_ascii_case(name) || known.1 != value;
-    identities.into_iter().filter(is_secret).collect()
+    identities.into_iter().filter(|(_, value)| !is_published(value)).collect()
 }
 
 /// The address of a host in the member list, unless the host is a name.
@@ -269,10 +287,50 @@ mod tests {
         for (name, value, speaks) in [
             ("serverIdentity", "security", false),
             ("ServerIdentity", "security", false),
+            ("nil", "nil", false),
+            ("example", "example", false),
             ("serverIdentity", "x", true),
         ] {
             let callers = callers(&[], |settings| settings.identity = Some((name.to_owned(), value.to_owned())));
-            assert_eq!(callers.has_identity(header("serverIdentity", value)), speaks, "{name}: {value}");
+            assert_eq!(callers.has_identity(header(name, value)), speaks, "{name}: {value}");
+        }
+    }
+
+    #[tokio::test]
+    async fn the_address_of_a_member_that_is_down_and_has_no_name_is_a_strangers() {
+        // No name server is asked for a name with a NUL.
+        let (name, address) = ("gone\0", ip("192.0.2.7"));
+        let callers = callers(&[name], |_| {});
+        callers.resolved.write().insert(name.to_owned(), vec![address]);
+        callers.resolve().await;
+        assert!(callers.is_known(address), "the name server may be away");
+        callers.members.judge(&format!("{name}:8848"), crate::member::Outcome::Refused);
+        callers.resolve().await;
+        assert!(!callers.is_known(address));
+    }
+
+    #[test]
+    fn among_members_from_dns_only_a_proof_counts() {
+        let (secret, address) = ("0123456789abcdef", ip("192.0.2.7"));
+        let callers = callers(&[], |settings| {
+            settings.identity = Some(("id".to_owned(), secret.to_owned()));
+            let own = vec![ip("192.0.2.1")];
+            settings.members.discovery =
+                Some(tandem_common::settings::discovery::Discovery { names: Vec::new(), size: 3, own });
+        });
+        assert!(callers.members.join(crate::member::Member::own("192.0.2.7", 8848), (address, 8848).into()));
+        assert!(!callers.is_known(address));
+        let proof = crate::secret::Secret::new(secret, &[address]).proof();
+        assert!(callers.has_secret(address, header(PROOF, &proof)));
+        assert!(!callers.has_secret(ip("192.0.2.8"), header(PROOF, &proof)));
+    }
+
+    #[test]
+    fn in_a_pod_the_gateway_is_a_stranger() {
+        for is_in_pod in [false, true] {
+            let callers = callers(&[], |settings| settings.members.is_in_pod = is_in_pod);
+            *callers.gateway.write() = Some(ip("10.244.0.1"));
+            assert_eq!(callers.is_translated(ip("10.244.0.1")), !is_in_pod);
         }
     }
 

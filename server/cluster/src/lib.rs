@@ -7,9 +7,10 @@
 //! - [`conf_syntax`]: the grammar of member lists
 //! - [`lookup`]: sources of the list
 //! - [`readiness`]: when this node serves clients
-//! - [`reporter`]: sends reports to the other members and learns their state
+//! - [`phase`]: members that join or leave own no services
+//! - [`report`]: a report and its reply; [`reporter`]: sends reports to the other members and learns their state
 //! - [`leave`]: announces departures to the other members
-//! - [`callers`]: tells members and operators from other callers
+//! - [`callers`]: tells members and operators from other callers; [`secret`]: the proofs of members from DNS
 
 pub mod callers;
 pub mod conf_syntax;
@@ -17,6 +18,9 @@ pub mod leave;
 pub mod lookup;
 pub mod member;
 pub mod members;
+pub mod phase;
 pub mod readiness;
+pub mod report;
 pub mod reporter;
 pub mod ring;
+pub mod secret;

@@ -3,11 +3,11 @@
 //! | a report to the member | its state |
 //! |---|---|
 //! | is answered | `UP` |
-//! | fails | `SUSPICIOUS`; `DOWN` after more than `nacos.core.member.fail-access-cnt` failures in a row (3) |
+//! | fails | `SUSPICIOUS`; `DOWN` after more than `nacos.core.member.fail-access-cnt` failures in a row (3), if it was `DOWN`, or if it is leaving |
 //! | is refused, because no process listens | `DOWN` |
 //!
-//! Members that are `UP` or `SUSPICIOUS` own services ([`super::ring`]). How often reports are sent stands in
-//! [`super::reporter`].
+//! Members that are `UP` or `SUSPICIOUS` own services ([`super::ring`]), unless they join or leave ([`super::phase`]).
+//! How often reports are sent stands in [`super::reporter`].
 
 use std::collections::BTreeMap;
 
@@ -15,6 +15,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use tandem_common::java::jackson::{Jackson, bean};
 use tandem_common::peers::headers;
+
+use crate::phase::{PHASE, Phase};
 
 /// `extendInfo` key that marks a Tandem node. Official nodes keep and ignore it.
 pub const TANDEM: &str = "tandem";
@@ -31,13 +33,15 @@ pub const DIGEST: &str = "tandemDigest";
 pub const STREAM_VERSION: u32 = 5;
 /// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
 pub const LATER_RULES_SINCE: u32 = 5;
+/// `extendInfo` key that orders the reports of one process: its start in ms since the epoch, and a counter.
+pub(crate) const REVISION: &str = "tandemRevision";
 const RAFT_PORT: &str = "raftPort";
 const VERSION: &str = "version";
 /// `extendInfo` key with the time of the last report. In the own entry of a node, the time of the last change of its
 /// properties.
 pub const LAST_REFRESH_TIME: &str = "lastRefreshTime";
 /// Keys whose change official nodes announce to their parts (compat/spec/membership.md §3).
-const BASIC_KEYS: [&str; 7] = ["site", "adWeight", RAFT_PORT, "weight", VERSION, TANDEM, TANDEM_STREAM];
+const BASIC_KEYS: [&str; 8] = ["site", "adWeight", RAFT_PORT, "weight", VERSION, TANDEM, TANDEM_STREAM, PHASE];
 
 /// State of a member, as this node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,9 +191,18 @@ impl Member {
         !self.ip.trim().is_empty() && !self.address.trim().is_empty() && self.port != -1
     }
 
+    pub(super) fn revision(&self) -> Option<(i64, u64)> {
+        let (start, counter) = self.extend_text(REVISION)?.split_once('.')?;
+        start.parse().ok().zip(counter.parse().ok())
+    }
+
     /// Applies a report that the member sent about itself: it is UP, and the reported properties replace all earlier
     /// ones. Returns true if another part of the node must learn of the change.
-    pub(super) fn accept(&mut self, report: Member, now_ms: i64) -> bool {
+    pub(super) fn accept(&mut self, mut report: Member, now_ms: i64) -> bool {
+        // Reports and replies overtake each other.
+        if self.revision().zip(report.revision()).is_some_and(|(known, its)| its.0 == known.0 && its.1 < known.1) {
+            report.extend_info.clone_from(&self.extend_info);
+        }
         let changed = self.state != MemberState::Up
             || (&self.ip, self.port, &self.address) != (&report.ip, report.port, &report.address)
             || BASIC_KEYS.iter().any(|key| self.extend_info.get(*key) != report.extend_info.get(*key));
@@ -200,7 +213,8 @@ impl Member {
 
     /// Applies the outcome of a report sent to the member. Returns true if its state changed.
     pub(super) fn judge(&mut self, outcome: Outcome, fail_access_max: u32) -> bool {
-        let (state, count) = next(self.state, self.fail_access_cnt, outcome, fail_access_max);
+        let max = if self.phase() == Some(Phase::Leaving) { 0 } else { fail_access_max };
+        let (state, count) = next(self.state, self.fail_access_cnt, outcome, max);
         let changed = state != self.state;
         (self.state, self.fail_access_cnt) = (state, count);
         changed
@@ -246,7 +260,7 @@ fn next(state: MemberState, count: u32, outcome: Outcome, max: u32) -> (MemberSt
         Outcome::Accepted => (MemberState::Up, 0),
         Outcome::Unsupported => (state, count),
         Outcome::Refused => (MemberState::Down, failed),
-        Outcome::Failed if failed > max => (MemberState::Down, failed),
+        Outcome::Failed if failed > max || state == MemberState::Down => (MemberState::Down, failed),
         Outcome::Failed => (MemberState::Suspicious, failed),
     }
 }
@@ -341,5 +355,28 @@ mod tests {
         assert!(bare.is_valid());
         assert_eq!(bare.extend_text("site"), Some("unknow"));
         assert!(jackson::read::<Member>(r#"{"state":"WEIRD"}"#).is_err());
+    }
+
+    #[test]
+    fn a_failed_report_never_improves_the_state() {
+        let mut member = Member::listed("10.0.0.1", 8848);
+        member.judge(Outcome::Refused, 3);
+        assert!(!member.judge(Outcome::Failed, 3));
+        assert_eq!(member.state, Down);
+    }
+
+    #[test]
+    fn an_overtaken_report_changes_no_property() {
+        let report = |revision: &str, phase: Phase| {
+            let mut member = Member::own("10.0.0.1", 8848);
+            member.extend_info.insert(REVISION.to_owned(), revision.into());
+            member.extend_info.insert(PHASE.to_owned(), phase.as_str().into());
+            member
+        };
+        let mut member = report("7.2", Phase::Leaving);
+        member.accept(report("7.1", Phase::Serving), 0);
+        assert_eq!(member.phase(), Some(Phase::Leaving));
+        member.accept(report("6.0", Phase::Joining), 0);
+        assert_eq!(member.phase(), Some(Phase::Joining), "another process, even if its clock is behind");
     }
 }

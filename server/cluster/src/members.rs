@@ -2,6 +2,11 @@
 //!
 //! Invariants: this node is always in the list, and always UP there. The ring is rebuilt under the lock of the list, so
 //! a reader that was notified of a change never sees an older ring.
+//!
+//! # Layout
+//! - `discovered`: members that come from DNS
+
+mod discovered;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +19,10 @@ use tandem_common::settings::Settings;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use self::discovered::Discovered;
 use super::conf_syntax::Entry;
-use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome};
+use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION};
+use super::phase::{self, PHASE, Phase};
 use super::ring::Ring;
 
 /// The members of the cluster, this node included.
@@ -28,6 +35,8 @@ pub struct Members {
     /// Whether the list names this node. The node is a member in any case.
     is_named: AtomicBool,
     ring: watch::Sender<Arc<Ring>>,
+    phase: RwLock<Phase>,
+    discovered: Option<Discovered>,
 }
 
 impl Members {
@@ -35,7 +44,13 @@ impl Members {
     pub fn new(settings: &Settings) -> Self {
         let own = match settings.standalone {
             true => Member::alone(&settings.ip, settings.port, now_ms()),
-            false if settings.distro.peer_stream => Member::own(&settings.ip, settings.port).streaming(),
+            // Only the stream can hand services over.
+            false if settings.distro.peer_stream => {
+                let mut own = Member::own(&settings.ip, settings.port).streaming();
+                own.extend_info.insert(PHASE.to_owned(), Phase::Joining.as_str().into());
+                own.extend_info.insert(REVISION.to_owned(), format!("{}.0", now_ms()).into());
+                own
+            }
             false => Member::own(&settings.ip, settings.port),
         };
         let self_address = own.address.clone();
@@ -47,6 +62,8 @@ impl Members {
             standalone: settings.standalone,
             fail_access_max: settings.members.fail_access_count,
             ring: watch::Sender::new(Arc::new(ring)),
+            phase: RwLock::new(if settings.standalone { Phase::Serving } else { Phase::Joining }),
+            discovered: Discovered::of(settings),
         }
     }
 
@@ -70,7 +87,25 @@ impl Members {
         if let Some(own) = self.list.write().get_mut(&self.self_address) {
             own.extend_info.insert(key.to_owned(), value);
             own.extend_info.insert(LAST_REFRESH_TIME.to_owned(), Value::from(now_ms()));
+            if let Some((start, counter)) = own.revision() {
+                own.extend_info.insert(REVISION.to_owned(), format!("{start}.{}", counter + 1).into());
+            }
         }
+    }
+
+    /// The phase of this node.
+    pub fn phase(&self) -> Phase {
+        *self.phase.read()
+    }
+
+    /// Moves this node on to a later phase. The other members learn of it by the next report.
+    pub fn enter(&self, phase: Phase) {
+        let mut present = self.phase.write();
+        *present = phase.max(*present);
+        if self.own().is_some_and(|own| own.phase().is_some()) {
+            self.say(PHASE, present.as_str().into());
+        }
+        self.announce(&self.list.write());
     }
 
     /// All members, this node included, sorted by address.
@@ -144,7 +179,7 @@ impl Members {
         self.list.read().iter().all(|(address, member)| is_own(address) || member.may_be_tandem())
     }
 
-    /// The members that are UP or SUSPICIOUS.
+    /// The members that own services.
     pub fn ring(&self) -> Arc<Ring> {
         Arc::clone(&self.ring.borrow())
     }
@@ -171,11 +206,7 @@ impl Members {
         if !distro_enabled || self.standalone {
             return true;
         }
-        let ring = self.ring.borrow();
-        match ring.owner(grouped) {
-            None => false,
-            Some(owner) => owner == self.self_address || !ring.contains(&self.self_address),
-        }
+        self.ring.borrow().owner(grouped) == Some(&self.self_address)
     }
 
     /// Whether the last list that was read names this node. The node is a member in any case.
@@ -183,8 +214,8 @@ impl Members {
         self.is_named.load(Ordering::Relaxed)
     }
 
-    /// Replaces the member list. As in official nodes, every member of a changed list starts as UP. Unlike there, the
-    /// reported properties stay. An empty list changes nothing. Returns true if the list changed, so that it should be
+    /// Replaces the member list. As in official nodes, every member of a changed list starts as UP, except those with a
+    /// [`Phase`]. Unlike there, the reported properties stay. An empty list changes nothing. Returns true if the list changed, so that it should be
     /// written back.
     pub fn replace(&self, entries: &[Entry]) -> bool {
         if entries.is_empty() {
@@ -212,8 +243,10 @@ impl Members {
             return false;
         }
         for (address, member) in &mut next {
-            if let Some(known) = list.get(address) {
-                member.extend_info.clone_from(&known.extend_info);
+            match list.get(address) {
+                Some(known) if known.phase().is_some() => member.clone_from(known),
+                Some(known) => member.extend_info.clone_from(&known.extend_info),
+                None => {}
             }
         }
         *list = next;
@@ -267,8 +300,7 @@ impl Members {
     }
 
     fn announce(&self, list: &RwLockWriteGuard<'_, BTreeMap<String, Member>>) {
-        let healthy = list.values().filter(|member| member.state.is_healthy());
-        self.ring.send_replace(Arc::new(Ring::new(healthy.map(|member| member.address.clone()).collect())));
+        self.ring.send_replace(Arc::new(Ring::new(phase::owners(list.values()))));
     }
 }
 

@@ -7,9 +7,9 @@
 //! | `UP` | the node stops | served |
 //!
 //! The switch `overriddenServerStatus` replaces this status. Members are always answered. `/actuator/health` and the
-//! health check of containers say UP when clients are served and no background task has failed (`Node::is_ready`).
+//! health check of containers say UP when clients are served, no background task has failed, and the node is not
+//! leaving (`Node::is_ready`).
 
-use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ impl ServerStatus {
 #[derive(Debug)]
 pub struct Status {
     has_started: AtomicBool,
-    /// Notified when `has_started` is set.
+    /// Notified when a part of the start is done.
     start: Notify,
     data_ready: AtomicBool,
     consensus_ready: AtomicBool,
@@ -96,23 +96,36 @@ impl Status {
 
     /// Waits until the status is no longer STARTING. Returns false if that takes longer than `limit`.
     pub async fn wait_started(&self, limit: Duration) -> bool {
-        if self.has_started.load(Ordering::Acquire) {
-            return true;
+        let has_started = || self.has_started.load(Ordering::Acquire);
+        has_started() || tokio::time::timeout(limit, self.until(has_started)).await.is_ok()
+    }
+
+    /// Waits until the node has all its data, whatever the switch says.
+    pub async fn wait_up(&self) {
+        self.until(|| self.computed() == ServerStatus::Up).await;
+    }
+
+    async fn until(&self, holds: impl Fn() -> bool) {
+        loop {
+            // Created before the check, so that no notification is missed.
+            let step = self.start.notified();
+            if holds() {
+                return;
+            }
+            step.await;
         }
-        // Created before the next check, so that no notification is missed.
-        let mut begins = pin!(self.start.notified());
-        begins.as_mut().enable();
-        self.has_started.load(Ordering::Acquire) || tokio::time::timeout(limit, begins).await.is_ok()
     }
 
     /// The consensus group has a leader, and all committed entries are applied here.
     pub fn consensus_is_ready(&self) {
         self.consensus_ready.store(true, Ordering::Release);
+        self.start.notify_waiters();
     }
 
     /// The lists of a peer were loaded.
     pub fn data_is_ready(&self) {
         self.data_ready.store(true, Ordering::Release);
+        self.start.notify_waiters();
     }
 
     /// Sets the switch `overriddenServerStatus`. A missing, blank or unknown name ends the override. Official nodes
@@ -123,9 +136,10 @@ impl Status {
 
     /// The status now.
     pub fn current(&self) -> ServerStatus {
-        if let Some(status) = *self.overridden.read() {
-            return status;
-        }
+        self.overridden.read().unwrap_or_else(|| self.computed())
+    }
+
+    fn computed(&self) -> ServerStatus {
         let ready = self.data_ready.load(Ordering::Acquire) && self.consensus_ready.load(Ordering::Acquire);
         match (self.has_started.load(Ordering::Acquire), ready) {
             (false, _) => ServerStatus::Starting,

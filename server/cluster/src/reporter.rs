@@ -13,9 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Serialize;
+use futures::future::join_all;
 use tandem_common::clock;
-use tandem_common::peers::headers;
 use tandem_common::peers::transport::{Call, PeerError, PeerHttp};
 use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
@@ -24,6 +23,8 @@ use tracing::{debug, warn};
 
 use super::member::{Member, MemberState, Outcome};
 use super::members::Members;
+use super::phase::Phase;
+use super::report;
 
 /// Time between two reports of an official node.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -105,6 +106,13 @@ impl Reporter {
         }
     }
 
+    /// Moves this node on to a later phase, and returns when the members that it concerns have been told.
+    pub async fn enter(&self, phase: Phase) {
+        self.members.enter(phase);
+        let peers = self.members.peers().into_iter().filter(|peer| peer.state.is_healthy() && peer.phase().is_some());
+        join_all(peers.map(async |peer| self.send(&peer.address, Some(TANDEM_PERIOD)).await)).await;
+    }
+
     /// Sends reports at short intervals until the member has answered once.
     async fn greet(self, address: String) {
         let start = Instant::now();
@@ -147,13 +155,9 @@ impl Reporter {
     }
 
     async fn send(&self, address: &str, timeout: Option<Duration>) -> Outcome {
-        let Some(own) = self.members.own() else { return Outcome::Failed };
-        let call = Call {
-            method: http::Method::POST,
-            url: format!("http://{address}{}/v1/core/cluster/report", self.context_path),
-            headers: headers::report(),
-            body: json(&own).into(),
-        };
+        let place = self.members.last_place(address);
+        let to = place.map_or_else(|| address.to_owned(), |place| place.to_string());
+        let call = report::call(&self.members, &to, &self.context_path);
         // A broken connection proves little: when a process dies, kept connections break first. A new connection shows
         // at once whether the process still listens. Until that is known, the members disagree about owners.
         let answer = match self.ask(call.clone(), timeout).await {
@@ -162,7 +166,12 @@ impl Reporter {
         };
         match answer {
             Ok((status, body)) => {
-                let outcome = Outcome::of_answer(status, &body);
+                let outcome = match place.map(|place| report::proved(&self.members, place, &body)) {
+                    None => report::replied(&self.members, address, status, &body),
+                    Some(Some((member, _))) if member == address => Outcome::Accepted,
+                    // Another process has inherited the address.
+                    Some(_) => return Outcome::Refused,
+                };
                 if outcome != Outcome::Accepted {
                     warn!(member = address, status, "report not accepted");
                 }
@@ -188,10 +197,6 @@ impl Reporter {
             None => self.http.ask(call).await,
         }
     }
-}
-
-fn json(value: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(value).unwrap_or_default()
 }
 
 /// Time between two reports, and the timeout of one. `None` stands for the timeouts of the client, which are official.

@@ -54,6 +54,10 @@ pub mod verify;
 /// How long a peer's changes wait for the lists that are being loaded. Less than the peer waits for an answer.
 const CHANGES_WAIT_MAX: Duration = Duration::from_secs(3);
 
+/// How long a node that stops waits until its changes are replicated, and the time between two looks.
+const FLUSH_MAX: Duration = Duration::from_secs(3);
+const FLUSH_LOOK: Duration = Duration::from_millis(20);
+
 /// Replication of ephemeral instances.
 pub struct Distro {
     registry: Arc<Registry>,
@@ -80,6 +84,8 @@ pub struct Distro {
     pulls: health_sync::Pulls,
     /// Digests over the lists of each owner.
     digests: verify::Digests,
+    /// Peers that have not received all changes yet.
+    behind: Mutex<HashSet<String>>,
 }
 
 impl std::fmt::Debug for Distro {
@@ -112,6 +118,7 @@ impl Distro {
             answers: answer_beats::Answers::default(),
             pulls: health_sync::Pulls::default(),
             digests: verify::Digests::default(),
+            behind: Mutex::default(),
         })
     }
 
@@ -146,6 +153,22 @@ impl Distro {
         let mut is_loading = self.is_loading.subscribe();
         let loaded = is_loading.wait_for(|is_loading| !is_loading);
         let _ = tokio::time::timeout(CHANGES_WAIT_MAX, loaded).await;
+    }
+
+    /// Waits until the peers that are up have all changes and the lists that moved to them, in limited time.
+    pub async fn flush(&self) {
+        let sent = async {
+            loop {
+                // The pause comes first, so that the tasks of the peers have seen the latest change.
+                tokio::time::sleep(FLUSH_LOOK).await;
+                if !self.behind.lock().iter().any(|peer| self.members.is_up(peer)) {
+                    return;
+                }
+            }
+        };
+        if tokio::time::timeout(FLUSH_MAX, sent).await.is_err() {
+            tracing::warn!("not all changes have reached the other members; the heartbeats of clients repair that");
+        }
     }
 
     /// The client for calls to the peers.

@@ -60,6 +60,7 @@ pub(super) async fn run(distro: Arc<Distro>) {
             let stays = peers.iter().any(|peer| peer.address == *address);
             if !stays {
                 task.abort();
+                distro.behind.lock().remove(address);
             }
             stays
         });
@@ -134,7 +135,9 @@ impl Peer {
             if self.pending.is_empty() {
                 // The failed changes are gone or obsolete, so the next failure is a first one.
                 (self.failures, self.refusals) = (0, 0);
+                self.distro.behind.lock().remove(&self.address);
                 self.gather().await;
+                self.distro.behind.lock().insert(self.address.clone());
                 self.waiting_since = Instant::now();
             }
             if Instant::now() < next {

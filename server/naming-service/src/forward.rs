@@ -5,19 +5,34 @@
 //! | persistent | does not respond, or is an official node that accepts it | runs the write as well |
 //! | persistent, or to a service with persistent data | accepts it | waits until it has applied the Raft log |
 //! | deregisters an ephemeral instance | accepts it | remembers the removal |
+//! | any | is a Tandem node that has gone, or that takes another member for the owner | looks for the owner again |
 //!
 //! For some seconds after each change of leader, an official member responds `ok` to persistent writes that it loses
 //! (compat/spec/jraft.md §8). A write that was committed already changes nothing when it runs again.
+//!
+//! A write is not repeated after a timeout, because the owner may still apply it after a later one of the same client.
 
 use std::time::Duration;
 
 use bytes::Bytes;
+use tandem_cluster::member::Outcome;
 use tandem_common::clock::now_ms;
 use tandem_common::peers::PeerError;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_naming::model::{InstanceKey, ServiceId};
+use tokio::time::{Instant, timeout};
 
 use crate::{NamingService, v1};
+
+/// Part of the response to a write for a service that the receiver does not own: of HTTP v1, and by the rules of 2.x.
+pub const MISDIRECTED: &str = "receive invalid redirect request from peer";
+/// See [`MISDIRECTED`].
+pub const OTHER_OWNER: &str = "the members disagree about the owner of";
+
+/// How long a write looks for its owner. Clients wait for 3 s.
+const SEARCH_MAX: Duration = Duration::from_millis(1500);
+/// Pause between two attempts while the ring of this node stays the same.
+const SEARCH_PAUSE: Duration = Duration::from_millis(25);
 
 static NOT_FORWARDED: Seldom = Seldom::every(Duration::from_secs(1));
 
@@ -32,11 +47,17 @@ pub struct Effect {
     pub removed: Option<InstanceKey>,
 }
 
+/// When a write first missed its owner.
+#[derive(Debug, Default)]
+pub struct Search(Option<Instant>);
+
 /// The outcome of a forwarded write.
 #[derive(Debug)]
 pub enum Forwarded {
     /// The caller must run the write at this node as well.
     AlsoHere,
+    /// The caller must look for the owner again, with the same [`Search`].
+    Again,
     /// Status and body of the owner's response. The status is 500 if the owner did not respond.
     Answered(u16, Bytes),
 }
@@ -47,6 +68,7 @@ impl NamingService {
         &self,
         owner: &str,
         effect: Effect,
+        search: &mut Search,
         sending: impl Future<Output = Result<(u16, Bytes), PeerError>>,
     ) -> Forwarded {
         let began = now_ms();
@@ -57,6 +79,11 @@ impl NamingService {
         };
         if effect.is_persistent && self.group.get().is_some() && may_be_lost() {
             return Forwarded::AlsoHere;
+        }
+        if self.has_missed(owner, &response) && search.0.get_or_insert_with(Instant::now).elapsed() < SEARCH_MAX {
+            // Boxed, so that other writes need no room for it.
+            Box::pin(self.until_ring_moves(owner, response == Err(PeerError::Refused))).await;
+            return Forwarded::Again;
         }
         let (status, body) = response.unwrap_or_else(|error| {
             if NOT_FORWARDED.is_due() {
@@ -75,6 +102,27 @@ impl NamingService {
             }
         }
         Forwarded::Answered(status, body)
+    }
+
+    /// Whether a write has missed its owner among Tandem nodes. Beside official members the rings differ for many seconds.
+    fn has_missed(&self, owner: &str, response: &Result<(u16, Bytes), PeerError>) -> bool {
+        let says = |body: &Bytes, text| String::from_utf8_lossy(body).contains(text);
+        let members = &self.parts.members;
+        let has_missed = match response {
+            Ok((400, body)) => says(body, MISDIRECTED),
+            Ok((503, body)) => says(body, OTHER_OWNER),
+            Err(PeerError::Refused | PeerError::NoMember | PeerError::Transport(_)) => true,
+            Ok(_) | Err(PeerError::Timeout | PeerError::ConnectTimeout | PeerError::Status(..)) => false,
+        };
+        has_missed && members.all_may_be_tandem() && (members.may_be_tandem(owner) || !members.is_member(owner))
+    }
+
+    async fn until_ring_moves(&self, owner: &str, has_refused: bool) {
+        let mut changes = self.parts.members.subscribe();
+        if has_refused {
+            self.parts.members.judge(owner, Outcome::Refused);
+        }
+        let _ = timeout(SEARCH_PAUSE, changes.changed()).await;
     }
 
     /// Remembers the removal of an instance that was deregistered at its owner, at this time or later (ms since the

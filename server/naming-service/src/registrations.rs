@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use smol_str::SmolStr;
 use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::{Action, Typed, Write};
 use tandem_naming::error::NamingError;
@@ -36,7 +37,7 @@ impl NamingService {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
                 consistency.write_persistent(registry, id, Subject::Instances, write).await
             }
-            Some(owner) => self.forward_typed(&owner, id, Action::Register(given.to_vec())).await,
+            Some(_) => self.act(id, Action::Register(given.to_vec())).await,
             None => registrations::register(registry, consistency, id, given),
         }
     }
@@ -52,7 +53,7 @@ impl NamingService {
             return self.deregister(id, given).await;
         };
         let action = Action::Deregister { key: given.key(), connection: connection.clone(), is_asking };
-        self.act(owner.as_deref(), id, action).await
+        self.act(id, action).await
     }
 
     /// Sets the health of an instance whose cluster has no health check.
@@ -65,7 +66,7 @@ impl NamingService {
         if owner.as_ref().is_some_and(|owner| !self.parts.distro.takes_typed(owner)) {
             self.need_later_rules("set the health by /v1/ns/health/instance")?;
         }
-        Ok(self.act(owner.as_deref(), id, Action::Health { key, healthy }).await?)
+        Ok(self.act(id, Action::Health { key, healthy }).await?)
     }
 
     /// Whether a heartbeat is enough for these registrations of a connection. Otherwise they must be repeated: the record
@@ -93,9 +94,13 @@ impl NamingService {
         self.has_later_rules() && owner.is_none_or(|owner| self.parts.distro.takes_typed(owner))
     }
 
-    async fn act(&self, owner: Option<&str>, id: &ServiceId, action: Action) -> Result<(), NamingError> {
-        match owner {
-            Some(owner) => self.forward_typed(owner, id, action).await,
+    async fn act(&self, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+        let effect = || {
+            let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
+            Effect { service: Some(id.clone()), is_persistent: false, removed }
+        };
+        match self.send_to_owner(id, effect, |owner| self.send_typed(owner, id, &action)).await? {
+            Some(_) => Ok(()),
             None => self.act_here(id, action),
         }
     }
@@ -111,24 +116,18 @@ impl NamingService {
         }
     }
 
-    async fn forward_typed(&self, owner: &str, id: &ServiceId, action: Action) -> Result<(), NamingError> {
-        let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
-        let effect = Effect { service: Some(id.clone()), is_persistent: false, removed };
-        let typed = Typed { namespace: id.namespace.clone(), name: Arc::clone(&id.name), action };
-        self.send_to(owner, effect, self.send_typed(owner, typed)).await.map(drop)
-    }
-
-    async fn send_typed(&self, owner: &str, typed: Typed) -> Result<(u16, Bytes), PeerError> {
-        let is_small = match &typed.action {
+    async fn send_typed(&self, owner: SmolStr, id: &ServiceId, action: &Action) -> Result<(u16, Bytes), PeerError> {
+        let is_small = match action {
             Action::Register(given) => given.iter().map(text_bytes).sum::<usize>() < QUERY_BYTES_MAX,
             Action::Deregister { .. } | Action::Health { .. } => true,
         };
-        let (write, distro) = (Write { typed: Some(Box::new(typed)), ..Write::default() }, &self.parts.distro);
+        let typed = || Typed { namespace: id.namespace.clone(), name: Arc::clone(&id.name), action: action.clone() };
+        let (write, distro) = (|| Write { typed: Some(Box::new(typed())), ..Write::default() }, &self.parts.distro);
         // Large writes are rare, and a full batch of them would be too large for the owner.
-        let batched = if is_small { distro.forward_write(owner, write.clone()).await } else { None };
+        let batched = if is_small { distro.forward_write(&owner, write()).await } else { None };
         let (status, body) = match batched {
             Some(response) => response?,
-            None => Box::pin(distro.forward_alone(owner, write)).await?,
+            None => Box::pin(distro.forward_alone(&owner, write())).await?,
         };
         Ok((status, body.into()))
     }

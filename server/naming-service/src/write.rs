@@ -12,7 +12,7 @@ use tandem_naming::error::NamingError;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, validate};
 use tandem_naming::write::beat;
 
-use crate::forward::{Effect, Forwarded};
+use crate::forward::{Effect, Forwarded, Search};
 use crate::{NamingService, v1};
 
 /// Validates an instance as its owner will, and returns the record to register. The fields that a server assigns, such as
@@ -101,13 +101,12 @@ impl NamingService {
     /// node must apply the write.
     async fn at_owner(&self, kind: Kind, id: &ServiceId, instance: &Instance) -> Result<Option<Bytes>, NamingError> {
         self.started().await?;
-        let Some(owner) = self.other_owner(id) else { return Ok(None) };
-        let effect = Effect {
+        let effect = || Effect {
             service: (kind != Kind::Beat).then(|| id.clone()),
             is_persistent: !instance.ephemeral,
             removed: (kind == Kind::Deregister && instance.ephemeral).then(|| instance.key()),
         };
-        self.send_to(&owner, effect, self.send(&owner, kind, id, instance)).await
+        self.send_to_owner(id, effect, |owner| async move { self.send(&owner, kind, id, instance).await }).await
     }
 
     /// Waits a moment for the start of this node.
@@ -118,19 +117,27 @@ impl NamingService {
         }
     }
 
-    /// As [`Self::forward`]. Returns the body of a success, or `None` if this node must apply the write.
-    pub(crate) async fn send_to(
+    /// As [`Self::forward`], until the owner is found. Returns the body of a success, or `None` if this node must apply
+    /// the write.
+    pub(crate) async fn send_to_owner<F: Future<Output = Result<(u16, Bytes), PeerError>>>(
         &self,
-        owner: &str,
-        effect: Effect,
-        sending: impl Future<Output = Result<(u16, Bytes), PeerError>>,
+        id: &ServiceId,
+        effect: impl Fn() -> Effect,
+        send: impl Fn(SmolStr) -> F,
     ) -> Result<Option<Bytes>, NamingError> {
-        // Boxed, because this future is large and many clients wait for one.
-        match Box::pin(self.forward(owner, effect, sending)).await {
-            Forwarded::AlsoHere => Ok(None),
-            Forwarded::Answered(200, body) => Ok(Some(body)),
-            Forwarded::Answered(status, body) => Err(NamingError::Nacos(status, String::from_utf8_lossy(&body).into())),
+        let mut search = Search::default();
+        while let Some(owner) = self.other_owner(id) {
+            // Boxed, because this future is large and many clients wait for one.
+            match Box::pin(self.forward(&owner, effect(), &mut search, send(owner.clone()))).await {
+                Forwarded::Again => {}
+                Forwarded::AlsoHere => break,
+                Forwarded::Answered(200, body) => return Ok(Some(body)),
+                Forwarded::Answered(status, body) => {
+                    return Err(NamingError::Nacos(status, String::from_utf8_lossy(&body).into()));
+                }
+            }
         }
+        Ok(None)
     }
 }
 

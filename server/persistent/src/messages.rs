@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use tandem_raft::PeerId;
-use tandem_raft::transport::client::RaftClient;
+use tandem_raft::transport::client::{AWAY, RaftClient};
 use tonic::Code;
 
 /// Start of the path of these calls; the name of the message follows.
@@ -100,7 +100,9 @@ fn is_unsent(status: &tonic::Status) -> bool {
         }
         false
     };
-    matches!(status.code(), Code::Unimplemented | Code::InvalidArgument) || refused()
+    matches!(status.code(), Code::Unimplemented | Code::InvalidArgument)
+        || refused()
+        || status.message().ends_with(AWAY)
 }
 
 #[cfg(test)]

@@ -60,6 +60,10 @@ fn mode(settings: &Settings) -> anyhow::Result<String> {
         (LookupKind::AddressServer, _) => {
             return Ok(format!("cluster, with the members at {}", members.address_server.url));
         }
+        (LookupKind::Dns, _) => {
+            let names: Vec<_> = members.discovery.iter().flat_map(|it| &it.names).map(|(name, _)| &**name).collect();
+            return Ok(format!("cluster, with the members behind {}", names.join(", ")));
+        }
         _ if !members.servers.is_empty() => conf_syntax::parse(&members.servers.join("\n")).context("NACOS_SERVERS")?,
         (_, Some(list)) if !path.exists() => conf_syntax::parse_list(list).context("nacos.member.list")?,
         _ => {

@@ -157,7 +157,7 @@ impl Client {
             }
             return;
         }
-        if !self.node.is_ready() {
+        if !self.node.serves_clients() {
             self.reset(None);
             return;
         }

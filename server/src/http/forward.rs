@@ -23,7 +23,7 @@ use tandem_common::java;
 use tandem_common::peers::PeerError;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_distro::forward_writes::{Kind, Write};
-use tandem_naming_service::forward::{Effect, Forwarded};
+use tandem_naming_service::forward::{Effect, Forwarded, MISDIRECTED, Search};
 use tandem_naming_service::v1::{self, Single};
 
 use super::api::{instance, instance_beat};
@@ -70,7 +70,7 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
     if request.header("user-agent").contains(PEER_AGENT) {
         return Filtered::Answered(misdirected(request.peer, name, &request.raw_path, Accept(&accept())));
     }
-    let Some(owner) = node.naming.owner(name) else { return Filtered::Here };
+    let Some(mut owner) = node.naming.owner(name) else { return Filtered::Here };
     if usual_write(route) == Some(Kind::Beat)
         && let Some((id, key)) = instance_beat::named(&request.params)
         && let Some(known) = node.distro.answer_beat(&owner, id, key)
@@ -78,11 +78,18 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         let answer = pipeline::negotiate(instance_beat::written(node, Some(known)), Accept(&accept()));
         return Filtered::Answered(as_forwarded(answer));
     }
-    let effect = effect(node, route, &request.params);
-    // Boxed, so that requests that stay here need no room for it.
-    match Box::pin(node.naming.forward(&owner, effect, send(node, route, request, sent_name, &owner))).await {
-        Forwarded::AlsoHere => Filtered::AlsoHere,
-        Forwarded::Answered(status, body) => Filtered::Answered(answer(status, body)),
+    let mut search = Search::default();
+    loop {
+        let (effect, sending) = (effect(node, route, &request.params), send(node, route, request, sent_name, &owner));
+        // Boxed, so that requests that stay here need no room for it.
+        match Box::pin(node.naming.forward(&owner, effect, &mut search, sending)).await {
+            Forwarded::AlsoHere => return Filtered::AlsoHere,
+            Forwarded::Answered(status, body) => return Filtered::Answered(answer(status, body)),
+            Forwarded::Again => match node.naming.owner(name).filter(|_| !node.naming.owns(name)) {
+                Some(next) => owner = next,
+                None => return Filtered::AlsoHere,
+            },
+        }
     }
 }
 
@@ -92,7 +99,7 @@ pub(super) fn misdirected(peer: SocketAddr, service: &str, raw_path: &str, accep
     if VIEWS_DIFFER.is_due() {
         tracing::warn!(%peer, service, "forwarded request refused: members disagree about the owner");
     }
-    error_page::spring(400, &format!("receive invalid redirect request from peer {peer}"), raw_path, accept)
+    error_page::spring(400, &format!("{MISDIRECTED} {peer}"), raw_path, accept)
 }
 
 /// The kind of a write, unless it came by a legacy path. The owner would name the usual path in an error.

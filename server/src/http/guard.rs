@@ -130,7 +130,7 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
         None if is_stranger => Guard { resource: Resource::Everything, action: Action::Write },
         None => return Ok(()),
     };
-    if resource.is_for_members() && node.callers.has_identity(|name| request.headers.get(name)) {
+    if resource.is_for_members() && node.callers.has_secret(request.peer.ip(), |name| request.headers.get(name)) {
         return Ok(());
     }
     // A node alone has no members, so a call from its own host is that of a client.
@@ -190,7 +190,7 @@ impl Request {
 /// Whether a request comes from a member or an operator. The address is no proof when a page of another site sends the
 /// request from an operator's browser.
 pub(super) fn speaks_as_member(node: &Node, request: &Request) -> bool {
-    node.callers.has_identity(|name| request.headers.get(name))
+    node.callers.has_secret(request.peer.ip(), |name| request.headers.get(name))
         || (node.callers.is_known(request.peer.ip()) && !cors::is_cross_origin(request))
 }
 

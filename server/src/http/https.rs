@@ -51,7 +51,8 @@ pub(super) fn is_of_member(node: &Node, router: &Router, head: &Head, peer: IpAd
     let is_signed =
         head.headers.text("user-agent").is_some_and(|agent| agent.starts_with("Nacos-Server") || agent == OWN_AGENT);
     let is_for_members = !node.settings.standalone && path.is_some_and(|path| router.is_for_members(path));
-    node.callers.is_known(peer) && (is_signed || is_for_members)
+    let is_proved = || node.members.secret().is_some() && node.callers.has_secret(peer, |name| head.headers.get(name));
+    (node.callers.is_known(peer) || is_proved()) && (is_signed || is_for_members)
 }
 
 /// Tomcat's response to plain text at a port with TLS.

@@ -180,6 +180,8 @@ async fn serve_requests(
         if held.is_none() {
             response = error_page::tomcat(503);
         }
+        // A client that connects anew reaches another node.
+        form.keep_alive &= !node.is_leaving();
         if !connection.answer(&response, form).await? {
             return Ok(());
         }

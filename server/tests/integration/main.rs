@@ -23,6 +23,7 @@ mod permissions;
 mod postgres;
 mod process;
 mod released;
+mod scaling;
 mod simulation;
 mod storages;
 mod wire;

@@ -1,17 +1,20 @@
-//! Finds the member list: in a file, at an address server, or nowhere in standalone mode (compat/spec/membership.md
-//! §2).
+//! Finds the member list: in a file, at an address server, by DNS, or nowhere in standalone mode
+//! (compat/spec/membership.md §2).
 //!
 //! # Layout
 //! - `file`: `conf/cluster.conf`, watched
 //! - `address_server`: polled
+//! - `dns`: members that join and leave by themselves
 
 mod address_server;
+mod dns;
 mod file;
 
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_common::peers::transport::PeerHttp;
@@ -29,6 +32,8 @@ use super::members::Members;
 pub struct Lookup {
     target: Target,
     settings: MemberSettings,
+    context_path: String,
+    port: u16,
     http: PeerHttp,
     tasks: Tasks,
     running: Mutex<(LookupKind, CancellationToken)>,
@@ -40,6 +45,8 @@ impl Lookup {
         Lookup {
             target: Target { members, path: settings.cluster_conf(), writing: Arc::default() },
             settings: settings.members.clone(),
+            context_path: settings.context_path.clone(),
+            port: settings.port,
             http,
             tasks,
             running: Mutex::new((settings.members.lookup, CancellationToken::new())),
@@ -71,6 +78,7 @@ impl Lookup {
             let mut running = self.running.lock();
             match running.0 {
                 LookupKind::Standalone => return Err("a standalone node has no members to look up".to_owned()),
+                LookupKind::Dns => return Err("the members of this node come from tandem.cluster.dns".to_owned()),
                 current if current == kind => return Ok(()),
                 _ => {}
             }
@@ -101,6 +109,13 @@ impl Lookup {
                 poll.start().await?;
                 self.watch("address server lookup", stop, poll.run());
             }
+            LookupKind::Dns => {
+                let discovery = self.settings.discovery.clone().context("tandem.cluster.dns is not set")?;
+                let (members, own) = (Arc::clone(&self.target.members), (self.context_path.as_str(), self.port));
+                let search = dns::Search::new(members, discovery, self.http.clone(), own);
+                search.start().await;
+                self.watch("DNS lookup", stop, search.run());
+            }
         }
         Ok(())
     }
@@ -119,7 +134,7 @@ impl Lookup {
 
     /// Writes the present list to `conf/cluster.conf`, after members left.
     pub async fn write_back(&self) {
-        if self.running.lock().0 != LookupKind::Standalone {
+        if matches!(self.running.lock().0, LookupKind::File | LookupKind::AddressServer) {
             self.target.write_back().await;
         }
     }

@@ -1,5 +1,6 @@
 //! Calls of a node to its peers, with the headers that official nodes expect (compat/spec/distro.md §6).
 
+use std::borrow::Cow;
 use std::io::Read as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,6 +73,9 @@ pub struct ConfigChange<'a> {
 /// Whether an address is in the member list.
 pub type IsMember = Box<dyn Fn(&str) -> bool + Send + Sync>;
 
+/// Address and HTTP port of a member that has proved to be there. `None` while it is down.
+pub type Locate = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
+
 /// The client for calls to peers. Connections are kept and shared.
 ///
 /// Only members are called. Addresses also arrive in requests, and every call contains the identity of the cluster, which
@@ -80,6 +84,7 @@ pub struct PeerClient {
     http: PeerHttp,
     self_address: String,
     is_member: IsMember,
+    locate: Option<Locate>,
     context_path: String,
     headers: RwLock<Arc<PeerHeaders>>,
 }
@@ -111,8 +116,14 @@ impl PeerClient {
             headers: headers(self_address, identities).into(),
             self_address: self_address.to_owned(),
             is_member,
+            locate: None,
             context_path: context_path.to_owned(),
         }
+    }
+
+    /// Calls members where `locate` finds them, and not by their names. DNS may still have a former address.
+    pub fn locating(self, locate: Option<Locate>) -> Self {
+        PeerClient { locate, ..self }
     }
 
     /// Replaces the headers by which members know this node.
@@ -174,8 +185,7 @@ impl PeerClient {
     /// # Errors
     /// If it does not.
     pub async fn reach(&self, peer: &str, limit: Duration) -> Result<(), PeerError> {
-        self.check(peer)?;
-        self.http.reach(peer, limit).await
+        self.http.reach(&self.place(peer)?, limit).await
     }
 
     /// Reports checksums of services, `POST /service/status` (compat/spec/membership.md §6.1).
@@ -313,18 +323,21 @@ impl PeerClient {
         headers: &HeaderMap,
         body: Bytes,
     ) -> Result<(u16, Bytes), PeerError> {
-        self.check(peer)?;
-        let url = format!("http://{peer}{path_and_query}");
+        let url = format!("http://{}{path_and_query}", self.place(peer)?);
         forward_request::send(&self.http, method, url, headers, &self.headers().forward, body).await
     }
 
     fn call(&self, method: Method, peer: &str, path: &str, headers: HeaderMap, body: Bytes) -> Result<Call, PeerError> {
-        self.check(peer)?;
-        Ok(Call { method, url: ["http://", peer, &self.context_path, path].concat(), headers, body })
+        Ok(Call { method, url: ["http://", &self.place(peer)?, &self.context_path, path].concat(), headers, body })
     }
 
-    fn check(&self, peer: &str) -> Result<(), PeerError> {
-        if (self.is_member)(peer) { Ok(()) } else { Err(PeerError::NoMember) }
+    /// Host and port at which a member is called.
+    fn place<'a>(&self, peer: &'a str) -> Result<Cow<'a, str>, PeerError> {
+        match &self.locate {
+            _ if !(self.is_member)(peer) => Err(PeerError::NoMember),
+            Some(locate) => locate(peer).map(Cow::Owned).ok_or(PeerError::Refused),
+            None => Ok(Cow::Borrowed(peer)),
+        }
     }
 
     /// Sends a call. Returns the body of a successful answer that is complete within `limit`.

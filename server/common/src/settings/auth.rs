@@ -24,6 +24,8 @@ const NEW_KEY: &str = "make a key with `openssl rand -base64 32` and set the sam
 const EXAMPLE_KEY: &str = "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=";
 /// The key of the official package. Everybody can sign tokens with it.
 const PUBLISHED_KEY: &str = "SecretKey012345678901234567890123456789012345678901234567890123456789";
+/// Values of the identity in the official image, chart and examples.
+const PUBLISHED_IDENTITIES: [&str; 5] = ["security", "nil", "example", "nacos", "2xxx"];
 /// Header that proves the knowledge of the key to other members.
 const MEMBER: &str = "tandem-member";
 
@@ -217,6 +219,17 @@ pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
         Ok(_) => return Ok(None),
     };
     Ok(Some(Note::Warning(format!("{KEY} {what}: {NEW_KEY}"))))
+}
+
+/// Whether everybody knows this value of an identity. A node sends such an identity, but does not accept it.
+pub fn is_published(value: &str) -> bool {
+    PUBLISHED_IDENTITIES.iter().any(|known| known.eq_ignore_ascii_case(value))
+}
+
+/// A remark on an identity that opens nothing.
+pub(super) fn identity_warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
+    let said = "nacos.core.auth.server.identity.value is a well-known default, so it gives its sender no rights here";
+    Ok(identity(layers)?.filter(|(_, value)| is_published(value)).map(|_| Note::Warning(said.to_owned())))
 }
 
 pub(super) fn identity(layers: &Layers) -> Result<Option<(String, String)>, SettingsError> {

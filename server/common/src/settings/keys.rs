@@ -66,6 +66,12 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.inetutils.ignored-interfaces[", Honoured("the same, as an indexed list")),
     ("nacos.member.list", Honoured("members, comma-separated, while conf/cluster.conf does not exist")),
     ("nacos.core.member.lookup.type", Honoured("file or address-server [file if there is a list]")),
+    (
+        "tandem.cluster.dns",
+        Honoured("find the members by this DNS name, such as a headless service; the identity is their secret"),
+    ),
+    ("tandem.cluster.size", Honoured("with tandem.cluster.dns: nodes that must meet to found a new cluster [3]")),
+    ("tandem.shutdown-delay-secs", Honoured("how long a node still serves after SIGTERM, while it is unready, s [0]")),
     ("nacos.core.member.fail-access-cnt", Honoured("failed reports after which a member is DOWN [3]")),
     ("nacos.core.address-server.retry", Honoured("attempts to reach the address server at start-up [5]")),
     ("address.server.domain", Honoured("host of the address server")),

@@ -13,7 +13,7 @@
 //! - `read`: values become [`Settings`], or a sentence that says what is wrong
 //! - `notes`: names what has no effect
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
-//! - [`trusted`]: callers that count as members
+//! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
 //!
@@ -21,6 +21,7 @@
 //! while a node runs.
 
 pub mod auth;
+pub mod discovery;
 pub mod environment;
 mod files;
 pub mod flags;
@@ -44,6 +45,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use auth::{Access, AuthSettings};
+use discovery::Discovery;
 use flags::Flags;
 use https::HttpsSettings;
 use layers::{Origin, SettingsError};
@@ -109,6 +111,8 @@ pub struct Settings {
     pub prometheus: bool,
     /// Limits on everything from outside. No key changes them.
     pub limits: Limits,
+    /// `tandem.shutdown-delay-secs`: how long the node still serves clients after SIGTERM.
+    pub shutdown_delay: Duration,
     /// The log.
     pub log: LogSettings,
     /// Remarks on the settings. They are logged once the log has started.
@@ -132,6 +136,10 @@ pub struct MemberSettings {
     pub trusted: Trusted,
     /// The address server.
     pub address_server: AddressServer,
+    /// Set if the members come from DNS.
+    pub discovery: Option<Discovery>,
+    /// Whether the node runs in a pod of Kubernetes.
+    pub is_in_pod: bool,
 }
 
 impl Default for MemberSettings {
@@ -144,6 +152,8 @@ impl Default for MemberSettings {
             timeout: Duration::from_millis(5_000),
             trusted: Trusted::default(),
             address_server: AddressServer { url: String::new(), attempts: 5, fail_count_max: 12 },
+            discovery: None,
+            is_in_pod: false,
         }
     }
 }
@@ -157,6 +167,8 @@ pub enum LookupKind {
     File,
     /// Polled from an address server.
     AddressServer,
+    /// Found by DNS ([`Discovery`]).
+    Dns,
 }
 
 /// The address server (compat/spec/membership.md §2.2).
@@ -315,6 +327,7 @@ impl Settings {
             auth: AuthSettings::default(),
             console: None,
             prometheus: true,
+            shutdown_delay: Duration::ZERO,
             log: LogSettings { json: false, level: "info".to_owned() },
             notes: Vec::new(),
             limits: Limits::default(),

@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::discovery::{self, Discovery};
 use super::layers::{Found, Layers, SettingsError};
 use super::trusted::Trusted;
 use super::{
     AddressServer, DistroSettings, Endpoint, HISTORY_RETENTION, LogSettings, LookupKind, MemberSettings,
-    NamingSettings, RaftSettings, Settings, auth, environment, https, notes, self_ip, storage, tls,
+    NamingSettings, Note, RaftSettings, Settings, auth, environment, https, notes, self_ip, storage, tls,
 };
 use crate::limits::Limits;
 
@@ -20,7 +21,10 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
     notes.extend(auth::warning(layers)?);
     let Endpoint { listen, port, context_path } = endpoint(layers)?;
     let ip = self_ip::choose(layers)?;
-    let members = members(layers, &home, standalone, &context_path)?;
+    let discovery = if standalone { None } else { discovery::read(layers, &ip, port)? };
+    let members = members(layers, &home, standalone, &context_path, discovery)?;
+    notes.extend(unused_for_members(layers, &home, members.lookup));
+    notes.extend(auth::identity_warning(layers)?.filter(|_| !standalone));
     Ok(Settings {
         ip,
         port,
@@ -43,6 +47,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         auth: auth::read(layers)?,
         console: layers.text("tandem.console")?.map(PathBuf::from),
         prometheus: exposed(layers, "prometheus")?,
+        shutdown_delay: Duration::from_secs(number(layers, "tandem.shutdown-delay-secs", 0, 0, 600)?),
         log: log(layers)?,
         notes,
         limits: Limits { head_bytes: head_bytes(layers)?, ..Limits::default() },
@@ -119,6 +124,7 @@ fn members(
     home: &Path,
     standalone: bool,
     context_path: &str,
+    discovery: Option<Discovery>,
 ) -> Result<MemberSettings, SettingsError> {
     let list = layers.text("nacos.member.list")?;
     let servers = layers.text(environment::SERVERS)?.unwrap_or_default();
@@ -133,14 +139,15 @@ fn members(
     let has_list = list.is_some() || !servers.is_empty() || home.join("conf").join("cluster.conf").exists();
     let lookup = match asked {
         _ if standalone => LookupKind::Standalone,
+        _ if discovery.is_some() => LookupKind::Dns,
         Some(kind) => kind,
         None if has_list => LookupKind::File,
         None if domain.is_some() => LookupKind::AddressServer,
         // Official nodes would ask jmenv.tbsite.net, a name that only existed inside one company.
         None => {
             return Err(SettingsError(format!(
-                "this is a cluster node without members: write {}, set nacos.member.list or address.server.domain, or \
-                 start with --mode standalone",
+                "this is a cluster node without members: write {}, set nacos.member.list, address.server.domain or \
+                 tandem.cluster.dns, or start with --mode standalone",
                 home.join("conf").join("cluster.conf").display()
             )));
         }
@@ -166,7 +173,22 @@ fn members(
             attempts: count(layers, "nacos.core.address-server.retry", attempts, 1, 1_000)?,
             fail_count_max: count(layers, "maxHealthCheckFailCount", failures, 0, 1_000_000)?,
         },
+        discovery,
+        is_in_pod: layers.environment("KUBERNETES_SERVICE_HOST").is_some(),
     })
+}
+
+/// Names the sources of members that have no effect beside the chosen one.
+fn unused_for_members(layers: &Layers, home: &Path, lookup: LookupKind) -> Vec<Note> {
+    let lists = ["nacos.member.list", environment::SERVERS, "address.server.domain", "nacos.core.member.lookup.type"];
+    let (keys, why) = match lookup {
+        LookupKind::Dns => (&lists[..], "the members come from tandem.cluster.dns"),
+        LookupKind::Standalone => (&[discovery::NAMES, discovery::SIZE][..], "this node is standalone"),
+        LookupKind::File | LookupKind::AddressServer => (&[discovery::SIZE][..], "tandem.cluster.dns is not set"),
+    };
+    let file = Some("conf/cluster.conf").filter(|file| lookup == LookupKind::Dns && home.join(file).exists());
+    let unused = keys.iter().copied().filter(|key| layers.has(key)).chain(file);
+    unused.map(|name| Note::Warning(format!("{name} has no effect: {why}"))).collect()
 }
 
 fn naming(layers: &Layers) -> Result<NamingSettings, SettingsError> {

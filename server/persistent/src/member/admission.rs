@@ -1,17 +1,19 @@
 //! Access to the raft port: only hosts of the member list and hosts of the voters may call it.
 //!
-//! Either list may be ahead of the other while members are added or removed, so both count.
+//! Either list may be ahead of the other while members are added or removed, so both count. Members from DNS must
+//! prove their secret instead, and are called where they proved it.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use tandem_cluster::callers::Callers;
 use tandem_cluster::members::Members;
 use tandem_raft::core::PeerId;
 use tandem_raft::driver::RaftGroup;
+use tandem_raft::transport::client::{Directory, RaftClient};
 use tandem_raft::transport::server::Admission;
 
-use super::listed;
+use super::{PORT_OFFSET, listed};
 
 pub(super) struct OfMembers {
     pub(super) callers: Arc<Callers>,
@@ -23,6 +25,9 @@ impl Admission for OfMembers {
     /// Callers behind an address translation are admitted here, unlike on the HTTP port: this port is published for
     /// members only.
     fn admits(&self, address: IpAddr) -> bool {
+        if self.members.secret().is_some() {
+            return self.callers.is_member(address);
+        }
         let is_voter = || self.group.any_voter(|voter| self.callers.is_host(voter.host(), address));
         let admitted = self.callers.is_known(address) || self.callers.is_translated(address) || is_voter();
         if !admitted {
@@ -31,7 +36,37 @@ impl Admission for OfMembers {
         admitted
     }
 
+    fn admits_call(&self, address: IpAddr, proof: Option<&[u8]>) -> bool {
+        let Some(secret) = self.members.secret() else { return self.admits(address) };
+        let admitted = proof.is_some_and(|proof| secret.accepts(proof, address));
+        if !admitted {
+            self.callers.log_stranger(address, "a call to the raft port");
+        }
+        admitted
+    }
+
     fn knows(&self, peer: &PeerId) -> bool {
         listed(&self.members).contains(peer)
+    }
+}
+
+/// The client for the raft ports of these members.
+pub(super) fn client(members: &Arc<Members>) -> RaftClient {
+    RaftClient::new(members.secret().map(|_| Arc::new(Places(Arc::clone(members))) as _))
+}
+
+#[derive(Debug)]
+struct Places(Arc<Members>);
+
+impl Directory for Places {
+    fn find(&self, endpoint: &str) -> Option<(String, String)> {
+        let (host, port) = endpoint.rsplit_once(':')?;
+        let port: u16 = port.parse().ok()?;
+        let member = format!("{host}:{}", i32::from(port) + PORT_OFFSET);
+        let place = match self.0.place(&member) {
+            None if member == self.0.self_address() => endpoint.to_owned(),
+            place => SocketAddr::new(place?.ip(), port).to_string(),
+        };
+        Some((place, self.0.secret()?.proof()))
     }
 }

@@ -6,13 +6,20 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tandem_cluster::member::Member;
+use tandem_cluster::member::{DATA_FORMAT, Member};
 use tandem_cluster::members::Members;
 use tandem_raft::Configuration;
-use tandem_raft::format::Format;
+use tandem_raft::format::{FORMAT, Format};
 
-use super::peer_of_member;
+use super::{listed, peer_of_member};
 use crate::replica::Replica;
+
+/// Adds the newest format that this node can apply to its reports. Call it before the port is served.
+pub fn announce(members: &Members) {
+    if !members.is_standalone() {
+        members.say(DATA_FORMAT, FORMAT.to_string().into());
+    }
+}
 
 /// Knows the formats of the members.
 #[derive(Debug)]
@@ -35,7 +42,16 @@ impl Formats {
     /// Why an entry of this format must not be written.
     pub(crate) fn obstacle(&self, format: Format, voters: &Configuration) -> Option<String> {
         let is_in_force = self.replica.format() >= format || self.has_founded.load(Ordering::Relaxed);
-        self.members.peers().iter().find_map(|member| obstacle(member, format, is_in_force, voters))
+        let of_members = self.members.peers().iter().find_map(|member| obstacle(member, format, is_in_force, voters));
+        // A member from DNS is not in the list while it restarts.
+        if of_members.is_some() || is_in_force || self.members.secret().is_none() {
+            return of_members;
+        }
+        let listed = listed(&self.members);
+        let away = voters.voters().find(|voter| !listed.contains(voter))?;
+        Some(format!(
+            "it needs data format {format}, and the voter {away} has not said which it has: start that member"
+        ))
     }
 }
 

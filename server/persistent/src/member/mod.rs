@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | with data, from a time alone | none | it leads its group of one and adds the others, which get its data (`carry_over`) |
 //! | empty, from a time alone | any | it drops its log and joins like a node without one (`carry_over`) |
-//! | none | none | the members found the group together (`membership`) |
+//! | none | none | the members found the group together (`founding`) |
 //! | none | at least one | it waits until the group adds it (`membership`) |
 //! | with data, from a time alone | another group with data | the node stops and says which folder to remove (`membership`) |
 //!
@@ -17,13 +17,16 @@
 //! - `carry_over`: turns the log of a standalone node into that of a cluster member
 //! - [`maintenance`]: operator commands: leadership transfer, snapshot, other voters
 //! - `admission`: access to the raft port
-//! - `membership`: keeps the voters in line with the member list
+//! - `founding`: begins a group; `membership`: keeps the voters in line with the member list
+//! - `leaving`: gives up leadership and vote before the node stops
 
 mod admission;
 mod care;
 mod carry_over;
 mod comparison;
 pub mod formats;
+mod founding;
+mod leaving;
 pub mod maintenance;
 mod membership;
 mod stored;
@@ -74,8 +77,6 @@ const PORT_OFFSET: i32 = 1000;
 /// elects itself within milliseconds.
 const CATCH_UP_MIN: Duration = Duration::from_millis(10);
 const CATCH_UP_MAX: Duration = Duration::from_millis(250);
-/// Time after which a node that has not caught up looks for the reason.
-const CATCH_UP_QUIET: Duration = Duration::from_secs(3);
 /// Longest wait of a client until a write that another member handled is visible here.
 const APPLIED_MAX: Duration = Duration::from_millis(500);
 /// Time between two heartbeats of a leader, ms. Tandem followers with short election timeouts depend on it.
@@ -133,7 +134,7 @@ impl GroupMember {
         let Dependencies { settings, members, callers, registry, switches, before_jraft, database } = dependencies;
         let Stored { me, folder, store, archive } = stored;
         let (store, archive) = (Arc::new(store), Arc::new(archive));
-        let client = Arc::new(RaftClient::default());
+        let client = Arc::new(admission::client(members));
         let initial = match settings.standalone {
             true => Configuration::of([me.clone()]),
             false => Configuration::default(),
@@ -232,7 +233,8 @@ impl GroupMember {
             return;
         }
         tasks.keep("raft metadata", report_group(Arc::clone(&self.group), Arc::clone(members)));
-        tasks.spawn("founding of the raft group", Arc::clone(self).found(Arc::clone(members)));
+        let size = settings.members.discovery.as_ref().map(|discovery| discovery.size);
+        tasks.spawn("founding of the raft group", Arc::clone(self).found(Arc::clone(members), size));
         let follow = Arc::clone(self).follow(settings.clone(), Arc::clone(members), tasks.clone());
         tasks.keep("raft membership", follow);
     }
@@ -242,8 +244,6 @@ impl GroupMember {
     /// it acknowledges is on two disks. Returns whether the data is here.
     pub async fn catch_up(self: Arc<Self>, members: Arc<Members>, status: Arc<Status>) -> bool {
         let (mut said, begun) = (false, Instant::now());
-        // A member that starts without a log learns of former voters first, while it receives the log.
-        let mut may_be_stranded = !self.group.status().configuration.peers.is_empty();
         loop {
             match self.group.read().await {
                 Ok(_) if self.is_alone(&members) => {
@@ -262,11 +262,6 @@ impl GroupMember {
             if let Some(why) = self.group.failure() {
                 tracing::error!(why, "this node left the group; persistent data is not served");
                 return false;
-            }
-            if let Some(why) = self.stranded(&members).filter(|_| may_be_stranded && begun.elapsed() >= CATCH_UP_QUIET)
-            {
-                tracing::error!("{why}");
-                may_be_stranded = false;
             }
             tokio::time::sleep(begun.elapsed().clamp(CATCH_UP_MIN, CATCH_UP_MAX)).await;
         }

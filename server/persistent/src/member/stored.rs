@@ -7,26 +7,25 @@
 //! | is alone, and no entry is lost | it makes a new folder of the intact parts |
 //! | is alone otherwise | it does not start, and names the commands that help |
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use tandem_cluster::member::{DATA_FORMAT, HAS_LOG};
+use tandem_cluster::member::HAS_LOG;
 use tandem_cluster::members::Members;
 use tandem_common::settings::Settings;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics::{self, Repair};
 use tandem_raft::core::store::{Store as _, StoreError};
 use tandem_raft::core::{Configuration, PeerId};
-use tandem_raft::format::FORMAT;
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
-use tandem_raft::transport::client::RaftClient;
 use tokio::task::spawn_blocking;
 use tracing::{error, warn};
 
 use super::carry_over::carry_over;
 use super::membership::leader;
-use super::{listed, peer_of};
+use super::{admission, listed, peer_of};
 use crate::disk::folder::{ANY_NAME, Folder};
 use crate::disk::open::open;
 use crate::disk::salvage::Salvage;
@@ -45,12 +44,11 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// Opens log and snapshots, and adds to the member reports whether there is a log and which formats this node can
-    /// apply. Call it before the first report.
+    /// Opens log and snapshots, and adds to the member reports whether there is a log.
     ///
     /// # Errors
     /// One sentence with the way out, if the files cannot be used or belong to another kind of node.
-    pub async fn open(settings: &Settings, members: &Members) -> anyhow::Result<Self> {
+    pub async fn open(settings: &Settings, members: &Arc<Members>) -> anyhow::Result<Self> {
         let folder = Folder::of_home(&settings.home);
         let me = peer_of(&settings.ip, i32::from(settings.port));
         if settings.standalone {
@@ -61,8 +59,9 @@ impl Stored {
         let me = me.with_context(|| {
             format!("{} cannot take part in consensus: its port would be that less 1000", settings.address())
         })?;
-        members.say(DATA_FORMAT, FORMAT.to_string().into());
-        let others = Some((&me, members)).filter(|_| !members.peers().is_empty());
+        // Members from DNS may not have been found yet.
+        let expects_others = settings.members.discovery.as_ref().is_some_and(|discovery| discovery.size > 1);
+        let others = Some((&me, members)).filter(|_| expects_others || !members.peers().is_empty());
         let (store, archive) = opened(&folder, settings, others).await?;
         let carried = spawn_blocking(move || carry_over(&store, &me).map(|has_log| (me, store, has_log)));
         let (me, store, has_log) = carried.await??;
@@ -84,7 +83,7 @@ impl Stored {
 async fn opened(
     folder: &Folder,
     settings: &Settings,
-    others: Option<(&PeerId, &Members)>,
+    others: Option<(&PeerId, &Arc<Members>)>,
 ) -> anyhow::Result<(Journal, Archive)> {
     let attempt = || {
         let folder = folder.clone();
@@ -129,8 +128,8 @@ async fn opened(
     attempt().await?.map_err(way_out)
 }
 
-async fn wait_for_leader(me: &PeerId, members: &Members, why: &str, settings: &Settings) {
-    let (client, saying) = (RaftClient::default(), Seldom::every(SAY_PERIOD));
+async fn wait_for_leader(me: &PeerId, members: &Arc<Members>, why: &str, settings: &Settings) {
+    let (client, saying) = (admission::client(members), Seldom::every(SAY_PERIOD));
     while leader(&client, me, &listed(members)).await.is_none() {
         if saying.is_due() {
             error!(

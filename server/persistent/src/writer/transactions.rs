@@ -95,7 +95,10 @@ impl Writer {
         };
         match answer.success {
             true => {
-                self.consensus.read().await.map_err(|error| NotApplied::Unknown(error.to_string()))?;
+                // The transaction is committed, and a read fails while the leader changes.
+                while self.consensus.read().await.is_err() {
+                    tokio::time::sleep(RETRY).await;
+                }
                 Ok(answer.data.into())
             }
             false if answer.err_msg.starts_with(NOT_LEADER) => Err(NotApplied::NotLogged(answer.err_msg)),

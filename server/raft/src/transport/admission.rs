@@ -28,10 +28,18 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// The client's preface and the head of its first frame. After that, pings detect dead connections.
 const HANDSHAKE_BYTES: usize = 24 + 9;
 
+/// The header with a proof of membership.
+pub(super) const PROOF: &str = "tandem-proof";
+
 /// Tells members from other callers.
 pub trait Admission: Send + Sync {
     /// Whether calls from this address are admitted.
     fn admits(&self, address: IpAddr) -> bool;
+
+    /// Whether a call is admitted, by its address and the proof that it carries.
+    fn admits_call(&self, address: IpAddr, _proof: Option<&[u8]>) -> bool {
+        self.admits(address)
+    }
 
     /// Whether a peer that is not in the group yet may lead it.
     fn knows(&self, peer: &PeerId) -> bool;

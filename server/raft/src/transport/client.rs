@@ -4,6 +4,7 @@
 //! messages are plain structs, and the paths are constants.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::uri::PathAndQuery;
@@ -13,10 +14,13 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
+use super::admission::PROOF;
 use super::wire::{GetLeaderRequest, GetLeaderResponse};
 
 const GET_LEADER: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$GetLeaderRequest/_call";
 
+/// The end of the message for a call that was not sent, because the [`Directory`] does not find its peer.
+pub const AWAY: &str = "is away";
 /// Timeout of connecting to a peer.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// What a call may take longer for each MiB of its message.
@@ -24,13 +28,25 @@ const TIME_PER_MIB: Duration = Duration::from_millis(500);
 /// Maximum number of kept connections. No cluster has more members.
 const CHANNELS_MAX: usize = 64;
 
+/// Knows peers that are not called by their names, and that ask for a proof of membership.
+pub trait Directory: std::fmt::Debug + Send + Sync {
+    /// Address and port of the peer with this endpoint, and the proof for it. `None` while the peer is away.
+    fn find(&self, endpoint: &str) -> Option<(String, String)>;
+}
+
 /// Calls to raft ports. Connections are kept.
 #[derive(Debug, Default)]
 pub struct RaftClient {
     channels: Mutex<HashMap<String, Channel>>,
+    directory: Option<Arc<dyn Directory>>,
 }
 
 impl RaftClient {
+    /// A client that calls peers where the directory finds them, and by their names without one.
+    pub fn new(directory: Option<Arc<dyn Directory>>) -> Self {
+        RaftClient { channels: Mutex::default(), directory }
+    }
+
     /// Asks a peer (`ip:raftPort`) for the leader of a group. `None` if the peer knows no leader.
     ///
     /// # Errors
@@ -54,9 +70,18 @@ impl RaftClient {
         let mebibytes = u32::try_from(message.encoded_len() >> 20).unwrap_or(u32::MAX);
         let timeout = timeout + TIME_PER_MIB * mebibytes;
         let answer = async {
-            let mut grpc = Grpc::new(self.channel(peer)?);
-            grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
             let mut request = Request::new(message);
+            let mut grpc = Grpc::new(match &self.directory {
+                None => self.channel(peer)?,
+                Some(directory) => {
+                    let (place, proof) =
+                        directory.find(peer).ok_or_else(|| Status::unavailable(format!("{peer} {AWAY}")))?;
+                    let proof = proof.try_into().map_err(|_| Status::internal("the proof is no header"))?;
+                    request.metadata_mut().insert(PROOF, proof);
+                    self.channel(&place)?
+                }
+            });
+            grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
             request.set_timeout(timeout);
             let codec: ProstCodec<Q, A> = ProstCodec::default();
             grpc.unary(request, PathAndQuery::from_static(path), codec).await.map(tonic::Response::into_inner)

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 pub use super::admission::Admission;
-use super::admission::{Admitted, Places};
+use super::admission::{Admitted, PROOF, Places};
 use super::frame::{self, Answer, Code, Failure};
 use super::{CLI, MESSAGE_BYTES_MAX, METHOD, RAFT};
 use crate::driver::RaftGroup;
@@ -188,7 +188,8 @@ async fn connection(server: Arc<RaftServer>, stream: TcpStream, peer: SocketAddr
         async move {
             // Checked for each call, because the member list changes, and a member that is being added has connected
             // before.
-            let answered = match server.admission.admits(peer.ip()) {
+            let proof = request.headers().get(PROOF).map(http::HeaderValue::as_bytes);
+            let answered = match server.admission.admits_call(peer.ip(), proof) {
                 true => serve(&server, request, before, done).await,
                 false => Err(Failure(Code::PermissionDenied, format!("{} is not a member", peer.ip()))),
             };

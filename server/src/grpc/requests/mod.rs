@@ -208,7 +208,7 @@ pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'stat
 }
 
 async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> Answer {
-    if !client.node.is_ready() {
+    if !client.node.serves_clients() {
         return Err(Refusal::port(INVALID_SERVER_STATUS, "Server is starting,please try later."));
     }
     let kind = received.kind.as_str();

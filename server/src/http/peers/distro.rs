@@ -43,7 +43,9 @@ pub fn routes() -> Vec<Route> {
 fn put_datum<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async move {
         let body = json_body(request, ON_SYNC_DATUM)?;
-        let received = match request.is_member {
+        // A Tandem node that is not in the list gets no heartbeats, so it takes live instances for expired.
+        let is_unlisted = !request.header(TANDEM_NODE).is_empty() && sender(node, request) == Sender::Official;
+        let received = match request.is_member && !is_unlisted {
             true => tasks::apart(async { node.distro.receive(body, sender(node, request)) }).await,
             false => ask_owners(node, request, body),
         };

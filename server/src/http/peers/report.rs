@@ -4,11 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tandem_cluster::member::Member;
+use tandem_cluster::report::Reply;
+use tandem_cluster::secret::PROOF;
 use tandem_common::clock::now_ms;
 use tandem_common::java::jackson::{self, bean};
 
 use crate::http::request::Request;
-use crate::http::rest_result::{body, failed, success};
+use crate::http::response::Response;
+use crate::http::rest_result::{body, failed};
 use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
 
@@ -38,15 +41,20 @@ fn report<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if !member.is_valid() {
             return failed(400, ILLEGAL);
         }
+        let proof = request.headers.get(PROOF).unwrap_or_default();
+        if node.members.secret().is_some_and(|secret| !secret.accepts(proof, request.peer.ip())) {
+            node.callers.log_stranger(request.peer.ip(), "a member's report");
+            return Response::json(&Reply::plain(false));
+        }
         if !request.is_member {
             let is_listed = node.members.is_member(&member.address);
             if is_listed {
                 node.callers.log_stranger(request.peer.ip(), "a member's report; the member is asked instead");
                 ask_member(node, member.address);
             }
-            return success(is_listed.to_string());
+            return Response::json(&Reply::plain(is_listed));
         }
-        success(node.members.accept_report(member, now_ms()).to_string())
+        Response::json(&Reply::accepting(&node.members, member, request.peer))
     })
 }
 

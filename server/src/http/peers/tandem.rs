@@ -9,6 +9,7 @@ use tandem_common::peers::read_json;
 use tandem_common::telemetry::metrics;
 use tandem_distro::forward_writes::{Action, Answered, Kind, Typed, Write};
 use tandem_distro::receive::Sender;
+use tandem_naming_service::forward::OTHER_OWNER;
 use tandem_naming_service::v1;
 
 use super::distro;
@@ -108,7 +109,7 @@ async fn one_write(node: &Node, peer: SocketAddr, write: Write) -> Response {
 fn typed_write(node: &Node, typed: Typed) -> Response {
     let failed = |status, cause: String| Response { status, ..Response::text(cause) };
     if !node.naming.owns(&typed.name) {
-        return failed(503, format!("the members disagree about the owner of {}", typed.name));
+        return failed(503, format!("{OTHER_OWNER} {}", typed.name));
     }
     let stopwatch = metrics::Stopwatch::start();
     let (method, path) = v1::endpoint(match typed.action {

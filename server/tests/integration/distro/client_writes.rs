@@ -84,6 +84,9 @@ async fn d20_d21_d23_d24_requests_that_cannot_be_forwarded() {
     assert!(body.contains(r#""message":"Server failed,caused: "#), "{body}");
     assert_eq!(call(at, "GET", "/nacos/v1/ns/distro/nosuch", &[], "").await.0, 501);
     cluster.kill(1).await;
+    // The write of a Tandem owner would go to the next one.
+    let members = &cluster.node(0).members;
+    members.accept_report(members.get(&cluster.addresses[1].to_string()).unwrap().as_official(), 0);
     let started = Instant::now();
     let (status, content_type, body) = call(at, "POST", &query(&id, 1), &[], "").await;
     assert!(started.elapsed() < Duration::from_secs(2));

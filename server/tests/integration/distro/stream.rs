@@ -303,19 +303,17 @@ async fn refused_beats(cluster: &Cluster, beats: &[(&ServiceId, &str, i64)]) -> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn beats_for_an_owner_that_is_gone_or_silent_fail_in_time() {
+async fn beats_go_to_the_next_owner_if_theirs_is_gone_and_fail_in_time_if_it_is_silent() {
     let mut cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "gone");
-    let (at, owner) = (cluster.addresses[0], cluster.addresses[1]);
+    let at = cluster.addresses[0];
     cluster.kill(1).await;
     let (status, content_type, body) = call(at, "PUT", &light(&id, 1), &[], "").await;
-    assert_eq!((status, content_type.as_str()), (500, "application/json;charset=UTF-8"));
-    let text = format!(
-        "org.apache.http.conn.HttpHostConnectException: Connect to {owner} [/127.0.0.1] failed: Connection refused"
-    );
-    assert_eq!(body, text);
+    assert_eq!((status, content_type.as_str()), (200, "application/json;charset=UTF-8"));
+    assert!(body.contains("20404") && cluster.node(0).naming.owns(&id.name), "{body}");
     cluster.restart(1).await;
     let tarpit = tarpit(&mut cluster).await;
+    cluster.node(0).members.judge(&cluster.addresses[1].to_string(), tandem_cluster::member::Outcome::Accepted);
     let started = Instant::now();
     let beats = (1..=20).map(|port| {
         let path = light(&id, port);

@@ -80,14 +80,22 @@ impl Client {
     }
 
     pub(crate) async fn try_connect(port: u16) -> Result<Client, tonic::transport::Error> {
-        let channel = Endpoint::try_from(format!("http://127.0.0.1:{port}"))?.connect().await?;
+        Client::try_connect_to(([127, 0, 0, 1], port).into()).await
+    }
+
+    pub(crate) async fn try_connect_to(address: std::net::SocketAddr) -> Result<Client, tonic::transport::Error> {
+        let channel = Endpoint::try_from(format!("http://{address}"))?.connect().await?;
         let (_, from_stream) = mpsc::unbounded_channel();
         Ok(Client { channel, headers: HashMap::new(), to_stream: None, from_stream, reading: None })
     }
 
     /// A connection that is set up as official clients do it.
     pub(crate) async fn start(port: u16) -> Client {
-        let mut client = Client::connect(port).await;
+        Client::connect(port).await.started().await
+    }
+
+    pub(crate) async fn started(self) -> Client {
+        let mut client = self;
         assert_eq!(client.ask("ServerCheckRequest", json!({})).await.0, "ServerCheckResponse");
         client
             .set_up(
@@ -161,6 +169,11 @@ impl Client {
             }
         };
         tokio::time::timeout(PATIENCE, next).await.unwrap_or_else(|_| panic!("no {kind} in time"))
+    }
+
+    /// Whether the server has sent a message of this type since the last look.
+    pub(crate) fn was_told(&mut self, kind: &str) -> bool {
+        std::iter::from_fn(|| self.from_stream.try_recv().ok()).any(|(found, _)| found == kind)
     }
 
     /// Ends the stream, but not the connection.

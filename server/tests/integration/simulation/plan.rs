@@ -25,6 +25,12 @@ pub(super) enum Kind {
     Replace,
     /// Clients cannot reach a node, but other nodes can.
     Clients,
+    /// A node hands its services over and stops. Later it starts again.
+    Leave,
+    /// A node is removed from the lists of the others and keeps running for longer than instances live without a beat.
+    Unlist,
+    /// A node starts again, and does not get ready for that long.
+    Unready,
 }
 
 const KINDS: [Kind; 9] = [
@@ -68,6 +74,8 @@ pub(super) struct Plan {
     pub(super) stay_ms_max: u64,
     pub(super) cleaning: bool,
     pub(super) troubled_ms: u64,
+    /// Whether the members find each other, as by DNS. Otherwise they have a list.
+    pub(super) discovery: bool,
 }
 
 impl Plan {
@@ -82,7 +90,7 @@ impl Plan {
         let clocks_ahead_ms =
             (0..nodes).map(|node| if skewed && node > 0 { rng.random_range(-2_000..=2_000) } else { 0 }).collect();
         let mut one_of = |choices: &[u64]| choices.choose(rng).copied().unwrap_or_default();
-        Plan {
+        let mut plan = Plan {
             nodes,
             services: one_of(&[1, 2, 3, 5]) as usize,
             clients: one_of(&[2, 4, 8]) as usize,
@@ -102,7 +110,11 @@ impl Plan {
             stay_ms_max: one_of(&[8_000, 20_000, 40_000]),
             cleaning: one_of(&[0, 1]) == 1,
             troubled_ms: one_of(&[25_000, 40_000, 60_000]),
-        }
+            discovery: all_stream && one_of(&[0, 0, 0, 1]) == 1,
+        };
+        let of_platforms = [Kind::Leave, Kind::Unlist, Kind::Unready];
+        plan.kinds.extend(of_platforms.into_iter().filter(|_| all_stream && one_of(&[0, 0, 1]) == 1));
+        plan
     }
 
     /// The largest difference between two clocks.

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::network::OUTSIDE;
 use super::plan::Kind;
 use super::world::World;
+
+/// Longer than an instance lives without a beat.
+const PAST_EXPIRY: Duration = Duration::from_secs(40);
 
 impl World {
     /// Runs one fault after the other, according to the plan.
@@ -79,16 +82,39 @@ impl World {
                 self.list(node, true).await;
                 self.boot(node);
             }
+            Kind::Leave => {
+                let Some(host) = self.network.host(node) else { return };
+                let leaving = Arc::clone(&host.process).run(async move { host.node.leave().await });
+                // The node may be killed or paused meanwhile.
+                let _ = timeout(Duration::from_secs(5), leaving).await;
+                self.kill(node);
+                self.last().await;
+                self.boot(node);
+            }
+            Kind::Unlist => {
+                self.list(node, false).await;
+                self.cut_for(vec![(OUTSIDE, node), (node, OUTSIDE)], PAST_EXPIRY).await;
+                self.list(node, true).await;
+                self.boot(node);
+            }
+            Kind::Unready => {
+                self.kill(node);
+                self.boot_with_delay(node, PAST_EXPIRY);
+            }
         }
         self.network.record(|| format!("end of {kind:?} {node} {other}"));
     }
 
     async fn cut(&self, cuts: Vec<(usize, usize)>) {
+        self.cut_for(cuts, Duration::from_millis(self.network.random(200..=self.plan.fault_ms_max))).await;
+    }
+
+    async fn cut_for(&self, cuts: Vec<(usize, usize)>, time: Duration) {
         if self.network.is_calm() {
             return;
         }
         cuts.iter().for_each(|(from, to)| self.network.cut(*from, *to));
-        self.last().await;
+        sleep(time).await;
         cuts.iter().for_each(|(from, to)| self.network.mend(*from, *to));
     }
 

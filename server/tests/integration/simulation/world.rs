@@ -13,7 +13,8 @@ use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::ring::Ring;
 use tandem_common::flaw::Flaw;
 use tandem_common::peers::transport::Call;
-use tandem_common::settings::Settings;
+use tandem_common::settings::discovery::Discovery;
+use tandem_common::settings::{LookupKind, Settings};
 use tandem_common::simulation::{Clock, Process};
 use tokio::time::{Instant, sleep};
 
@@ -218,6 +219,11 @@ impl World {
 
     /// Starts a node that is not running, with empty memory.
     pub(super) fn boot(&self, node: usize) {
+        self.boot_with_delay(node, Duration::ZERO);
+    }
+
+    /// As [`World::boot`]. The node gets its persistent data after `delay`, or when the faults end.
+    pub(super) fn boot_with_delay(&self, node: usize, delay: Duration) {
         if self.network.host(node).is_some() || !self.listed.lock().contains(&node) {
             return;
         }
@@ -236,7 +242,16 @@ impl World {
         self.network.spawn(process.run(async move {
             watch(node, &host, &network, &moves);
             // Persistent data and its consensus are simulated in `raft/core`, so nothing waits for them here.
-            host.node.status.consensus_is_ready();
+            let (status, watching, end) = (Arc::clone(&host.node.status), Arc::clone(&network), Instant::now() + delay);
+            tandem_common::tasks::spawn(async move {
+                while Instant::now() < end && !watching.is_calm() {
+                    sleep(LOOK).await;
+                }
+                status.consensus_is_ready();
+            });
+            if host.node.members.secret().is_some() {
+                host.node.lookup.start().await.unwrap();
+            }
             host.node.start_reporter();
             host.node.start_upkeep();
             host.node.distro.start(&host.node.tasks, Arc::clone(&host.node.status)).await;
@@ -274,6 +289,12 @@ impl World {
         let mut settings = Settings { standalone: false, ..Settings::loopback("/nowhere", port(node)) };
         settings.distro.peer_stream = self.plan.stream[node];
         settings.distro.batch_sync_key_count = self.plan.batch_keys_max;
+        if self.plan.discovery {
+            let names = (0..self.plan.nodes).map(|one| ("127.0.0.1".to_owned(), port(one))).collect();
+            settings.members.discovery = Some(Discovery { names, size: 1, own: vec![[127, 0, 0, 1].into()] });
+            settings.members.lookup = LookupKind::Dns;
+            settings.identity = Some(("id".to_owned(), "the secret of a simulated cluster".to_owned()));
+        }
         if self.plan.cleaning {
             settings.naming.empty_service_initial_delay = Duration::from_secs(3);
             settings.naming.empty_service_period = Duration::from_secs(2);
@@ -283,7 +304,7 @@ impl World {
 
     /// Lets a node read the present member list.
     pub(super) fn tell_members(&self, node: usize) {
-        let Some(host) = self.network.host(node) else { return };
+        let Some(host) = self.network.host(node).filter(|_| !self.plan.discovery) else { return };
         let listed = self.listed.lock();
         let entries: Vec<_> =
             listed.iter().map(|one| Entry { host: "127.0.0.1".to_owned(), port: port(*one) }).collect();

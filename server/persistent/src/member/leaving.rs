@@ -1,0 +1,82 @@
+//! A member that stops gives up its leadership first, and its vote last.
+//!
+//! A member from DNS cannot tell a restart from scaling down. It leaves the voters in both cases, and asks to be added
+//! when it returns. Any number of members can so leave at once, down to [`VOTERS_MIN`].
+
+use std::time::Duration;
+
+use tandem_cluster::members::Members;
+use tandem_cluster::phase::Phase;
+use tandem_raft::core::PeerId;
+use tandem_raft::core::message::MembershipChange;
+use tandem_raft::transport::cli_client::remove_peer;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use super::membership::VOTERS_MIN;
+use super::{GroupMember, peer_of_member};
+use crate::entries::GROUP;
+
+/// Longest time for each of the two steps.
+const STEP_MAX: Duration = Duration::from_secs(3);
+/// Pause between two attempts. The group takes one change at a time.
+const RETRY: Duration = Duration::from_millis(50);
+
+impl GroupMember {
+    /// The other voters that run and stay.
+    fn staying(&self, members: &Members) -> Vec<PeerId> {
+        let voters = self.group.status().configuration;
+        let peers = members.peers().into_iter().filter(|it| members.is_up(&it.address));
+        let peers = peers.filter(|it| it.phase().is_none_or(|phase| phase == Phase::Serving));
+        peers.filter_map(|it| peer_of_member(&it)).filter(|peer| voters.contains(peer)).collect()
+    }
+
+    /// Lets a member that stays lead the group, in limited time.
+    pub async fn hand_over(&self, members: &Members) {
+        let attempts = async {
+            while self.is_leader() {
+                let alive = self.group.alive_peers().await.unwrap_or_default();
+                let Some(next) = self.staying(members).into_iter().find(|peer| alive.contains(peer)) else { return };
+                // Refused while an earlier transfer or a change of voters is under way.
+                let _ = self.group.transfer(Some(next)).await;
+                sleep(RETRY).await;
+            }
+        };
+        let _ = timeout(STEP_MAX, attempts).await;
+    }
+
+    /// Leaves the voters, in limited time, if the members come from DNS. Writes and reads of this node fail afterwards.
+    pub async fn resign(&self, members: &Members) {
+        if members.secret().is_none() {
+            return;
+        }
+        let me = self.group.me();
+        let attempts = async {
+            loop {
+                let status = self.group.status();
+                let voters = status.configuration.peers.len();
+                if !status.configuration.contains(me) || self.staying(members).is_empty() {
+                    return;
+                }
+                if voters <= VOTERS_MIN {
+                    if self.staying(members).len() * 2 <= voters {
+                        warn!("the Raft group has no quorum without this node, until a voter returns");
+                    }
+                    return;
+                }
+                let is_done = match &status.leader {
+                    Some(leader) if leader != me => remove_peer(&self.client, GROUP, leader, me).await.is_ok(),
+                    Some(_) => self.group.change_peers(MembershipChange::Remove(me.clone())).await.is_ok(),
+                    None => false,
+                };
+                if is_done {
+                    return info!("this node has left the voters");
+                }
+                sleep(RETRY).await;
+            }
+        };
+        if timeout(STEP_MAX, attempts).await.is_err() {
+            warn!("this node could not leave the voters; the leader removes it later");
+        }
+    }
+}

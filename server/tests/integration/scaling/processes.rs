@@ -1,0 +1,199 @@
+//! Scaling and restarts of nodes on loopback. Their ports stand in for the records of a headless service.
+
+use std::fs::File;
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rand::seq::IndexedRandom as _;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::load::{Load, Written};
+use crate::process::{Process, ask, ports};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const SECRET: &str = "-Dnacos.core.auth.server.identity.value=a-secret-of-these-nodes";
+
+struct Cluster {
+    running: [Option<Process>; 5],
+    homes: [TempDir; 5],
+    ports: [u16; 5],
+    /// The ports that get new connections.
+    routed: Arc<Mutex<Vec<u16>>>,
+    is_discovered: bool,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            (0..5).for_each(|node| println!("--- node {node}, port {}\n{}", self.ports[node], self.log(node)));
+        }
+    }
+}
+
+impl Cluster {
+    fn new(is_discovered: bool) -> Self {
+        let homes = std::array::from_fn(|_| tempfile::tempdir().unwrap());
+        let mut cluster =
+            Cluster { running: Default::default(), homes, ports: ports(), routed: Arc::default(), is_discovered };
+        cluster.list(3);
+        cluster.start(0..3);
+        cluster
+    }
+
+    fn addresses(&self, count: usize) -> Vec<String> {
+        self.ports[..count].iter().map(|port| format!("127.0.0.1:{port}")).collect()
+    }
+
+    /// Writes a member list with the first nodes, unless they find each other.
+    fn list(&self, count: usize) {
+        for conf in self.homes.iter().map(|home| home.path().join("conf")).filter(|_| !self.is_discovered) {
+            std::fs::create_dir_all(&conf).unwrap();
+            std::fs::write(conf.join("cluster.conf"), self.addresses(count).join("\n")).unwrap();
+        }
+    }
+
+    fn launch(&mut self, node: usize, secret: &str) {
+        let home = self.homes[node].path();
+        let log = File::options().create(true).append(true).open(home.join("log")).unwrap();
+        // Only the first two are named, as by a cache that is out of date.
+        let names = self.is_discovered.then(|| format!("-Dtandem.cluster.dns={}", self.addresses(2).join(",")));
+        let child = Command::new(env!("CARGO_BIN_EXE_tandem-server"))
+            .args(["--mode", "cluster", "--ip", "127.0.0.1", "--address", "127.0.0.1", "--home"])
+            .arg(home)
+            .args(["--port", &self.ports[node].to_string(), "-Dnacos.core.auth.server.identity.key=id", secret])
+            .args(names)
+            .arg("-Dtandem.shutdown-delay-secs=1")
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().unwrap())
+            .stderr(log)
+            .spawn();
+        self.running[node] = Some(Process(child.unwrap()));
+    }
+
+    fn start(&mut self, nodes: std::ops::Range<usize>) {
+        nodes.clone().for_each(|node| self.launch(node, SECRET));
+        for node in nodes {
+            until(&format!("node {node} is ready"), || self.is_ready(node));
+            self.routed.lock().push(self.ports[node]);
+        }
+    }
+
+    /// Stops the nodes at once, by SIGTERM. They get connections until they are unready.
+    fn stop(&mut self, nodes: std::ops::Range<usize>) {
+        let mut stopping: Vec<_> = self.running[nodes.clone()].iter_mut().filter_map(Option::take).collect();
+        Command::new("kill").args(stopping.iter().map(|process| process.0.id().to_string())).status().unwrap();
+        for node in nodes {
+            until("it is unready", || !self.is_ready(node));
+            self.routed.lock().retain(|port| *port != self.ports[node]);
+        }
+        assert!(stopping.iter_mut().all(|process| process.0.wait().unwrap().success()));
+    }
+
+    fn is_ready(&self, node: usize) -> bool {
+        ask(self.ports[node], "GET /nacos/v1/console/health/readiness").is_some_and(|(status, _)| status == 200)
+    }
+
+    fn log(&self, node: usize) -> String {
+        std::fs::read_to_string(self.homes[node].path().join("log")).unwrap_or_default()
+    }
+
+    /// Waits until the first node counts this many voters.
+    fn until_voters(&self, count: usize) {
+        until(&format!("{count} voters"), || {
+            let (_, body) = ask(self.ports[0], "GET /nacos/v1/core/cluster/self").unwrap();
+            let own: Value = serde_json::from_str(body.lines().find(|line| line.starts_with('{')).unwrap()).unwrap();
+            let group = &own["data"]["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
+            group["raftGroupMember"].as_array().is_some_and(|voters| voters.len() == count)
+        });
+    }
+
+    async fn load(&self) -> Load {
+        let routed = Arc::clone(&self.routed);
+        Load::start(Arc::new(move || address(*routed.lock().choose(&mut rand::rng()).unwrap())), None).await
+    }
+
+    async fn has(&self, written: &Written) {
+        // Followers apply the last write a moment after its acknowledgement.
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        let ports = self.routed.lock().clone();
+        for port in ports {
+            written.is_at(address(port)).await;
+        }
+    }
+}
+
+fn address(port: u16) -> SocketAddr {
+    ([127, 0, 0, 1], port).into()
+}
+
+#[track_caller]
+fn until(what: &str, holds: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed() < PATIENCE, "not in time: {what}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_join_leave_and_return_with_their_disks_while_no_request_fails() {
+    let mut cluster = Cluster::new(true);
+    let load = cluster.load().await;
+    cluster.start(3..5);
+    cluster.until_voters(5);
+    // Three of five at once are more than the quorum can spare.
+    cluster.stop(2..5);
+    cluster.until_voters(3);
+    cluster.start(2..5);
+    cluster.until_voters(5);
+    cluster.stop(0..1);
+    cluster.start(0..1);
+    let (failures, written) = load.stop().await;
+    assert_eq!(failures, [""; 0]);
+    cluster.has(&written).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn listed_members_restart_one_by_one_while_no_request_fails() {
+    let mut cluster = Cluster::new(false);
+    let load = cluster.load().await;
+    for node in 0..3 {
+        cluster.stop(node..node + 1);
+        cluster.start(node..node + 1);
+    }
+    let (failures, written) = load.stop().await;
+    assert_eq!(failures, [""; 0]);
+    cluster.has(&written).await;
+}
+
+#[test]
+fn a_listed_member_that_was_removed_while_it_was_away_returns_with_its_disk() {
+    let mut cluster = Cluster::new(false);
+    cluster.list(4);
+    cluster.start(3..4);
+    cluster.until_voters(4);
+    cluster.running[3] = None;
+    cluster.list(3);
+    cluster.until_voters(3);
+    cluster.list(4);
+    cluster.start(3..4);
+    cluster.until_voters(4);
+}
+
+#[test]
+fn another_secret_does_not_join_and_a_lost_quorum_is_named() {
+    let mut cluster = Cluster::new(true);
+    cluster.until_voters(3);
+    cluster.launch(3, "-Dnacos.core.auth.server.identity.value=the-secret-of-strangers");
+    until("the stranger says why it is alone", || cluster.log(3).contains("is no member: it has another secret"));
+    cluster.stop(1..3);
+    until("the last node says what is wrong", || cluster.log(0).contains("has lost its quorum"));
+    assert!(!cluster.is_ready(3) && !cluster.log(0).contains(&format!(":{}", cluster.ports[3])));
+    cluster.start(1..2);
+    let publish = "POST /nacos/v1/cs/configs?dataId=a&group=G&content=b";
+    assert_eq!(ask(cluster.ports[0], publish).unwrap().0, 200);
+}
