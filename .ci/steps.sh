@@ -43,18 +43,18 @@ install_missing() {
   apt-get -qq update && apt-get -qq install -y --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-# install_built PROGRAM SOURCE...: installs a missing program into the cache, from conda-forge where there is a micromamba,
+# install_built PROGRAM[:PACKAGE] SOURCE...: installs a missing program into the cache, from conda-forge where there is a micromamba,
 # and otherwise by the command that builds it from source.
 export PATH="$PATH:$cache/tools/bin" cache
 install_built() {
-  local program=$1
+  local program=${1%:*} package=${1#*:}
   shift
   if command -v "$program" >/dev/null; then return; fi
   if ! command -v micromamba >/dev/null; then
     GOBIN="$cache/tools/bin" CARGO_INSTALL_ROOT="$cache/tools" "$@"
     return
   fi
-  micromamba create --quiet --yes --prefix "$cache/conda/$program" --channel conda-forge "$program"
+  micromamba create --quiet --yes --prefix "$cache/conda/$program" --channel conda-forge "$package"
   mkdir -p "$cache/tools/bin"
   ln -sf "$cache/conda/$program/bin/$program" "$cache/tools/bin/"
 }

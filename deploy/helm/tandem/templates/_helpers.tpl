@@ -1,0 +1,63 @@
+{{/* Short enough for the longest suffix, in the names of a CronJob and of a StatefulSet's revision. */}}
+{{- define "tandem.name" -}}
+{{- ternary .Release.Name (printf "%s-tandem" .Release.Name) (contains "tandem" .Release.Name) | trunc 44 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "tandem.labels" -}}
+app.kubernetes.io/name: tandem
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "tandem.selector" -}}
+{{ include "tandem.labels" . }}
+app.kubernetes.io/component: server
+{{- end -}}
+
+{{- define "tandem.secret" -}}
+{{ .Values.auth.existingSecret | default (include "tandem.name" .) | quote }}
+{{- end -}}
+
+{{/* What every pod has: the security level `restricted`, and no variables of services, which look like settings. */}}
+{{- define "tandem.pod" -}}
+enableServiceLinks: false
+automountServiceAccountToken: false
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext: {{ merge (dict) .Values.podSecurityContext (dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") "fsGroupChangePolicy" "OnRootMismatch") | toJson }}
+{{- end -}}
+
+{{- define "tandem.container" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+{{- end -}}
+
+{{/* A container that logs in through the service and writes a backup to `file`, below the volume `backups`. */}}
+{{- define "tandem.backup" -}}
+name: backup
+{{ include "tandem.container" .root }}
+args: [backup, {{ printf "/backups/%s" .file | quote }}, --force, --home, /backups, --user, nacos,
+  --from, "http://{{ include "tandem.name" .root }}:{{ .root.Values.service.port }}"]
+env:
+  - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: TMPDIR, value: /backups}
+  - {name: NACOS_PASSWORD, valueFrom: {secretKeyRef: {name: {{ include "tandem.secret" .root }}, key: admin-password}}}
+resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}}
+volumeMounts: [{name: backups, mountPath: /backups}]
+{{- end -}}
+
+{{/* The lines of application.properties. */}}
+{{- define "tandem.properties" -}}
+tandem.cluster.dns={{ include "tandem.name" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}.
+tandem.shutdown-delay-secs={{ int .Values.shutdownDelaySeconds }}
+nacos.core.auth.enabled={{ .Values.auth.enabled }}
+nacos.core.auth.server.identity.key=tandem-identity
+management.endpoints.web.exposure.include=health,prometheus
+{{- range $key, $value := .Values.properties }}
+{{- if has $key (list "server.port" "server.servlet.context-path" "server.servlet.contextPath" "nacos.server.main.port" "nacos.server.contextPath") }}
+{{- fail (printf "properties: the probes and services of the chart depend on %s; service.port sets the port for clients" $key) }}
+{{- end }}
+{{ $key }}={{ ternary (int64 $value) $value (kindIs "float64" $value) | toString | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end -}}
