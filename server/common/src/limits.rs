@@ -84,8 +84,8 @@ pub struct Limits {
     pub lists_per_push: usize,
     /// Bytes that subscribers take in memory, over all hosts that ask for pushes.
     pub subscriber_bytes: Shares,
-    /// Bytes of contents of configurations in memory; further ones are read from the database whenever they are asked
-    /// for.
+    /// Bytes of contents of configurations in memory, a quarter of it beside an embedded database. Further ones are
+    /// read from the database when they are asked for.
     pub config_bytes: usize,
     /// Bytes that waiting listeners of configurations take in memory.
     pub poll_bytes: Shares,

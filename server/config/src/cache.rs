@@ -1,10 +1,11 @@
 //! All configurations in memory. The database is their source; nothing here outlasts a restart.
+//!
+//! Contents are kept as far as there is room. One that a client reads takes the room of others, which give it up in turn.
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use indexmap::IndexMap;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
@@ -13,33 +14,57 @@ use super::releases::{Concerned, Item};
 
 /// Group of the configurations that steer this service.
 const STEERING_GROUP: &str = "DEFAULT_GROUP";
+/// The beginning of their data ids. Their contents always stay in memory.
+const STEERING_PREFIX: &str = "com.alibaba.nacos.meta";
 /// Maximum length of the part that is read of them, bytes. Every publication and every poll reads one.
 const STEERING_BYTES_MAX: usize = 16 * 1024;
 
 /// The configurations.
 #[derive(Debug)]
 pub struct Cache {
-    items: RwLock<HashMap<ConfigKey, Arc<Item>>>,
-    content_bytes: AtomicUsize,
+    state: RwLock<State>,
     content_bytes_max: usize,
     /// Counts the configurations that were created or removed.
     names: watch::Sender<u64>,
 }
 
+#[derive(Debug, Default)]
+struct State {
+    items: IndexMap<ConfigKey, Arc<Item>>,
+    content_bytes: usize,
+    /// The position of the item that last gave up its contents.
+    evicted: usize,
+}
+
+impl State {
+    /// Drops contents until they take at most so many bytes. Returns false if that is impossible.
+    fn shrink_to(&mut self, bytes: usize) -> bool {
+        for _ in 0..self.items.len() {
+            if self.content_bytes <= bytes {
+                break;
+            }
+            self.evicted = (self.evicted + 1) % self.items.len();
+            if let Some((key, item)) = self.items.get_index_mut(self.evicted)
+                && item.content_bytes() > 0
+                && !key.as_str().starts_with(STEERING_PREFIX)
+            {
+                self.content_bytes -= item.content_bytes();
+                Arc::make_mut(item).releases_mut().for_each(|release| release.content = None);
+            }
+        }
+        self.content_bytes <= bytes
+    }
+}
+
 impl Cache {
     /// An empty cache that holds contents of at most so many bytes.
     pub fn new(content_bytes_max: usize) -> Self {
-        Cache {
-            items: RwLock::default(),
-            content_bytes: AtomicUsize::new(0),
-            content_bytes_max,
-            names: watch::Sender::default(),
-        }
+        Cache { state: RwLock::default(), content_bytes_max, names: watch::Sender::default() }
     }
 
     /// One configuration.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Item>> {
-        self.items.read().get(key).cloned()
+        self.state.read().items.get(key).cloned()
     }
 
     /// The content of a configuration that steers this service. Each use reads it again, so a change applies at once.
@@ -66,7 +91,7 @@ impl Cache {
 
     /// How many there are.
     pub fn len(&self) -> usize {
-        self.items.read().len()
+        self.state.read().items.len()
     }
 
     /// Whether there are none.
@@ -76,7 +101,7 @@ impl Cache {
 
     /// All names.
     pub fn keys(&self) -> Vec<ConfigKey> {
-        self.items.read().keys().cloned().collect()
+        self.state.read().items.keys().cloned().collect()
     }
 
     /// Changes whenever a configuration is created or removed.
@@ -86,9 +111,13 @@ impl Cache {
 
     /// Replaces the versions in memory by those of the database. Returns the clients that the difference concerns.
     pub fn put(&self, key: &ConfigKey, mut next: Item) -> Option<Concerned> {
-        let mut items = self.items.write();
+        let mut state = self.state.write();
+        if key.as_str().starts_with(STEERING_PREFIX) {
+            state.shrink_to(self.content_bytes_max.saturating_sub(next.content_bytes()));
+        }
+        let State { items, content_bytes, .. } = &mut *state;
         let before = items.get(key).cloned().unwrap_or_default();
-        let mut total = self.content_bytes.load(Ordering::Relaxed) - before.content_bytes();
+        let mut total = *content_bytes - before.content_bytes();
         for release in next.releases_mut() {
             let bytes = release.content.as_ref().map_or(0, Bytes::len);
             match total + bytes <= self.content_bytes_max {
@@ -96,16 +125,31 @@ impl Cache {
                 false => release.content = None,
             }
         }
-        self.content_bytes.store(total, Ordering::Relaxed);
+        *content_bytes = total;
         let concerned = before.concerned(&next);
         if before.is_empty() != next.is_empty() {
             self.names.send_modify(|count| *count += 1);
         }
         match next.is_empty() {
-            true => drop(items.remove(key)),
+            true => drop(items.swap_remove(key)),
             false => drop(items.insert(key.clone(), Arc::new(next))),
         }
         concerned
+    }
+
+    /// Keeps the contents of an item that a client has read, if it has the versions that are in memory.
+    pub(super) fn fill(&self, key: &ConfigKey, read: &Item) {
+        let (mut state, bytes) = (self.state.write(), read.content_bytes());
+        let is_current = state.items.get(key).is_some_and(|known| known.versions() == read.versions());
+        if !is_current || !self.content_bytes_max.checked_sub(bytes).is_some_and(|others| state.shrink_to(others)) {
+            return;
+        }
+        let State { items, content_bytes, .. } = &mut *state;
+        let Some(known) = items.get_mut(key).map(Arc::make_mut) else { return };
+        *content_bytes = *content_bytes - known.content_bytes() + bytes;
+        for (known, read) in known.releases_mut().zip(read.clone().releases_mut()) {
+            known.content = read.content.take();
+        }
     }
 }
 
@@ -165,6 +209,26 @@ mod tests {
         cache.put(&key("a"), item("1"));
         cache.put(&key("b"), item("123456"));
         assert!(content("b").is_some());
-        assert_eq!(cache.content_bytes.load(Ordering::Relaxed), 7);
+        assert_eq!(cache.state.read().content_bytes, 7);
+    }
+
+    #[test]
+    fn a_content_that_is_read_takes_the_room_of_others_but_never_replaces_a_newer_one() {
+        let item = |content: &str| {
+            let (md5, content) = (content.into(), Some(content.to_owned().into()));
+            let release = crate::releases::Release { md5, content, modified_ms: 0, data_key: None };
+            Item { formal: Some(release), ..Item::default() }
+        };
+        let cache = Cache::new(10);
+        let keys = ["a", "b", "com.alibaba.nacos.metadata.x"].map(|name| ConfigKey::new(name, STEERING_GROUP, ""));
+        let kept = || keys.each_ref().map(|key| cache.get(key).unwrap().content_bytes());
+        for (key, content) in keys.iter().zip(["aaaaaa", "bbbbbb", "xx"]) {
+            cache.put(key, item(content));
+        }
+        assert_eq!(kept(), [6, 0, 2]);
+        cache.fill(&keys[1], &item("former"));
+        assert_eq!(kept(), [6, 0, 2]);
+        cache.fill(&keys[1], &item("bbbbbb"));
+        assert_eq!(kept(), [0, 6, 2]);
     }
 }

@@ -65,6 +65,9 @@ use self::sync::Reading;
 /// Pause before a configuration is read again that could not be read.
 const READ_AGAIN: Duration = Duration::from_secs(1);
 
+/// Beside an embedded database, contents take only one of this many parts of the memory for them.
+const EMBEDDED_SHARE: usize = 4;
+
 /// Requests for many contents that are served at a time. Each may need the memory for all of them.
 const AT_ONCE: usize = 2;
 
@@ -115,7 +118,8 @@ impl Configs {
         let is_shared = database.is_shared();
         let configs = Arc::new(Configs {
             store: Store::new(database),
-            cache: Cache::new(settings.limits.config_bytes),
+            // Memory keeps serving while a database server is away. The embedded database is never away.
+            cache: Cache::new(settings.limits.config_bytes / if is_shared { 1 } else { EMBEDDED_SHARE }),
             polls: Polls::new(Budget::new(settings.limits.poll_bytes)),
             notices: is_shared.then(|| Notices::new(Arc::clone(members), client, tasks.clone())),
             reading: Reading::default(),
@@ -150,7 +154,7 @@ impl Configs {
         self.calls[0].fetch_add(1, Ordering::Relaxed);
         let Some(mut item) = self.cache.get(key) else { return Ok(None) };
         if item.version_for(reader).is_some_and(|(_, release)| release.content.is_none()) {
-            item = Arc::new(self.store.item(key).await?);
+            item = Arc::new(self.fetch(key).await?);
         }
         let version = item.version_for(reader).map(|(kind, release)| {
             release.content.clone().map(|content| (kind, release.clone(), content)).ok_or_else(|| store::damaged(key))

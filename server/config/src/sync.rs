@@ -40,7 +40,7 @@ const READ_AT_ONCE: usize = 8;
 #[derive(Debug)]
 pub(super) struct Reading {
     clock: AtomicU64,
-    /// When the last read of each configuration began, by the hash of its name.
+    /// When the last read of each configuration began ([`Configs::moment`]), by the hash of its name.
     begun: [Mutex<HashMap<ConfigKey, u64>>; 64],
 }
 
@@ -50,24 +50,31 @@ impl Default for Reading {
     }
 }
 
-impl Reading {
-    fn now(&self) -> u64 {
-        self.clock.fetch_add(1, Ordering::SeqCst)
-    }
-}
-
 impl Configs {
+    /// A read sees all changes from before an equal or earlier moment. A publisher and the log both ask for a read after
+    /// each change of an embedded database, and the second one is not needed.
+    fn moment(&self) -> u64 {
+        self.store.revision().unwrap_or_else(|| self.reading.clock.fetch_add(1, Ordering::SeqCst))
+    }
+
+    /// Reads a configuration whose contents are not in memory, and keeps them there for the next reader.
+    pub(super) async fn fetch(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
+        let item = self.store.item(key).await?;
+        self.cache.fill(key, &item);
+        Ok(item)
+    }
+
     /// Reads a configuration again and answers the polls that a change concerns.
     pub(super) async fn refresh(&self, key: &ConfigKey) -> Result<(), DatabaseError> {
         // Other members name a configuration as its publisher did.
-        let (key, asked) = (&self.store.normal(key), self.reading.now());
+        let (key, asked) = (&self.store.normal(key), self.moment());
         let place = java::bucket(key.as_str(), self.reading.begun.len());
         let Some(begun) = self.reading.begun.get(place) else { return Ok(()) };
         let mut begun = begun.lock().await;
-        if begun.get(key).is_some_and(|begun| *begun > asked) {
+        if begun.get(key).is_some_and(|begun| *begun >= asked) {
             return Ok(());
         }
-        let now = self.reading.now();
+        let now = self.moment();
         let item = self.store.item(key).await?;
         match item.is_empty() {
             true => begun.remove(key),

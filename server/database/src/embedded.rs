@@ -6,124 +6,39 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use futures::executor::block_on;
 use parking_lot::RwLock;
-use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions};
-use sqlx::{ConnectOptions as _, SqliteConnection, SqlitePool};
 use tandem_common::telemetry::logs::Seldom;
 use tandem_raft::private;
-use tokio::runtime::Handle;
-use tokio::sync::Mutex;
+use tokio::sync::Semaphore;
 
+use super::DatabaseError;
 use super::seal::Seal;
 use super::statement::{Row, Statement};
 use super::tables::Tables;
 use super::transaction::Outcome;
-use super::{DatabaseError, drivers, sqlite};
+use super::working_copy::WorkingCopy;
 
-/// Connections that read beside the one that writes. Each has a thread.
-const READERS_MAX: u32 = 3;
-/// A connection that is not used for so long ends.
-const IDLE: Duration = Duration::from_secs(60);
+/// Queries that run at a time, each on a thread of its own.
+const QUERIES_MAX: usize = 3;
 /// A wrong content has the working copy replaced at most this often. That does not help if a snapshot has it, too.
 const SUSPICION_PERIOD: Duration = Duration::from_secs(600);
 
 /// The embedded database.
 pub(super) struct Embedded {
     folder: PathBuf,
-    runtime: Handle,
     /// Number of the next file.
     next: AtomicU64,
     /// The open file. `None` as long as the log has nothing for it.
-    current: RwLock<Option<Arc<File>>>,
-    opening: Mutex<()>,
+    current: RwLock<Option<Arc<WorkingCopy>>>,
+    /// Grows after every change.
+    revision: AtomicU64,
+    queries: Arc<Semaphore>,
     suspicion: Seldom,
-}
-
-/// An open file, removed when its last user is done.
-struct File {
-    options: SqliteConnectOptions,
-    readers: SqlitePool,
-    writer: Mutex<Writer>,
-    seal: Seal,
-    damage: OnceLock<String>,
-}
-
-struct Writer {
-    connection: SqliteConnection,
-    /// Whether it failed. SQLite and its driver may then disagree on whether a transaction is open.
-    has_failed: bool,
-}
-
-impl File {
-    async fn open(path: &Path, runtime: &Handle) -> anyhow::Result<Self> {
-        let options = sqlite::options(path, SqliteJournalMode::Wal);
-        let mut connection = sqlite::open(options.clone()).await?;
-        // The first read creates the write-ahead log, which must be there before the seal.
-        sqlx::query("SELECT count(*) FROM users").execute(&mut connection).await?;
-        // The pool starts a task, also when a thread outside the runtime opens it.
-        let _runtime = runtime.enter();
-        let readers = SqlitePoolOptions::new()
-            .max_connections(READERS_MAX)
-            .idle_timeout(IDLE)
-            .test_before_acquire(false)
-            .connect_lazy_with(options.clone());
-        let writer = Mutex::new(Writer { connection, has_failed: false });
-        Ok(File { options, readers, writer, seal: Seal::of(path), damage: OnceLock::new() })
-    }
-
-    /// Why the file must not be used.
-    fn damage(&self) -> Option<&String> {
-        if let Some(path) = self.seal.broken() {
-            self.condemn(format!("{} was changed, cut or removed by something else", path.display()));
-        }
-        self.damage.get()
-    }
-
-    fn condemn(&self, why: String) {
-        self.damage.get_or_init(|| {
-            tracing::error!(why, "the working copy of the embedded database is damaged, and is made anew from the log");
-            why
-        });
-    }
-
-    fn check(&self) -> Result<(), DatabaseError> {
-        self.damage().map_or(Ok(()), |why| Err(DatabaseError::Failed(format!("the database is being mended: {why}"))))
-    }
-
-    fn note(&self, error: &sqlx::Error) {
-        if sqlite::is_corrupt(error) || matches!(error, sqlx::Error::ColumnDecode { .. }) {
-            self.condemn(format!("{}: {error}", self.options.get_filename().display()));
-        }
-    }
-
-    async fn apply(&self, statements: &[Statement]) -> anyhow::Result<Outcome> {
-        let mut writer = self.writer.lock().await;
-        self.check()?;
-        self.seal.open();
-        let applied = async {
-            if writer.has_failed {
-                writer.connection = self.options.connect().await?;
-            }
-            sqlite::apply(&mut writer.connection, statements).await
-        };
-        let applied = applied.await.inspect_err(|error| self.note(error));
-        self.seal.close();
-        writer.has_failed = applied.is_err();
-        applied.with_context(|| format!("{} cannot be written", self.options.get_filename().display()))
-    }
-}
-
-impl Drop for File {
-    fn drop(&mut self) {
-        // The next start removes files that remain.
-        self.seal.paths.iter().for_each(|path| drop(fs::remove_file(path)));
-    }
 }
 
 impl Embedded {
@@ -134,8 +49,14 @@ impl Embedded {
             fs::remove_dir_all(&folder).with_context(|| format!("cannot empty {shown}"))?;
         }
         private::folder(&folder).with_context(|| format!("cannot make {shown}"))?;
-        let (current, opening, suspicion) = (RwLock::default(), Mutex::default(), Seldom::every(SUSPICION_PERIOD));
-        Ok(Embedded { folder, runtime: Handle::current(), next: AtomicU64::new(0), current, opening, suspicion })
+        Ok(Embedded {
+            folder,
+            next: AtomicU64::new(0),
+            current: RwLock::default(),
+            revision: AtomicU64::new(0),
+            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            suspicion: Seldom::every(SUSPICION_PERIOD),
+        })
     }
 
     /// Whether nothing was ever written.
@@ -143,52 +64,62 @@ impl Embedded {
         self.current.read().is_none()
     }
 
-    async fn current(&self) -> anyhow::Result<Arc<File>> {
-        let current = || self.current.read().clone();
-        if let Some(file) = current() {
-            return Ok(file);
-        }
-        let _opening = self.opening.lock().await;
-        if let Some(file) = current() {
-            return Ok(file);
-        }
-        let file = self.opened(&self.next_path()?, Ok(())).await?;
-        Ok(Arc::clone(self.current.write().get_or_insert(file)))
+    pub(super) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::SeqCst)
     }
 
-    fn next_path(&self) -> anyhow::Result<PathBuf> {
+    fn current(&self) -> Result<Arc<WorkingCopy>, DatabaseError> {
+        if let Some(file) = &*self.current.read() {
+            return Ok(Arc::clone(file));
+        }
+        let mut current = self.current.write();
+        if let Some(file) = &*current {
+            return Ok(Arc::clone(file));
+        }
+        let file = self.opened(|_| Ok(())).map_err(|error| DatabaseError::Failed(format!("{error:#}")))?;
+        Ok(Arc::clone(current.insert(file)))
+    }
+
+    /// Opens a new file after `fill` has written it. Nothing stays of one that could not be filled or opened.
+    fn opened(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow::Result<Arc<WorkingCopy>> {
         private::folder(&self.folder).with_context(|| format!("cannot make {}", self.folder.display()))?;
-        Ok(self.folder.join(format!("{}.db", self.next.fetch_add(1, Ordering::Relaxed))))
+        let path = self.folder.join(format!("{}.db", self.next.fetch_add(1, Ordering::Relaxed)));
+        let open = |()| WorkingCopy::open(&path).with_context(|| format!("cannot open {}", path.display()));
+        fill(&path).and_then(open).map(Arc::new).inspect_err(|_| drop(Seal::of(&path).paths.map(fs::remove_file)))
     }
 
-    /// Opens a new file. Nothing stays of one that could not be filled or opened.
-    async fn opened(&self, path: &Path, filled: anyhow::Result<()>) -> anyhow::Result<Arc<File>> {
-        let file = match filled {
-            Ok(()) => File::open(path, &self.runtime).await.with_context(|| format!("cannot open {}", path.display())),
-            Err(error) => Err(error),
-        };
-        file.map(Arc::new).inspect_err(|_| drop(Seal::of(path).paths.map(fs::remove_file)))
+    /// Runs a query on another thread.
+    pub(super) async fn query(&self, statement: Statement) -> Result<Vec<Row>, DatabaseError> {
+        let turn = Arc::clone(&self.queries).acquire_owned().await;
+        let file = self.current()?;
+        let rows = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            file.query(&statement)
+        });
+        self.checked(rows.await.map_err(DatabaseError::failed)??)
     }
 
-    pub(super) async fn query(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
-        let file = self.current().await.map_err(|error| DatabaseError::Failed(format!("{error:#}")))?;
-        file.check()?;
-        let rows = drivers::query(&file.readers, statement).await.inspect_err(|error| file.note(error));
-        file.check()?;
-        let rows = rows?;
+    /// Runs a query on this thread.
+    pub(super) fn look_up(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
+        self.checked(self.current()?.query(statement)?)
+    }
+
+    fn checked(&self, rows: Vec<Row>) -> Result<Vec<Row>, DatabaseError> {
         rows.iter().try_for_each(Row::check_content).inspect_err(|wrong| self.suspect(wrong.to_string()))?;
         Ok(rows)
     }
 
     /// Executes statements that are in no log.
-    pub(super) async fn write(&self, statements: &[Statement]) -> Outcome {
-        let applied = async { self.current().await?.apply(statements).await };
-        applied.await.map_err(|error| DatabaseError::Failed(format!("{error:#}")))?
+    pub(super) fn write(&self, statements: &[Statement]) -> Outcome {
+        let outcomes = self.apply(&[statements]).map_err(|error| DatabaseError::Failed(format!("{error:#}")))?;
+        outcomes.into_iter().next().unwrap_or(Ok(Vec::new()))
     }
 
-    /// Executes statements of the log.
-    pub(super) fn apply(&self, statements: &[Statement]) -> anyhow::Result<Outcome> {
-        block_on(async { self.current().await?.apply(statements).await })
+    /// Executes transactions of the log.
+    pub(super) fn apply(&self, transactions: &[&[Statement]]) -> anyhow::Result<Vec<Outcome>> {
+        let outcomes = self.current()?.apply(transactions)?;
+        self.revision.fetch_add(1, Ordering::SeqCst);
+        Ok(outcomes)
     }
 
     /// Why the working copy must be replaced.
@@ -205,30 +136,22 @@ impl Embedded {
 
     /// The tables as they are now, whatever is written later.
     pub(super) fn view(&self) -> anyhow::Result<Tables> {
-        let file = block_on(self.current())?;
+        let file = self.current()?;
         file.check()?;
-        let (options, checked) = (file.options.clone(), Arc::clone(&file));
-        Tables::of_working_copy(&options, Box::new(move || checked.check()))
+        Tables::of_working_copy(file.connect()?, Box::new(move || file.check()))
     }
 
     /// Copies everything into a file, durable.
     pub(super) fn save(&self, path: &Path) -> anyhow::Result<()> {
         // SQLite takes an empty file for its copy.
         let copy = private::create(path)?;
-        let name = path.to_str().context("the path is not UTF-8")?;
-        block_on(async {
-            let file = self.current().await?;
-            sqlx::query("VACUUM INTO ?").bind(name).execute(&mut file.writer.lock().await.connection).await?;
-            anyhow::Ok(file.check()?)
-        })?;
+        self.current()?.copy_to(path.to_str().context("the path is not UTF-8")?)?;
         Ok(copy.sync_all()?)
     }
 
     /// Replaces everything by the file that `fill` writes.
     pub(super) fn replace(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow::Result<()> {
-        let path = self.next_path()?;
-        let filled = fill(&path);
-        self.put(Some(block_on(self.opened(&path, filled))?));
+        self.put(Some(self.opened(fill)?));
         Ok(())
     }
 
@@ -237,8 +160,9 @@ impl Embedded {
         self.put(None);
     }
 
-    fn put(&self, next: Option<Arc<File>>) {
+    fn put(&self, next: Option<Arc<WorkingCopy>>) {
         let former = std::mem::replace(&mut *self.current.write(), next);
+        self.revision.fetch_add(1, Ordering::SeqCst);
         drop(former);
     }
 }

@@ -28,7 +28,7 @@
 //! - [`layout`]: what differs between the schemas of Nacos 1.4 to 3.x
 //! - `dialect`: the text of a statement for each kind
 //! - [`tables`], [`refill`]: read and replace whole tables
-//! - `embedded`: the working copy of the embedded database, with its `seal`
+//! - `embedded`: the embedded database; `working_copy`: its file, with its `seal`
 //! - `sqlite`, `drivers`: open a SQLite file; run statements on it
 //! - [`servers`]: chooses a database server, and connects to it
 
@@ -44,6 +44,7 @@ mod sqlite;
 pub mod statement;
 pub mod tables;
 pub mod transaction;
+mod working_copy;
 
 use std::fmt;
 use std::future::Future;
@@ -67,7 +68,7 @@ pub use self::statement::{Row, Statement, Value, sql};
 use self::tables::Tables;
 use self::transaction::{Changed, Changes, Outcome, Transaction};
 
-/// How long a query or a transaction of the embedded database may take.
+/// How long a query of the embedded database may take.
 const TIME_MAX: Duration = Duration::from_secs(10);
 /// Attempts at a transaction that loses against others at the server.
 const ATTEMPTS: u32 = 20;
@@ -171,10 +172,33 @@ impl Database {
     pub fn query(&self, statement: Statement) -> BoxFuture<'_, Result<Vec<Row>, DatabaseError>> {
         Box::pin(async move {
             match &self.pool {
-                Pool::Embedded(embedded) => within(embedded.query(&statement)).await,
+                Pool::Embedded(embedded) => within(embedded.query(statement)).await,
                 Pool::Shared(servers) => servers.current().query(&statement).await,
             }
         })
+    }
+
+    /// As [`Database::query`], for a few rows by a key. The embedded database finds them in less time than it takes to
+    /// wake another thread.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn look_up(&self, statement: Statement) -> Result<Vec<Row>, DatabaseError> {
+        match &self.pool {
+            Pool::Embedded(embedded) => {
+                tokio::task::coop::consume_budget().await;
+                embedded.look_up(&statement)
+            }
+            Pool::Shared(_) => self.query(statement).await,
+        }
+    }
+
+    /// A number that grows after every change of an embedded database. `None` for a server, where others write as well.
+    pub fn revision(&self) -> Option<u64> {
+        match &self.pool {
+            Pool::Embedded(embedded) => Some(embedded.revision()),
+            Pool::Shared(_) => None,
+        }
     }
 
     /// Executes all statements or none. Returns how many rows each one matched.
@@ -202,7 +226,7 @@ impl Database {
     fn execute<'a>(&'a self, statements: &'a [Statement]) -> BoxFuture<'a, Outcome> {
         Box::pin(async {
             let servers = match &self.pool {
-                Pool::Embedded(embedded) => return within(embedded.write(statements)).await,
+                Pool::Embedded(embedded) => return embedded.write(statements),
                 Pool::Shared(servers) => servers,
             };
             let mut attempt = 0;
@@ -225,11 +249,20 @@ impl Database {
     /// # Errors
     /// When this node cannot execute what others can, for example because its disk is full.
     pub fn apply(&self, transaction: &Transaction) -> anyhow::Result<Outcome> {
-        let outcome = self.embedded()?.apply(&transaction.statements)?;
-        if outcome.is_ok() {
+        self.apply_all(&[transaction])?.pop().context("a transaction has no outcome")
+    }
+
+    /// As [`Database::apply`], for transactions that follow each other. That costs much less than one by one.
+    ///
+    /// # Errors
+    /// As there. None of them is executed then.
+    pub fn apply_all(&self, transactions: &[&Transaction]) -> anyhow::Result<Vec<Outcome>> {
+        let statements: Vec<_> = transactions.iter().map(|transaction| &transaction.statements[..]).collect();
+        let outcomes = self.embedded()?.apply(&statements)?;
+        for (transaction, _) in transactions.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok()) {
             self.changes.add(&transaction.subjects);
         }
-        Ok(outcome)
+        Ok(outcomes)
     }
 
     /// Copies everything into a file, durable. Blocks.

@@ -147,7 +147,7 @@ impl Found {
 
 /// The sum of a content, as the column `md5` has it: 32 digits in lower case.
 pub fn md5(content: &[u8]) -> String {
-    Md5::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+    format!("{:032x}", u128::from_be_bytes(Md5::digest(content).into()))
 }
 
 impl Row {

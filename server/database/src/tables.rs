@@ -6,8 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::executor::block_on;
-use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode};
-use sqlx::{ConnectOptions as _, Connection as _, SqliteConnection};
 use tandem_common::settings::storage::StorageSettings;
 use twox_hash::XxHash3_64;
 
@@ -59,7 +57,7 @@ pub struct Tables {
 }
 
 enum Connection {
-    Sqlite(SqliteConnection),
+    Sqlite(rusqlite::Connection),
     Server(Box<connection::Connection>),
 }
 
@@ -80,8 +78,7 @@ impl Tables {
     /// # Errors
     /// If it cannot be opened, or is of a newer release.
     pub fn of_file(path: &Path) -> anyhow::Result<Self> {
-        let connection = block_on(sqlite::open(sqlite::options(path, SqliteJournalMode::Memory)));
-        let connection = connection.with_context(|| format!("cannot open {}", path.display()))?;
+        let connection = sqlite::open(path, "MEMORY").with_context(|| format!("cannot open {}", path.display()))?;
         Ok(Tables { connection: Connection::Sqlite(connection), check: None })
     }
 
@@ -106,10 +103,10 @@ impl Tables {
         Ok(Tables { connection: Connection::Server(Box::new(connection)), check: None })
     }
 
-    pub(super) fn of_working_copy(options: &SqliteConnectOptions, check: Check) -> anyhow::Result<Self> {
-        let mut connection = block_on(options.connect())?;
+    pub(super) fn of_working_copy(connection: rusqlite::Connection, check: Check) -> anyhow::Result<Self> {
         // The first read fixes what the transaction sees.
-        block_on(sqlx::raw_sql("BEGIN; SELECT count(*) FROM users").execute(&mut connection))?;
+        connection.execute_batch("BEGIN")?;
+        connection.query_row("SELECT count(*) FROM users", [], |_| Ok(()))?;
         Ok(Tables { connection: Connection::Sqlite(connection), check: Some(check) })
     }
 
@@ -123,13 +120,14 @@ impl Tables {
         matches!(&self.connection, Connection::Server(connection) if connection.is_postgres())
     }
 
-    /// Executes a transaction of the log, with the outcome that it had on every node.
+    /// Executes transactions of the log, with the outcomes that they had on every node.
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn apply(&mut self, transaction: &Transaction) -> anyhow::Result<()> {
+    pub fn apply(&mut self, transactions: &[Transaction]) -> anyhow::Result<()> {
         let Connection::Sqlite(connection) = &mut self.connection else { bail!("a database server has no log") };
-        Ok(block_on(sqlite::apply(connection, &transaction.statements)).map(drop)?)
+        let statements: Vec<_> = transactions.iter().map(|transaction| &transaction.statements[..]).collect();
+        Ok(drivers::apply(connection, &statements).map(drop)?)
     }
 
     pub(super) fn each(
@@ -243,7 +241,7 @@ impl Tables {
     /// Runs statements without values and without rows.
     pub(super) fn run(&mut self, text: &'static str) -> anyhow::Result<()> {
         match &mut self.connection {
-            Connection::Sqlite(connection) => Ok(block_on(sqlx::raw_sql(text).execute(connection)).map(drop)?),
+            Connection::Sqlite(connection) => Ok(connection.execute_batch(text)?),
             Connection::Server(connection) => Ok(block_on(connection.run(text))?),
         }
     }
@@ -257,12 +255,12 @@ impl Tables {
             && self.number(&sql("PRAGMA freelist_count"))? * 4 > self.number(&sql("PRAGMA page_count"))?
         {
             // The journal in memory would hold the whole file. Without space for a copy, the file stays as it is.
-            if let Err(error) = self.run("PRAGMA journal_mode = DELETE; VACUUM") {
+            if let Err(error) = self.execute(&sql("PRAGMA journal_mode = DELETE")).and_then(|()| self.run("VACUUM")) {
                 tracing::warn!(%error, "a copy of the embedded database cannot be made smaller");
             }
         }
         match self.connection {
-            Connection::Sqlite(connection) => Ok(block_on(connection.close())?),
+            Connection::Sqlite(connection) => Ok(connection.close().map_err(|(_, error)| error)?),
             Connection::Server(_) => Ok(()),
         }
     }

@@ -51,6 +51,11 @@ impl Store {
         self.database.write_about(keys.iter().map(ToString::to_string).collect(), transaction).await
     }
 
+    /// As [`Database::revision`].
+    pub(crate) fn revision(&self) -> Option<u64> {
+        self.database.revision()
+    }
+
     fn layout(&self) -> &Layout {
         self.database.layout()
     }

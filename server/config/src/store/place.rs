@@ -90,7 +90,7 @@ impl Store {
              WHERE twin.data_id = a.data_id AND twin.group_id = a.group_id AND twin.tenant_id = '{PUBLIC}') AS public_md5 \
              FROM config_info a WHERE data_id = ? AND group_id = ? AND {condition}"
         );
-        let rows = self.database.query(sql(text).bind(&data_id).bind(&group).bind_all(tenants.clone())).await?;
+        let rows = self.database.look_up(sql(text).bind(&data_id).bind(&group).bind_all(tenants.clone())).await?;
         let found = rows.first().map(|row| self.key(row)).transpose()?;
         let tenant = rows.first().map(|row| row.text("tenant_id")).transpose()?;
         let stored =

@@ -57,7 +57,7 @@ impl Store {
         let statement = sql(selects.join(" UNION ALL ")).bind(data_id).bind(group).bind_all(tenants);
         let statement = (1..selects.len()).fold(statement, |statement, _| of_key(statement, key));
         let mut item = Item::default();
-        for row in self.database.query(statement).await? {
+        for row in self.database.look_up(statement).await? {
             let Some(release) = self.release(key, &row)? else { continue };
             let name = row.text("name")?;
             match row.integer("kind")? {

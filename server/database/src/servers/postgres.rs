@@ -101,3 +101,13 @@ impl From<sqlx::Error> for Failure {
         }
     }
 }
+
+impl From<sqlx::Error> for DatabaseError {
+    fn from(error: sqlx::Error) -> Self {
+        match error.as_database_error() {
+            Some(refusal) if refusal.is_unique_violation() => DatabaseError::Duplicate(refusal.message().to_owned()),
+            Some(refusal) => DatabaseError::failed(refusal.message()),
+            None => DatabaseError::failed(&error),
+        }
+    }
+}

@@ -17,6 +17,8 @@ use crate::state::KeyValues;
 use crate::state::command::{Command, Understood};
 
 const COPY_BYTES: usize = 256 * 1024;
+/// Transactions are executed together until they have this many bytes, counting at least 1 KiB for each.
+const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The state after an entry.
 #[derive(Debug, Default)]
@@ -45,7 +47,7 @@ pub(crate) fn replay(
             copy(&from, to).map_err(|error| failed(error).at(to))?;
         }
     }
-    let mut tables = None;
+    let (mut tables, mut batch, mut batch_bytes) = (None, Vec::new(), 0);
     for index in state.meta.last_included_index + 1..=last {
         let Entry { term, payload, .. } = entry(index)?;
         (state.meta.last_included_index, state.meta.last_included_term) = (index, term);
@@ -66,12 +68,17 @@ pub(crate) fn replay(
                 if tables.is_none() {
                     tables = database.map(Tables::of_file).transpose().map_err(failed)?;
                 }
-                tables.iter_mut().try_for_each(|tables| tables.apply(&transaction)).map_err(failed)?;
+                batch_bytes += transaction.text_bytes().max(1024);
+                batch.push(transaction);
+                if batch_bytes >= BATCH_BYTES {
+                    tables.iter_mut().try_for_each(|tables| tables.apply(&batch)).map_err(failed)?;
+                    (batch, batch_bytes) = (Vec::new(), 0);
+                }
             }
             Ok(Command::Check) | Err(_) => {}
         }
     }
-    tables.map(Tables::close).transpose().map_err(failed)?;
+    tables.map(|mut tables| tables.apply(&batch).and_then(|()| tables.close())).transpose().map_err(failed)?;
     Ok(state)
 }
 

@@ -254,17 +254,18 @@ impl Machine {
             Err(error) => warn!(error = format!("{error:#}"), "the state is not compared with the other members'"),
         }
     }
-}
 
-impl StateMachine for Machine {
-    fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError> {
-        let entry = Understood::read(index, data).map_err(|error| ApplyError { index, reason: error.to_string() })?;
+    /// As [`NamingState::execute`], until it succeeds.
+    fn execute(&mut self, entries: &[(Index, Understood)]) -> Vec<Applied> {
         let (replica, mut pause) = (&self.replica, Duration::ZERO);
         let applied = loop {
             let mut state = replica.state.lock();
             let mended = if pause.is_zero() { Ok(()) } else { replica.mend_at(&state) };
-            match mended.and_then(|()| state.execute(index, &entry)) {
-                Ok(applied) => break applied,
+            match mended.and_then(|()| state.execute(entries)) {
+                Ok(applied) => {
+                    replica.format.fetch_max(state.format, Ordering::Relaxed);
+                    break applied;
+                }
                 Err(error) => replica.stall(Some(format!("{error:#}"))),
             }
             drop(state);
@@ -274,11 +275,26 @@ impl StateMachine for Machine {
         if !pause.is_zero() {
             replica.stall(None);
         }
-        replica.format.fetch_max(entry.format, Ordering::Relaxed);
-        if entry.command == Ok(Command::Check) {
+        if entries.iter().any(|(_, entry)| entry.command == Ok(Command::Check)) {
             self.check();
         }
-        Ok(applied)
+        applied
+    }
+}
+
+impl StateMachine for Machine {
+    fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError> {
+        Ok(self.apply_all(&[(index, data.clone())])?.pop().unwrap_or_default())
+    }
+
+    fn apply_all(&mut self, commands: &[(Index, Bytes)]) -> Result<Vec<Applied>, ApplyError> {
+        let read = |(index, data): &(Index, Bytes)| match Understood::read(*index, data) {
+            Ok(entry) => Ok((*index, entry)),
+            Err(error) => Err(ApplyError { index: *index, reason: error.to_string() }),
+        };
+        let entries = commands.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+        let runs = entries.chunk_by(|(_, one), (_, next)| one.transaction().and(next.transaction()).is_some());
+        Ok(runs.flat_map(|run| self.execute(run)).collect())
     }
 
     fn save(&mut self, meta: &SnapshotMeta) -> Result<(), StoreError> {

@@ -69,6 +69,14 @@ pub struct Understood {
 }
 
 impl Understood {
+    /// The transaction of the embedded database, if the entry is one.
+    pub fn transaction(&self) -> Option<&Transaction> {
+        match &self.command {
+            Ok(Command::Transaction(transaction)) => Some(transaction),
+            _ => None,
+        }
+    }
+
     /// Parses the data of the entry at `index`.
     ///
     /// # Errors

@@ -184,35 +184,45 @@ impl NamingState {
         NamingState { database: Some(database), ..self }
     }
 
-    /// Applies an entry. After an error nothing has changed, and it can be tried again.
-    pub(crate) fn execute(&mut self, index: Index, entry: &Understood) -> anyhow::Result<Applied> {
-        let mut applied = Applied { success: true, ..Applied::default() };
+    /// Applies one entry, or transactions that follow each other. After an error nothing has changed, and they can be
+    /// tried again.
+    pub(crate) fn execute(&mut self, entries: &[(Index, Understood)]) -> anyhow::Result<Vec<Applied>> {
+        let results = match entries {
+            [(index, entry)] if entry.transaction().is_none() => vec![self.change_naming(*index, entry)],
+            _ => self.transact(&entries.iter().filter_map(|(_, entry)| entry.transaction()).collect::<Vec<_>>())?,
+        };
+        for (index, entry) in entries {
+            (self.format, self.applied) = (self.format.max(entry.format), *index);
+        }
+        Ok(results)
+    }
+
+    fn change_naming(&self, index: Index, entry: &Understood) -> Applied {
         match &entry.command {
             Ok(Command::Write(pairs)) => self.data.write(pairs.clone()),
             Ok(Command::Delete(keys)) => self.data.delete(keys.clone()),
-            Ok(Command::Transaction(transaction)) => applied = self.transact(transaction)?,
-            Ok(Command::Check) => {}
+            Ok(Command::Transaction(_) | Command::Check) => {}
             Err(skipped) => {
                 tracing::warn!(index, %skipped, "an entry of the log changes nothing");
-                applied = skipped.clone().into();
+                return skipped.clone().into();
             }
         }
-        (self.format, self.applied) = (self.format.max(entry.format), index);
-        Ok(applied)
+        Applied { success: true, ..Applied::default() }
     }
 
-    fn transact(&mut self, transaction: &Transaction) -> anyhow::Result<Applied> {
-        let outcome = self.database.as_ref().map(|database| database.apply(transaction)).transpose()?;
+    fn transact(&mut self, transactions: &[&Transaction]) -> anyhow::Result<Vec<Applied>> {
+        let outcomes = self.database.as_ref().map(|database| database.apply_all(transactions)).transpose()?;
         self.has_transactions = true;
-        let Some(outcome) = outcome else { return Ok(Skipped::NoDatabase.into()) };
-        Ok(Applied { success: true, err_msg: String::new(), data: serde_json::to_vec(&outcome)?.into() })
+        let Some(outcomes) = outcomes else { return Ok(vec![Skipped::NoDatabase.into(); transactions.len()]) };
+        let applied = |outcome| Ok(Applied { success: true, data: serde_json::to_vec(outcome)?.into(), ..Applied::default() });
+        outcomes.iter().map(applied).collect()
     }
 }
 
 impl StateMachine for NamingState {
     fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError> {
-        let applied = Understood::read(index, data).map_err(Into::into).and_then(|it| self.execute(index, &it));
-        applied.map_err(|error| ApplyError { index, reason: format!("{error:#}") })
+        let applied = Understood::read(index, data).map_err(Into::into).and_then(|it| self.execute(&[(index, it)]));
+        applied.map(|mut applied| applied.pop().unwrap_or_default()).map_err(|error| ApplyError { index, reason: format!("{error:#}") })
     }
 
     /// Takes the database from its working copy, and stops all writes meanwhile.

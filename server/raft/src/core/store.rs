@@ -175,6 +175,14 @@ pub trait StateMachine: Send + 'static {
     /// If the command is unknown. The member stops then.
     fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError>;
 
+    /// Applies the commands of committed entries that follow each other, and returns a result for each.
+    ///
+    /// # Errors
+    /// As [`StateMachine::apply`].
+    fn apply_all(&mut self, commands: &[(Index, Bytes)]) -> Result<Vec<Applied>, ApplyError> {
+        commands.iter().map(|(index, data)| self.apply(*index, data)).collect()
+    }
+
     /// Writes the present state as a durable snapshot, which becomes the latest one of [`Snapshots`]. The previous one
     /// is kept, because a follower may be reading it.
     ///

@@ -61,16 +61,18 @@ pub(super) fn start(
 }
 
 fn apply(machine: &mut dyn StateMachine, entries: Vec<Entry>) -> Command {
-    let mut done = Vec::with_capacity(entries.len());
-    let mut last = 0;
-    for Entry { index, term, payload } in entries {
-        last = index;
-        if let Payload::Data(data) = payload {
-            match machine.apply(index, &data) {
-                Ok(applied) => done.push(Done { index, term, applied }),
-                Err(error) => return Command::NotUnderstood(error.to_string()),
-            }
+    let last = entries.last().map_or(0, |entry| entry.index);
+    let command = |Entry { index, term, payload }| match payload {
+        Payload::Data(data) => Some(((index, data), term)),
+        Payload::Configuration(_) | Payload::NoOp => None,
+    };
+    let (commands, terms): (Vec<_>, Vec<_>) = entries.into_iter().filter_map(command).unzip();
+    match machine.apply_all(&commands) {
+        Ok(results) => {
+            let done = commands.iter().zip(terms).zip(results);
+            let done = done.map(|(((index, _), term), applied)| Done { index: *index, term, applied }).collect();
+            Command::Applied { done, last }
         }
+        Err(error) => Command::NotUnderstood(error.to_string()),
     }
-    Command::Applied { done, last }
 }
