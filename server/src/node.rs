@@ -195,7 +195,7 @@ impl Node {
         self.lookup.start().await?;
         self.callers.resolve().await;
         self.tasks.keep("callers", Arc::clone(&self.callers).keep_resolving());
-        let stored = Stored::open(&self.settings, &self.members).await?;
+        let stored = Stored::open_among(&self.settings, &self.members).await?;
         if let Some(path) = &self.settings.console {
             let files = ConsoleFiles::open(path)?;
             self.console.get_or_init(|| files);

@@ -20,6 +20,7 @@ use tandem_raft::core::store::{Store as _, StoreError};
 use tandem_raft::core::{Configuration, PeerId};
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
+use tandem_raft::transport::client::RaftClient;
 use tokio::task::spawn_blocking;
 use tracing::{error, warn};
 
@@ -48,7 +49,19 @@ impl Stored {
     ///
     /// # Errors
     /// One sentence with the way out, if the files cannot be used or belong to another kind of node.
-    pub async fn open(settings: &Settings, members: &Arc<Members>) -> anyhow::Result<Self> {
+    pub async fn open(settings: &Settings, members: &Members) -> anyhow::Result<Self> {
+        Stored::open_with(settings, members, &RaftClient::new(None)).await
+    }
+
+    /// As [`Stored::open`]. It also reaches members from DNS, if damaged files must be got from their leader.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn open_among(settings: &Settings, members: &Arc<Members>) -> anyhow::Result<Self> {
+        Stored::open_with(settings, members, &admission::client(members)).await
+    }
+
+    async fn open_with(settings: &Settings, members: &Members, client: &RaftClient) -> anyhow::Result<Self> {
         let folder = Folder::of_home(&settings.home);
         let me = peer_of(&settings.ip, i32::from(settings.port));
         if settings.standalone {
@@ -61,7 +74,7 @@ impl Stored {
         })?;
         // Members from DNS may not have been found yet.
         let expects_others = settings.members.discovery.as_ref().is_some_and(|discovery| discovery.size > 1);
-        let others = Some((&me, members)).filter(|_| expects_others || !members.peers().is_empty());
+        let others = Some((&me, members, client)).filter(|_| expects_others || !members.peers().is_empty());
         let (store, archive) = opened(&folder, settings, others).await?;
         let carried = spawn_blocking(move || carry_over(&store, &me).map(|has_log| (me, store, has_log)));
         let (me, store, has_log) = carried.await??;
@@ -79,11 +92,11 @@ impl Stored {
     }
 }
 
-/// `others` are the name of this node and the member list, if that has other members.
+/// `others` are the name of this node, the member list and a client for it, if that has other members.
 async fn opened(
     folder: &Folder,
     settings: &Settings,
-    others: Option<(&PeerId, &Arc<Members>)>,
+    others: Option<(&PeerId, &Members, &RaftClient)>,
 ) -> anyhow::Result<(Journal, Archive)> {
     let attempt = || {
         let folder = folder.clone();
@@ -116,8 +129,8 @@ async fn opened(
                     recover_command(settings),
                     loss.map(|loss| format!(" and its --force; then {loss}")).unwrap_or_default()
                 ),
-                (Some((me, members)), _) => {
-                    wait_for_leader(me, members, &why, settings).await;
+                (Some((me, members, client)), _) => {
+                    wait_for_leader(me, members, client, &why, settings).await;
                     drop(salvage);
                     reload(folder, &why)?;
                 }
@@ -128,9 +141,9 @@ async fn opened(
     attempt().await?.map_err(way_out)
 }
 
-async fn wait_for_leader(me: &PeerId, members: &Arc<Members>, why: &str, settings: &Settings) {
-    let (client, saying) = (admission::client(members), Seldom::every(SAY_PERIOD));
-    while leader(&client, me, &listed(members)).await.is_none() {
+async fn wait_for_leader(me: &PeerId, members: &Members, client: &RaftClient, why: &str, settings: &Settings) {
+    let saying = Seldom::every(SAY_PERIOD);
+    while leader(client, me, &listed(members)).await.is_none() {
         if saying.is_due() {
             error!(
                 "persistent data is damaged: {why}. This node waits until the other members have a leader to get it \

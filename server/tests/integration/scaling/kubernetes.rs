@@ -37,7 +37,7 @@ impl Drop for Release {
 
 impl Release {
     fn install() -> Self {
-        let context = std::env::var("TANDEM_TEST_CONTEXT").expect("the context of the test cluster");
+        let context = std::env::var("TANDEM_TEST_CONTEXT").unwrap();
         let release = Release { context, namespace: format!("chart-{}", rand::random::<u32>()) };
         let namespace = &release.namespace;
         release.run(&format!("kubectl create namespace {namespace}"));
