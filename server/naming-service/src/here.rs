@@ -23,7 +23,10 @@ impl NamingService {
         let register = |registry: &Registry, consistency: &Consistency| {
             instances::register(registry, consistency, id, instance.clone())
         };
-        consistency.write_persistent(registry, id, Subject::Instances, register).await
+        match instance.is_numbered() {
+            true => consistency.write_persistent(registry, id, Subject::Instances, register).await,
+            false => consistency.write_instance(registry, id, &instance.key(), &register).await,
+        }
     }
 
     /// Replaces the record of an instance. The service must have an instance with that address.
@@ -54,7 +57,7 @@ impl NamingService {
         match ephemeral {
             true if registry.get(id).is_some_and(is_held) && self.has_later_rules() => Ok(()),
             true => deregister(registry, consistency),
-            false => consistency.write_persistent(registry, id, Subject::Instances, deregister).await,
+            false => consistency.write_instance(registry, id, key, &deregister).await,
         }
     }
 }

@@ -10,7 +10,7 @@ use tandem_distro::forward_writes::{Action, Typed, Write};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::{Consistency, Subject};
+use tandem_naming::write::consistency::Consistency;
 use tandem_naming::write::{instances, registrations};
 
 use crate::forward::Effect;
@@ -35,7 +35,7 @@ impl NamingService {
             // The Raft group orders persistent writes, so they need no owner.
             _ if !last.ephemeral => {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
-                consistency.write_persistent(registry, id, Subject::Instances, write).await
+                consistency.write_instance(registry, id, &last.key(), &write).await
             }
             Some(_) => self.act(id, Action::Register(given.to_vec())).await,
             None => registrations::register(registry, consistency, id, given),

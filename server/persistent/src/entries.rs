@@ -9,7 +9,7 @@ use tandem_database::transaction::Transaction;
 use tandem_naming::datum::keys::{SWITCH_KEY, list_key, meta_key};
 use tandem_naming::datum::{overrides, record};
 use tandem_naming::model::validate::name_of;
-use tandem_naming::model::{Instance, Overrides, ServiceId, ServiceState};
+use tandem_naming::model::{Instance, InstanceKey, Overrides, ServiceId, ServiceState};
 use tandem_naming::switches::SwitchDomain;
 use tandem_raft::format::{FORMAT, Format};
 
@@ -26,6 +26,9 @@ pub const NEEDS: &str = "tandem.format";
 /// Key in the `extendInfo` of a request with the key and the value of a record that official members must not get, as a JSON
 /// array. The value `null` removes the record.
 pub const RECORD: &str = "tandem.record";
+/// Key in the `extendInfo` of a request that changes one instance of a list: a JSON array of the list's key, the
+/// instance's identity, and its text or `null`.
+pub const INSTANCE: &str = "tandem.instance";
 /// Key in the `extendInfo` of a request at which every member hashes its state.
 pub const CHECK: &str = "tandem.check";
 
@@ -114,6 +117,11 @@ impl Entry {
         Entry::write(list_key(id), &record::write_instances(instances))
     }
 
+    /// A record as the table holds it.
+    pub(crate) fn held(key: String, value: &[u8]) -> Self {
+        Entry { key, value: String::from_utf8_lossy(value).into_owned(), operation: "Write" }
+    }
+
     /// All switches.
     pub fn switches(switches: &SwitchDomain) -> Self {
         Entry::write(SWITCH_KEY.to_owned(), &serde_json::to_vec(switches).unwrap_or_default())
@@ -160,17 +168,27 @@ pub fn batch(entries: &[Entry]) -> WriteRequest {
 
 /// The request with a transaction of the embedded database.
 pub fn transaction(transaction: &Transaction) -> WriteRequest {
-    let mut request = of_tandem(TRANSACTION, serde_json::to_string(transaction).unwrap_or_default());
-    if request.encoded_len() > SMALL_BYTES_MAX || transaction.names_data_key() {
-        request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
+    let request = of_tandem(TRANSACTION, serde_json::to_string(transaction).unwrap_or_default());
+    match request.encoded_len() > SMALL_BYTES_MAX || transaction.names_data_key() {
+        true => for_tandem_members(request),
+        false => request,
     }
-    request
 }
 
 /// The request that replaces the overrides of a service.
 pub fn overrides(id: &ServiceId, all: &Overrides) -> WriteRequest {
     let value = (!all.is_empty()).then(|| overrides::write(all));
-    let mut request = of_tandem(RECORD, serde_json::json!([overrides::key(id), value]).to_string());
+    for_tandem_members(of_tandem(RECORD, serde_json::json!([overrides::key(id), value]).to_string()))
+}
+
+/// The request that stores one persistent instance in the list of a service, or removes it.
+pub fn instance(id: &ServiceId, key: &InstanceKey, instance: Option<&Instance>) -> WriteRequest {
+    let change = serde_json::json!([list_key(id), key, instance.map(record::instance_text)]);
+    for_tandem_members(of_tandem(INSTANCE, change.to_string()))
+}
+
+/// Marks a request as one of format 3, which has no limit of [`SMALL_BYTES_MAX`].
+pub(crate) fn for_tandem_members(mut request: WriteRequest) -> WriteRequest {
     request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
     request
 }

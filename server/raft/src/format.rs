@@ -5,7 +5,7 @@
 //! |---|---|
 //! | 1 | journal and snapshots, with naming data |
 //! | 2 | the embedded database: its transactions in the log, its file in snapshots |
-//! | 3 | this number in every file, entries over 3 MiB, entries that compare replicas, keys of encrypted contents, and an operator's changes to instances |
+//! | 3 | this number in every file, entries over 3 MiB, entries that compare replicas, keys of encrypted contents, an operator's changes to instances, and entries of single instances |
 
 use crate::core::store::StoreError;
 

@@ -11,6 +11,7 @@ mod databases;
 mod https;
 mod later;
 mod layouts;
+mod long_lists;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../integration/mariadb.rs"]
 mod mariadb;

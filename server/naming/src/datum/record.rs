@@ -6,7 +6,7 @@ use serde::de::Error as _;
 use serde_json::value::RawValue;
 use tandem_common::java::jackson::{self, Jackson, bean};
 
-use super::instances::{read_one, write_list};
+use super::instances::{read_one, received, write_instance, write_list};
 use crate::json::JsonBuffer;
 use crate::model::validate::group_of;
 use crate::model::{Cluster, Instance, Instances, Metadata, Selector, ServiceId, ServiceState, selector};
@@ -72,6 +72,43 @@ pub fn list(value: &[u8]) -> Result<Instances, serde_json::Error> {
     // The key decides that the instances are persistent, not their own field.
     let persistent = instances.into_iter().map(|instance| Instance { ephemeral: false, ..instance });
     Ok(persistent.collect())
+}
+
+#[derive(Default)]
+struct Texts {
+    instances: Vec<Box<RawValue>>,
+}
+
+bean!(Texts = Texts::default(); "instanceList" => instances);
+
+/// Splits a list of persistent instances into their texts.
+///
+/// # Errors
+/// The reason why it cannot be parsed.
+pub fn split_list(value: &[u8]) -> Result<Vec<Box<str>>, serde_json::Error> {
+    Ok(value_of::<Texts>(value)?.instances.into_iter().map(Into::into).collect())
+}
+
+/// Makes the list with this key of such texts.
+pub fn join_list<'a>(key: &str, texts: impl Iterator<Item = &'a str>) -> Vec<u8> {
+    let mut json = JsonBuffer::new();
+    json.raw("{\"instanceList\":").array(texts, |json, text| _ = json.raw(text)).raw("}");
+    wrap(key, &json.into_bytes())
+}
+
+/// Parses the text of one persistent instance.
+///
+/// # Errors
+/// The reason why it cannot be parsed.
+pub fn instance(text: &str) -> Result<Instance, serde_json::Error> {
+    Ok(Instance { ephemeral: false, ..received(jackson::read(text)?) })
+}
+
+/// The text of one persistent instance.
+pub fn instance_text(instance: &Instance) -> String {
+    let mut json = JsonBuffer::for_members();
+    write_instance(&mut json, instance);
+    String::from_utf8_lossy(&json.into_bytes()).into_owned()
 }
 
 /// Parses the switches.

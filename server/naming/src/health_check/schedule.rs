@@ -190,6 +190,9 @@ impl HealthCheck {
         let service = service.read();
         let known = state.clusters.get(id);
         let is_new = |name: &&str| !known.is_some_and(|known| known.contains(*name));
+        if !service.clusters.keys().any(|name| is_new(&name.as_str())) {
+            return;
+        }
         // Clusters without persistent instances are not scheduled: a caller can create any number of them.
         let used: HashSet<&str> = service.persistent.values().map(|one| one.cluster_name.as_str()).collect();
         let new: Vec<Arc<str>> = used.into_iter().filter(is_new).map(Arc::from).collect();

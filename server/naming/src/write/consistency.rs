@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use crate::error::NamingError;
-use crate::model::ServiceId;
+use crate::model::{InstanceKey, ServiceId};
 use crate::registry::Registry;
 
 /// The outcome of a write to the group.
@@ -34,6 +34,11 @@ pub trait Group: std::fmt::Debug + Send + Sync {
     /// Commits a write. The group may run it several times on registries of its own, and runs it on the registry of
     /// this node once it is committed.
     fn write<'a>(&'a self, id: &'a ServiceId, subject: Subject, write: &'a Write<'a>) -> Answer<'a>;
+
+    /// As [`Group::write`], for a write that reads and changes no persistent instance but this one.
+    fn write_instance<'a>(&'a self, id: &'a ServiceId, _key: &'a InstanceKey, write: &'a Write<'a>) -> Answer<'a> {
+        self.write(id, Subject::Instances, write)
+    }
 
     /// Sets a switch on all members.
     fn switch<'a>(&'a self, entry: &'a str, value: &'a str) -> Answer<'a>;
@@ -80,6 +85,23 @@ impl Consistency {
     ) -> Result<R, NamingError> {
         match self.group.get() {
             Some(group) => commit(group, id, subject, write).await,
+            None => write(registry, self),
+        }
+    }
+
+    /// As [`Consistency::write_persistent`], for a write that reads and changes no persistent instance but this one.
+    ///
+    /// # Errors
+    /// As [`Consistency::write`].
+    pub async fn write_instance(
+        &self,
+        registry: &Registry,
+        id: &ServiceId,
+        key: &InstanceKey,
+        write: &Write<'_>,
+    ) -> Result<(), NamingError> {
+        match self.group.get() {
+            Some(group) => group.write_instance(id, key, write).await,
             None => write(registry, self),
         }
     }

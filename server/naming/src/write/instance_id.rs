@@ -6,11 +6,17 @@ use smol_str::{SmolStr, ToSmolStr};
 
 use crate::model::{INSTANCE_ID_GENERATOR, Instance, InstanceId, Instances};
 
+impl Instance {
+    /// Whether the instance asks for the generator `snowflake`, so that its id depends on the other instances.
+    pub fn is_numbered(&self) -> bool {
+        self.meta(INSTANCE_ID_GENERATOR).is_some_and(|generator| generator.eq_ignore_ascii_case("snowflake"))
+    }
+}
+
 /// The id of a new instance: a text of its identity, or with the `snowflake` generator the smallest number that no
 /// other instance of the list has.
 pub(super) fn generate(instance: &Instance, list: &Instances) -> InstanceId {
-    let generator = instance.meta(INSTANCE_ID_GENERATOR).unwrap_or_default();
-    if !generator.eq_ignore_ascii_case("snowflake") {
+    if !instance.is_numbered() {
         return InstanceId::Usual;
     }
     let taken: HashSet<SmolStr> = list.values().filter_map(Instance::id).collect();

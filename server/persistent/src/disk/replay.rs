@@ -15,6 +15,7 @@ use tandem_raft::{Entry, Index, Payload, SnapshotMeta, paced, private};
 use super::snapshots::{self, DATABASE_FILE, failed};
 use crate::state::KeyValues;
 use crate::state::command::{Command, Understood};
+use crate::state::table::Table;
 
 const COPY_BYTES: usize = 256 * 1024;
 /// Transactions are executed together until they have this many bytes, counting at least 1 KiB for each.
@@ -47,6 +48,7 @@ pub(crate) fn replay(
             copy(&from, to).map_err(|error| failed(error).at(to))?;
         }
     }
+    let mut naming = Table::from(std::mem::take(&mut state.naming));
     let (mut tables, mut batch, mut batch_bytes) = (None, Vec::new(), 0);
     for index in state.meta.last_included_index + 1..=last {
         let Entry { term, payload, .. } = entry(index)?;
@@ -61,8 +63,9 @@ pub(crate) fn replay(
         };
         state.format = state.format.max(format);
         match command {
-            Ok(Command::Write(pairs)) => state.naming.extend(pairs),
-            Ok(Command::Delete(keys)) => keys.iter().for_each(|key| drop(state.naming.remove(key))),
+            Ok(Command::Write(pairs)) => pairs.into_iter().for_each(|(key, value)| naming.set(&key, Some(value))),
+            Ok(Command::Delete(keys)) => keys.iter().for_each(|key| naming.set(key, None)),
+            Ok(Command::Instance(change)) => _ = naming.change(&change),
             Ok(Command::Transaction(transaction)) => {
                 state.has_database = true;
                 if tables.is_none() {
@@ -79,7 +82,7 @@ pub(crate) fn replay(
         }
     }
     tables.map(|mut tables| tables.apply(&batch).and_then(|()| tables.close())).transpose().map_err(failed)?;
-    Ok(state)
+    Ok(Replayed { naming: naming.all(), ..state })
 }
 
 /// As [`replay`], from the newest intact snapshot.

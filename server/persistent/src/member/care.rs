@@ -6,6 +6,7 @@
 //! | log and snapshots are damaged | starts again, which mends them (`stored`); alone, it makes a snapshot of what it serves |
 //! | its state differs from the others' (`comparison`) | starts again, and gets all data from the leader |
 //! | an entry or a snapshot is of a newer release | stops |
+//! | a member has joined that knows only whole lists | as the leader, writes the long ones once more |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,6 +70,7 @@ impl GroupMember {
     pub(super) async fn care(self: Arc<Self>, settings: Settings, members: Arc<Members>, tasks: Tasks) {
         let mut checks = Checks { at: Instant::now(), written: 0, repeat: REPEAT, announced: None, said: (0, true) };
         let (rescue, mut is_storage_judged) = (Seldom::every(RESCUE_PERIOD), false);
+        let mut has_whole_lists = false;
         let restart = |why: String| {
             self.restart.get_or_init(|| why.clone());
             tasks.fail(format!("{why}; it starts again to mend that"));
@@ -94,6 +96,9 @@ impl GroupMember {
             if self.replica.stalled().is_some() && self.is_leader() && !is_alone {
                 let _ = timeout(WAIT_MAX, self.group.transfer(None)).await;
             }
+            let has_older_member = self.formats.obstacle(FORMAT, &self.group.status().configuration).is_some();
+            let needs_whole_lists = has_older_member && self.is_leader() && self.replica.format() == FORMAT;
+            has_whole_lists = needs_whole_lists && (has_whole_lists || self.writer.rewrite_long_lists().await);
             if self.has_caught_up.get().is_some() && !std::mem::replace(&mut is_storage_judged, true) {
                 match settings.storage_choice {
                     _ if settings.storage == StorageSettings::Embedded || !self.replica.has_transactions() => {}

@@ -9,11 +9,13 @@ use bytes::Bytes;
 use prost::Message as _;
 use serde::Deserialize;
 use tandem_database::transaction::Transaction;
+use tandem_naming::datum::record;
+use tandem_naming::model::InstanceKey;
 use tandem_raft::Index;
 use tandem_raft::core::store::StoreError;
 use tandem_raft::format::{FORMAT, Format};
 
-use crate::entries::{CHECK, GROUP, NEEDS, RECORD, TRANSACTION, format_of};
+use crate::entries::{CHECK, GROUP, INSTANCE, NEEDS, RECORD, TRANSACTION, format_of};
 use crate::messages::WriteRequest;
 use crate::writer::EXPECTED;
 
@@ -24,10 +26,32 @@ pub enum Command {
     Write(Vec<(Bytes, Bytes)>),
     /// Removes keys.
     Delete(Vec<Bytes>),
+    /// Changes one instance of a list.
+    Instance(InstanceChange),
     /// Changes the embedded database.
     Transaction(Transaction),
     /// Has every member hash its state.
     Check,
+}
+
+/// Adds, replaces or removes one persistent instance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InstanceChange {
+    /// The key of its list.
+    pub list: Bytes,
+    /// Its identity.
+    pub key: InstanceKey,
+    /// Its text in the list. `None` removes it.
+    pub text: Option<String>,
+}
+
+impl InstanceChange {
+    /// Reads the value of [`INSTANCE`].
+    fn read(json: &str) -> Option<Self> {
+        let (list, key, text): (String, InstanceKey, Option<String>) = serde_json::from_str(json).ok()?;
+        let fits = text.as_ref().is_none_or(|text| record::instance(text).is_ok_and(|instance| instance.key() == key));
+        fits.then(|| InstanceChange { list: list.into(), key, text })
+    }
 }
 
 /// Why an entry has no effect.
@@ -121,7 +145,7 @@ impl Command {
             return Err(Skipped::Newer(format!("it has format {}", format_of(request))));
         }
         let is_unknown = |key: &&String| {
-            key.starts_with("tandem.") && ![TRANSACTION, RECORD, NEEDS, CHECK, EXPECTED].contains(&&***key)
+            key.starts_with("tandem.") && ![TRANSACTION, RECORD, INSTANCE, NEEDS, CHECK, EXPECTED].contains(&&***key)
         };
         if let Some(key) = request.extend_info.keys().find(is_unknown) {
             return Err(Skipped::Newer(format!("it has the key {key:?}")));
@@ -131,6 +155,10 @@ impl Command {
         }
         if request.extend_info.contains_key(CHECK) {
             return Ok(Command::Check);
+        }
+        if let Some(text) = request.extend_info.get(INSTANCE) {
+            let other_form = || Skipped::Newer("its instance has another form".to_owned());
+            return InstanceChange::read(text).map(Command::Instance).ok_or_else(other_form);
         }
         if let Some(text) = request.extend_info.get(RECORD) {
             return match serde_json::from_str::<(String, Option<String>)>(text) {
@@ -167,6 +195,7 @@ impl Command {
         match self {
             Command::Write(pairs) => pairs.iter().map(|(key, _)| key).collect(),
             Command::Delete(keys) => keys.iter().collect(),
+            Command::Instance(change) => vec![&change.list],
             Command::Transaction(_) | Command::Check => Vec::new(),
         }
     }

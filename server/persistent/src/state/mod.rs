@@ -9,10 +9,12 @@
 //! - `archive`: the zip file of a snapshot
 //! - [`command`]: parses entries of the log
 //! - [`project`]: derives services, instances and switches from records
+//! - `table`: the keys and values
 
 pub mod archive;
 pub mod command;
 pub mod project;
+pub(crate) mod table;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,10 +32,12 @@ use tandem_raft::core::{Index, SnapshotMeta};
 use tandem_raft::format::Format;
 use tandem_raft::snapshot::Archive;
 
-use self::command::{Command, Skipped, Understood};
+use self::command::{Command, InstanceChange, Skipped, Understood};
 use self::project::Projection;
+use self::table::Table;
 use super::disk::snapshots::{self, DATABASE_FILE};
 use super::persisted::Persisted;
+use super::writer::CHANGED_MEANWHILE;
 
 /// Keys and values. Keys are UTF-8 in practice, but the protocol does not enforce it.
 pub type KeyValues = BTreeMap<Bytes, Bytes>;
@@ -42,7 +46,7 @@ pub type KeyValues = BTreeMap<Bytes, Bytes>;
 #[derive(Debug)]
 pub struct NamingData {
     /// Only the thread that applies entries writes here, together with the derived services.
-    held: RwLock<KeyValues>,
+    table: RwLock<Table>,
     projection: Projection,
 }
 
@@ -67,23 +71,28 @@ impl Base {
 impl NamingData {
     /// Creates an empty table. Derived services and switches go to `registry` and `switches`.
     pub fn new(registry: Arc<Registry>, switches: Arc<Switches>) -> Self {
-        NamingData { held: RwLock::default(), projection: Projection::new(registry, switches) }
+        NamingData { table: RwLock::default(), projection: Projection::new(registry, switches) }
     }
 
     /// The values of these keys. Missing keys are left out.
     pub fn get(&self, keys: &[Bytes]) -> Vec<(Bytes, Bytes)> {
-        let held = self.held.read();
-        keys.iter().filter_map(|key| Some((key.clone(), held.get(key)?.clone()))).collect()
+        let table = self.table.read();
+        keys.iter().filter_map(|key| Some((key.clone(), table.get(key)?))).collect()
     }
 
     /// The value of a key.
     pub fn value(&self, key: &str) -> Option<Bytes> {
-        self.held.read().get(key.as_bytes()).cloned()
+        self.table.read().get(key.as_bytes())
+    }
+
+    /// Whether a key has a value.
+    pub fn contains(&self, key: &str) -> bool {
+        self.table.read().held.contains_key(key.as_bytes())
     }
 
     /// Number of keys.
     pub fn len(&self) -> usize {
-        self.held.read().len()
+        self.table.read().held.len()
     }
 
     /// Whether there are no keys.
@@ -93,60 +102,71 @@ impl NamingData {
 
     /// Whether the table has a record of the service.
     pub fn holds(&self, id: &ServiceId) -> bool {
-        let held = self.held.read();
-        !held.is_empty() && [meta_key(id), list_key(id)].iter().any(|key| held.contains_key(key.as_bytes()))
+        !self.is_empty() && [meta_key(id), list_key(id)].iter().any(|key| self.contains(key))
     }
 
     /// A consistent view of a service and its records. No entry is applied while it is read.
     pub fn base(&self, id: &ServiceId) -> Base {
-        let held = self.held.read();
+        let table = self.table.read();
         let keys = [meta_key(id), list_key(id)];
         let here = self.projection.registry().get(id).map(|service| service.read().clone());
-        let is_held = keys.iter().any(|key| held.contains_key(key.as_bytes()));
-        Base { here, is_held, fingerprint: fingerprint(&held, keys.iter().map(String::as_bytes)) }
+        let is_held = keys.iter().any(|key| table.held.contains_key(key.as_bytes()));
+        Base { here, is_held, fingerprint: fingerprint(&table, keys.iter().map(String::as_bytes)) }
     }
 
     /// A hash of the current values of these keys.
     pub fn fingerprint(&self, keys: &[impl AsRef<[u8]>]) -> String {
-        fingerprint(&self.held.read(), keys.iter().map(AsRef::as_ref))
+        fingerprint(&self.table.read(), keys.iter().map(AsRef::as_ref))
     }
 
     /// The whole table. It shares the values.
     pub fn all(&self) -> KeyValues {
-        self.held.read().clone()
+        self.table.read().all()
     }
 
     fn write(&self, pairs: Vec<(Bytes, Bytes)>) {
-        let mut held = self.held.write();
+        let mut table = self.table.write();
         for (key, value) in pairs {
-            held.insert(key.clone(), value);
-            self.projection.written(&held, &key);
+            table.set(&key, Some(value));
+            self.projection.written(&table.held, &key);
         }
     }
 
     fn delete(&self, keys: Vec<Bytes>) {
-        let mut held = self.held.write();
+        let mut table = self.table.write();
         for key in keys {
             // Also for a missing key: official members notify their listeners anyway.
-            held.remove(&key);
-            self.projection.deleted(&held, &key);
+            table.set(&key, None);
+            self.projection.deleted(&table.held, &key);
         }
+    }
+
+    /// Returns false if the list is gone.
+    fn change(&self, change: &InstanceChange) -> bool {
+        let mut table = self.table.write();
+        let Some(length) = table.change(change) else { return false };
+        if !self.projection.changed(change, length) {
+            let whole = table.get(&change.list);
+            table.set(&change.list, whole);
+            self.projection.written(&table.held, &change.list);
+        }
+        true
     }
 
     /// Replaces the whole table.
     fn replace(&self, with: KeyValues) {
-        let mut held = self.held.write();
-        let before = std::mem::replace(&mut *held, with);
-        self.projection.replaced(&before, &held);
+        let mut table = self.table.write();
+        let before = std::mem::replace(&mut *table, with.into());
+        self.projection.replaced(&before.held, &table.held);
     }
 }
 
 /// MD5 over lengths and bytes. Only running members compare it, so the algorithm may change.
-fn fingerprint<'a>(held: &KeyValues, keys: impl Iterator<Item = &'a [u8]>) -> String {
+fn fingerprint<'a>(table: &Table, keys: impl Iterator<Item = &'a [u8]>) -> String {
     use md5::{Digest, Md5};
     let mut digest = Md5::new();
     for key in keys {
-        match held.get(key) {
+        match table.get(key) {
             Some(value) => {
                 digest.update((value.len() as u64).to_be_bytes());
                 digest.update(value);
@@ -201,7 +221,10 @@ impl NamingState {
         match &entry.command {
             Ok(Command::Write(pairs)) => self.data.write(pairs.clone()),
             Ok(Command::Delete(keys)) => self.data.delete(keys.clone()),
-            Ok(Command::Transaction(_) | Command::Check) => {}
+            Ok(Command::Instance(change)) if !self.data.change(change) => {
+                return Applied { err_msg: CHANGED_MEANWHILE.to_owned(), ..Applied::default() };
+            }
+            Ok(Command::Instance(_) | Command::Transaction(_) | Command::Check) => {}
             Err(skipped) => {
                 tracing::warn!(index, %skipped, "an entry of the log changes nothing");
                 return skipped.clone().into();
@@ -214,7 +237,8 @@ impl NamingState {
         let outcomes = self.database.as_ref().map(|database| database.apply_all(transactions)).transpose()?;
         self.has_transactions = true;
         let Some(outcomes) = outcomes else { return Ok(vec![Skipped::NoDatabase.into(); transactions.len()]) };
-        let applied = |outcome| Ok(Applied { success: true, data: serde_json::to_vec(outcome)?.into(), ..Applied::default() });
+        let applied =
+            |outcome| Ok(Applied { success: true, data: serde_json::to_vec(outcome)?.into(), ..Applied::default() });
         outcomes.iter().map(applied).collect()
     }
 }
@@ -222,7 +246,9 @@ impl NamingState {
 impl StateMachine for NamingState {
     fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError> {
         let applied = Understood::read(index, data).map_err(Into::into).and_then(|it| self.execute(&[(index, it)]));
-        applied.map(|mut applied| applied.pop().unwrap_or_default()).map_err(|error| ApplyError { index, reason: format!("{error:#}") })
+        applied
+            .map(|mut applied| applied.pop().unwrap_or_default())
+            .map_err(|error| ApplyError { index, reason: format!("{error:#}") })
     }
 
     /// Takes the database from its working copy, and stops all writes meanwhile.

@@ -16,6 +16,7 @@ use tandem_naming::switches::Switches;
 use tandem_naming::write::instances::new_service;
 
 use super::KeyValues;
+use super::command::InstanceChange;
 use crate::persisted::Persisted;
 
 /// Keeps the registry and the switches equal to the records.
@@ -52,6 +53,31 @@ impl Projection {
             Key::Switches => self.switches(value),
             Key::Other => self.overrides(held, key),
         }
+    }
+
+    /// Call it after one instance of a list has changed, with the new length of the list. Returns false if the service
+    /// does not show that list, so that it needs all of it.
+    pub fn changed(&self, change: &InstanceChange, length: usize) -> bool {
+        let Key::List(id) = Key::of(&change.list) else { return true };
+        let Some(service) = self.registry.get(&id) else { return false };
+        let instance = change.text.as_deref().and_then(|text| record::instance(text).ok());
+        service.refresh_checksum();
+        self.registry.update(&service, |state| {
+            let before = state.persistent.digest();
+            state.held[0] = if instance.is_some() { 0 } else { state.persistent.len() };
+            match instance {
+                Some(instance) => {
+                    state.ensure_cluster(&instance.cluster_name);
+                    state.persistent.insert(with_known_health(&instance, &state.persistent));
+                }
+                None => drop(state.persistent.shift_remove(&change.key)),
+            }
+            let persistent = state.persistent.digest() != before;
+            if persistent {
+                state.last_modified = now_ms();
+            }
+            (state.persistent.len() == length, Change { persistent, ..Change::default() })
+        })
     }
 
     /// Call it after a key was removed.
@@ -184,16 +210,15 @@ fn assign_meta(state: &mut ServiceState, meta: &Meta) {
 fn assign_instances(state: &mut ServiceState, instances: &Instances) {
     let known = std::mem::take(&mut state.persistent);
     state.held[0] = 0;
-    state.persistent = instances
-        .values()
-        .map(|instance| {
-            // A marked instance is not checked, so its record decides.
-            let known = known.get(&instance.key()).filter(|_| !instance.marked);
-            Instance { healthy: known.map_or(instance.healthy, |known| known.healthy), ..instance.clone() }
-        })
-        .collect();
+    state.persistent = instances.values().map(|instance| with_known_health(instance, &known)).collect();
     for instance in instances.values() {
         state.ensure_cluster(&instance.cluster_name);
     }
     state.declared = true;
+}
+
+fn with_known_health(instance: &Instance, known: &Instances) -> Instance {
+    // A marked instance is not checked, so its record decides.
+    let known = known.get(&instance.key()).filter(|_| !instance.marked);
+    Instance { healthy: known.map_or(instance.healthy, |known| known.healthy), ..instance.clone() }
 }

@@ -73,10 +73,7 @@ fn the_record_that_a_real_node_wrote() {
     let mut node = node();
     let id = ServiceId::new("public", "DEFAULT_GROUP@@decl");
     let key = Bytes::from(meta_key(&id));
-    let mut held = node.data.held.write();
-    held.insert(key.clone(), Bytes::from_static(value.as_bytes()));
-    node.data.projection.written(&held, &key);
-    drop(held);
+    node.data.write(vec![(key, Bytes::from_static(value.as_bytes()))]);
     let state = node.registry.get(&id).unwrap().read().clone();
     node.apply(Entry::meta(&id, &state, "5740").unwrap());
     let again = node.data.value(&meta_key(&id)).unwrap();
@@ -181,13 +178,13 @@ fn a_snapshot_brings_everything_back_and_takes_the_rest_away() {
         configuration: Configuration::of([PeerId::parse("127.0.0.1:7848").unwrap()]),
     };
     node.machine.save(&meta).unwrap();
-    let before = node.data.held.read().clone();
+    let before = node.data.all();
 
     let other = ServiceId::new("public", "DEFAULT_GROUP@@other");
     node.apply(Entry::meta(&other, &new_service(&other), "").unwrap());
     node.apply(list(&["a", "b"]));
     assert_eq!(node.machine.load().unwrap(), Some(meta));
-    assert_eq!(*node.data.held.read(), before);
+    assert_eq!(node.data.all(), before);
     assert_eq!(node.instances(&id()), Some(vec![("a".to_owned(), true)]));
     assert_eq!((node.instances(&other), node.switches.get().check_times), (None, 7));
 

@@ -85,6 +85,10 @@ impl Consensus for GroupConsensus {
         self.formats.obstacle(format, &status.configuration).filter(|_| !is_left)
     }
 
+    fn takes_every_entry(&self) -> bool {
+        self.formats.obstacle(FORMAT, &self.group.status().configuration).is_none()
+    }
+
     fn is_shared(&self) -> bool {
         !self.standalone
     }

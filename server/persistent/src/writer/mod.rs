@@ -9,6 +9,7 @@
 //! - [`consensus`]: access to the group
 //! - `write_attempt`: one attempt of a write
 //! - `write_batch`: simultaneous writes to one service, committed as one
+//! - `single_instances`: writes that cost one instance, and not its whole list
 //! - `remote_writes`: writes and reads that other members send to this node as the leader
 //! - `service_lock`: one change of a service at a time
 //! - `overrides`: an operator's changes to instances
@@ -18,6 +19,7 @@ pub mod consensus;
 mod overrides;
 mod remote_writes;
 mod service_lock;
+mod single_instances;
 mod transactions;
 mod write_attempt;
 mod write_batch;
@@ -29,7 +31,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::ServiceId;
+use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::{Answer, Group, Subject, Write};
@@ -86,6 +88,11 @@ pub trait Consensus: std::fmt::Debug + Send + Sync {
     /// Why the members cannot take an entry of this data format.
     fn obstacle(&self, _format: Format) -> Option<String> {
         None
+    }
+
+    /// Whether all members are known to apply every kind of entry that this program writes.
+    fn takes_every_entry(&self) -> bool {
+        false
     }
 
     /// Whether the group can have other members.
@@ -210,6 +217,10 @@ fn refused(poison: &Poison) -> NamingError {
 impl Group for Writer {
     fn write<'a>(&'a self, id: &'a ServiceId, subject: Subject, write: &'a Write<'a>) -> Answer<'a> {
         Box::pin(self.write_service(id, subject, write))
+    }
+
+    fn write_instance<'a>(&'a self, id: &'a ServiceId, key: &'a InstanceKey, write: &'a Write<'a>) -> Answer<'a> {
+        Box::pin(self.write_single(id, key, write))
     }
 
     fn switch<'a>(&'a self, entry: &'a str, value: &'a str) -> Answer<'a> {

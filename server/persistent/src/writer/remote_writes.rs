@@ -43,7 +43,12 @@ impl Writer {
             Key::Switches => Record::Switches,
             Key::Other => Record::Other,
         });
-        let _locks = self.locks.all(subjects.collect()).await;
+        let (mut subjects, is_change): (Vec<_>, _) = (subjects.collect(), matches!(command, Command::Instance(_)));
+        let _shared = match subjects.pop_if(|_| is_change) {
+            Some(service) => Some(self.locks.shared(service).await),
+            None => None,
+        };
+        let _locks = self.locks.all(subjects).await;
         let status = self.consensus.status();
         if !self.is_leader(&status) {
             return no_leader();
@@ -55,6 +60,7 @@ impl Writer {
             *self.caught_up.lock() = status.term;
         }
         if let Some(expected) = &expected
+            && !is_change
             && !self.is_expected(&command, expected)
         {
             return failed(CHANGED_MEANWHILE);

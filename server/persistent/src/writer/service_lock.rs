@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tandem_naming::model::ServiceId;
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
 
 /// Locks that are kept before unused ones are dropped.
 const LOCKS_MAX: usize = 1_000;
@@ -23,22 +23,28 @@ pub(super) enum Record {
 
 /// All locks.
 #[derive(Debug, Default)]
-pub(super) struct ServiceLocks(Mutex<HashMap<Record, Arc<tokio::sync::Mutex<()>>>>);
+pub(super) struct ServiceLocks(Mutex<HashMap<Record, Arc<RwLock<()>>>>);
 
 /// Held while a change is planned and committed.
-pub(super) type Guard = OwnedMutexGuard<()>;
+pub(super) type Guard = OwnedRwLockWriteGuard<()>;
 
 impl ServiceLocks {
     /// Waits for a lock. Waiting requests get it in the order of their calls.
     pub(super) async fn of(&self, what: Record) -> Guard {
-        let lock = {
-            let mut locks = self.0.lock();
-            if locks.len() > LOCKS_MAX {
-                locks.retain(|_, lock| Arc::strong_count(lock) > 1);
-            }
-            Arc::clone(locks.entry(what).or_default())
-        };
-        lock.lock_owned().await
+        self.find(what).write_owned().await
+    }
+
+    /// Waits for a lock that changes of single instances share, because none depends on another.
+    pub(super) async fn shared(&self, what: Record) -> OwnedRwLockReadGuard<()> {
+        self.find(what).read_owned().await
+    }
+
+    fn find(&self, what: Record) -> Arc<RwLock<()>> {
+        let mut locks = self.0.lock();
+        if locks.len() > LOCKS_MAX {
+            locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        }
+        Arc::clone(locks.entry(what).or_default())
     }
 
     /// Waits for several locks. They are taken in one global order, so that two requests cannot deadlock.

@@ -168,7 +168,7 @@ impl Writer {
         let scratch = Arc::new(Scratch::new(id, base.here.clone(), base.persisted()));
         let (own, subject) = leader.run(&scratch, write).await;
         let plan = scratch.plan(subject)?;
-        let removed = removal(&plan, &base, id, |key| self.data.value(key).is_some());
+        let removed = removal(&plan, &base, id, |key| self.data.contains(key));
         let request = match removed {
             Some(request) => request,
             None if plan.entries.is_empty() => {
@@ -183,7 +183,7 @@ impl Writer {
                 }
                 return Ok((own, Outcome::Done));
             }
-            None => batch(&plan.entries),
+            None => self.unlimited(batch(&plan.entries)),
         };
         if self.consensus.is_shared() {
             check_id(id)?;
@@ -263,7 +263,7 @@ impl Writer {
         if !base.is_held || base.here.is_some_and(|here| here.all().next().is_some()) || !list.is_empty() {
             return Ok(());
         }
-        let request = delete(id, |key| self.data.value(key).is_some());
+        let request = delete(id, |key| self.data.contains(key));
         self.send(route, request, base.fingerprint).await.map_err(Failure::from)
     }
 
