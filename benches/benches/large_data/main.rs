@@ -3,6 +3,7 @@
 //!
 //! Arguments: the path of `tandem-server`, then optionally the `-D` flags of a MySQL database **whose data is deleted**.
 
+mod long_list;
 mod node;
 
 use std::path::{Path, PathBuf};
@@ -16,6 +17,8 @@ use self::node::{Client, Cost, Node, Server};
 
 const SIZES: [usize; 2] = [2_000, 20_000];
 const INSTANCES_PER_SERVICE: usize = 10;
+/// The settings of a cluster without health checks.
+const UNCHECKED: &str = r#"clusterName=DEFAULT&checkPort=9&useInstancePort4Check=true&healthChecker={"type":"NONE"}"#;
 const LOADERS: usize = 8;
 /// Time between two publishes beside a snapshot or a backup.
 const PERIOD: Duration = Duration::from_millis(10);
@@ -41,8 +44,7 @@ fn for_each(nodes: &[Node], count: usize, work: impl Fn(&mut Client, usize) -> R
 fn fill(nodes: &[Node], size: usize) -> Result<()> {
     for_each(nodes, size / INSTANCES_PER_SERVICE, |client, service| {
         client.call("POST /v1/ns/service", &format!("serviceName=s{service}"))?;
-        let unchecked = r#"clusterName=DEFAULT&checkPort=9&useInstancePort4Check=true&healthChecker={"type":"NONE"}"#;
-        client.call("PUT /v1/ns/cluster", &format!("serviceName=s{service}&{unchecked}"))?;
+        client.call("PUT /v1/ns/cluster", &format!("serviceName=s{service}&{UNCHECKED}"))?;
         for number in (0..INSTANCES_PER_SERVICE).map(|at| service * INSTANCES_PER_SERVICE + at) {
             let instance = format!("serviceName=s{service}&ip=127.0.0.9&port={}&ephemeral=false", number + 1);
             client.call("POST /v1/ns/instance", &format!("{instance}&metadata=n%3D{number}"))?;
@@ -121,6 +123,13 @@ fn settle() -> Result<()> {
     Ok(Command::new("sync").status().map(drop)?)
 }
 
+fn disk_bytes(path: &Path) -> Result<u64> {
+    match path.is_dir() {
+        true => std::fs::read_dir(path)?.map(|entry| disk_bytes(&entry?.path())).sum(),
+        false => Ok(path.metadata()?.len()),
+    }
+}
+
 fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'static str, Cost)>> {
     let folder = tempfile::tempdir()?;
     let homes = |name: &str| -> Vec<PathBuf> { (0..3).map(|at| folder.path().join(format!("{name}{at}"))).collect() };
@@ -147,6 +156,14 @@ fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'stati
         under_publishes(&nodes[0], &published, || embedded.command("backup", &file, &homes("old")[1], &[]))?;
     report("during a backup", &latencies);
     costs.push(("backup of a running node", cost));
+    let (idle_mib, disk) = (nodes[0].resident_mib()?, disk_bytes(&homes("old")[0])?);
+    drop(nodes);
+    let nodes = embedded.cluster(&homes("old"), 26_100)?;
+    println!(
+        "  a node: {idle_mib} MiB of memory, {:.1} times contents and history on disk, {:.1?} of CPU time to restart",
+        disk as f64 / (2 * bytes) as f64,
+        nodes[0].cpu_time()?
+    );
     drop(nodes);
     settle()?;
     costs.push((
@@ -188,5 +205,5 @@ fn main() -> Result<()> {
             large.time, large.peak_mib
         );
     }
-    Ok(())
+    long_list::measure(Server { program: Path::new(program), flags: &[] })
 }

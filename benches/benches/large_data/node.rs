@@ -31,6 +31,31 @@ impl Drop for Node {
     }
 }
 
+impl Node {
+    /// The first number after `name` in a file that the kernel has about the process.
+    fn counter(&self, file: &str, name: &str) -> Result<u64> {
+        let text = fs::read_to_string(format!("/proc/{}/{file}", self.process.id()))?;
+        let number = text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok());
+        number.with_context(|| format!("{file} has no {name}"))
+    }
+
+    pub(crate) fn resident_mib(&self) -> Result<u64> {
+        Ok(self.counter("status", "VmRSS:")? >> 10)
+    }
+
+    /// Bytes that it has passed to calls of `write`.
+    pub(crate) fn written_bytes(&self) -> Result<u64> {
+        self.counter("io", "wchar:")
+    }
+
+    pub(crate) fn cpu_time(&self) -> Result<Duration> {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process.id()))?;
+        // User and system time, in hundredths of a second.
+        let ticks = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
+        Ok(Duration::from_millis(10 * ticks.map(str::parse::<u64>).sum::<Result<u64, _>>()?))
+    }
+}
+
 /// The resources that a command used.
 pub(crate) struct Cost {
     pub(crate) time: Duration,
