@@ -71,6 +71,10 @@ impl Access {
         self.login.as_ref().map(|it| it.credentials.user.as_str())
     }
 
+    pub(crate) fn credentials(&self) -> Option<&Credentials> {
+        self.login.as_ref().map(|it| &it.credentials)
+    }
+
     /// Whether requests have a rate limit.
     pub fn is_rate_limited(&self) -> bool {
         self.pace.is_some()

@@ -14,7 +14,7 @@
 use std::sync::Arc;
 
 use http::{Method, Uri};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::call::{Body, Call, Expect, GrpcRequest, Instance, encoded};
@@ -28,7 +28,7 @@ pub const GROUP: &str = "DEFAULT_GROUP";
 type Rendered = Result<Call, ClientError>;
 
 /// A protocol of Nacos clients.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Protocol {
     /// The HTTP API of 1.x clients, which all versions serve.
     #[default]

@@ -6,6 +6,7 @@
 //!
 //! - [`api`]: the requests of each protocol: HTTP v1, v2, v3 and gRPC
 //! - [`call`]: a request that is rendered once and sent many times, with its condition for success
+//! - [`portable`]: calls and access as data for another process
 //! - [`persistent`]: requests for persistent instances and services
 //! - [`access`]: what all clients of a cluster share: protocol, namespace, rate limit, [`tls`] and `login`
 //! - [`connection`]: sends calls to a node, by `http` or over the gRPC connections of `holders`
@@ -31,6 +32,7 @@ mod http;
 mod login;
 pub mod nacos;
 pub mod persistent;
+pub mod portable;
 pub mod raft;
 pub mod text;
 pub mod tls;
