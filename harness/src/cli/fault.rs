@@ -99,9 +99,9 @@ pub(super) async fn run(args: FaultArgs) -> Result<ExitCode> {
     }
     for target in &targets {
         // Checked first: an unknown version must not end the run halfway.
-        check_versions(target, &args.run.launch.options()).await?;
+        check_versions(target, &args.run.launch_options()).await?;
     }
-    if args.loopback {
+    if args.loopback || args.run.kubernetes.options().is_some() {
         return measured(args, scenarios, targets, Network::Loopback).await;
     }
     let foreign = targets.iter().find(|it| !it.is_of_processes());

@@ -12,11 +12,12 @@ use time::macros::format_description;
 use tokio_util::sync::CancellationToken;
 
 use super::access_args::{AccessArgs, ProtocolName};
+use super::kubernetes_args::KubernetesArgs;
 use super::{COULD_NOT_RUN, LaunchArgs};
 use crate::client::Protocol;
 use crate::client::text::visible;
 use crate::cluster::spec::Kind;
-use crate::cluster::{Progress, TargetSpec, check_versions, interrupted, remote};
+use crate::cluster::{LaunchOptions, Progress, TargetSpec, check_versions, interrupted, remote};
 use crate::compare::expect::{Expectations, Judged};
 use crate::compare::profile::Profile;
 use crate::compare::{self, Ending, Parts, Plan};
@@ -76,6 +77,15 @@ pub(super) struct RunArgs {
     pub(super) launch: LaunchArgs,
     #[command(flatten)]
     access: AccessArgs,
+    #[command(flatten)]
+    pub(super) kubernetes: KubernetesArgs,
+}
+
+impl RunArgs {
+    /// The options that say where servers come from and where they run.
+    pub(super) fn launch_options(&self) -> LaunchOptions {
+        LaunchOptions { kubernetes: self.kubernetes.options(), ..self.launch.options() }
+    }
 }
 
 /// Number of samples of a latency.
@@ -139,6 +149,7 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let has_own = targets.iter().any(|it| it.urls().is_none());
     ensure!(!args.auth || has_own, "--auth is for servers that the harness starts; --user is for a running cluster");
     let mut options = args.launch.options_with(args.auth, args.access.options(&targets)?);
+    options.kubernetes = args.kubernetes.options();
     let progress = options.progress.clone();
     let (told, cancel) = (progress.clone(), stop.clone());
     tokio::spawn(async move {
@@ -165,7 +176,7 @@ pub(super) async fn run(args: MeasureArgs, profile: Profile, held: impl FnOnce(&
 pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun> {
     for target in &args.targets {
         // Checked first: an unknown version must not end the run halfway.
-        check_versions(target, &args.run.launch.options()).await?;
+        check_versions(target, &args.run.launch_options()).await?;
     }
     let asked = args.run.protocol;
     let mut begun = begin(args.targets, args.run, profile)?;

@@ -13,6 +13,7 @@ mod conform;
 mod doctor;
 mod fault;
 mod judge;
+mod kubernetes_args;
 mod launch_args;
 mod live;
 mod measure;
@@ -33,8 +34,10 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::client::text::visible;
 use crate::cluster::guard;
+use crate::cluster::kubernetes::WORKER_SUBCOMMAND;
 use crate::cluster::network;
 use crate::cluster::secrets;
+use crate::experiment::load::workers;
 
 pub use launch_args::LaunchArgs;
 
@@ -88,6 +91,9 @@ enum Command {
     /// Give everything back when the harness is killed.
     #[command(name = guard::SUBCOMMAND, hide = true)]
     Guard,
+    /// Send a slice of a load, as told on standard input.
+    #[command(name = WORKER_SUBCOMMAND, hide = true)]
+    Worker,
 }
 
 impl Command {
@@ -177,6 +183,7 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Record(args) => record::run(args).await,
         Command::Doctor(args) => doctor::run(args).await,
         Command::Guard => Ok(ExitCode::SUCCESS),
+        Command::Worker => workers::serve().await.map(|()| ExitCode::SUCCESS),
     }
 }
 

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use clap::Args;
 
+use super::kubernetes_args::KubernetesArgs;
 use super::{LaunchArgs, live};
 use crate::cluster::access::AccessOptions;
 use crate::cluster::nemesis::Clocks;
@@ -30,6 +31,8 @@ pub(super) struct Up {
     auth: bool,
     #[command(flatten)]
     launch: LaunchArgs,
+    #[command(flatten)]
+    kubernetes: KubernetesArgs,
 }
 
 /// Runs the command in the network of this machine, or in a new network namespace.
@@ -44,7 +47,9 @@ pub(super) async fn run(args: Up) -> anyhow::Result<ExitCode> {
 /// Starts the cluster, prints its addresses, and shows its state until interrupted.
 async fn keep(args: Up, network: Network) -> anyhow::Result<ExitCode> {
     // The launch options own the progress line. They are dropped first, so that it does not disturb the view.
-    let options = LaunchOptions { network, ..args.launch.options_with(args.auth, AccessOptions::default()) };
+    let kubernetes = args.kubernetes.options();
+    let options =
+        LaunchOptions { network, kubernetes, ..args.launch.options_with(args.auth, AccessOptions::default()) };
     let launched = tokio::select! {
         launched = launch(&args.target, &options) => Some(launched),
         signal = interrupted() => {
@@ -68,7 +73,8 @@ fn print(cluster: &Cluster) {
     println!("{} is usable after {:.1} s", cluster.target, cluster.ready.as_secs_f64());
     for node in &cluster.nodes {
         let pid = node.pid.map_or_else(|| "-".to_owned(), |pid| pid.to_string());
-        let logs = node.logs.as_ref().map_or_else(|| "-".to_owned(), |logs| logs.display().to_string());
+        let logs = node.logs.as_ref().filter(|_| !cluster.is_on_kubernetes());
+        let logs = logs.map_or_else(|| "-".to_owned(), |logs| logs.display().to_string());
         println!("{}  pid {pid}  {} ({})  logs {logs}", node.base_url(), node.version, node.launch);
     }
     let addresses: Vec<String> = cluster.nodes.iter().map(|it| it.base_url()).collect();

@@ -1,20 +1,25 @@
 //! Questions and commands to the nodes of a running cluster during fault scenarios.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde_json::Value;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
-use super::seat::{lines, write_lines};
-use super::{Cluster, Node, Slot};
+use super::seat::lines;
+use super::{Capability, Cluster, Node};
 
 impl Cluster {
-    /// Whether the node at a position was started by this harness, so that it can be stopped.
-    pub(crate) fn is_ours(&self, i: usize) -> bool {
-        matches!(self.slots.get(i), Some(Slot::Process { .. } | Slot::Container(Some(_))))
+    /// Checks that the runtime of a node has a capability. The error is a sentence with the reason.
+    pub(crate) fn can(&self, i: usize, capability: Capability) -> Result<(), String> {
+        let why = self.runtimes.get(i).map_or(Some("does not exist"), |it| it.lacks(capability));
+        why.map_or(Ok(()), |why| Err(format!("node {i} of {} {why}", self.target)))
+    }
+
+    /// Whether the harness has started a node and has not stopped it since.
+    pub(crate) fn is_running(&self, i: usize) -> bool {
+        self.runtimes.get(i).is_some_and(|it| it.identity().is_some())
     }
 
     /// Every member's `host:port`, as the nodes' lists have it now.
@@ -24,12 +29,8 @@ impl Cluster {
 
     /// Writes another list of members for every node, also for those that do not run; the nodes see it by themselves.
     pub(crate) async fn set_members(&mut self, members: BTreeSet<String>) -> anyhow::Result<()> {
-        for (slot, node) in self.slots.iter().zip(&self.nodes) {
-            match (slot, node.logs.as_deref().and_then(Path::parent)) {
-                (Slot::Container(Some(container)), _) => container.write_members(&members).await?,
-                (Slot::Process { .. }, Some(home)) => write_lines(home, &lines(&members))?,
-                _ => bail!("{} was not started by this harness, so its list of members is not ours", node.address),
-            }
+        for runtime in &self.runtimes {
+            runtime.write_members(&lines(&members)).await?;
         }
         self.members = members;
         Ok(())

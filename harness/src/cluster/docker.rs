@@ -11,10 +11,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Context;
+use futures::future::BoxFuture;
 use tandem_docker::Request;
 
 use super::options::LaunchOptions;
 use super::process::GRACE;
+use super::runtime::{Capability, Done, Runtime};
 use super::seat::{Seat, lines};
 use crate::cluster::guard::Guard;
 
@@ -41,15 +43,15 @@ const MEMBERS_VARIABLE: &str = "NACOS_SERVERS";
 #[derive(Debug)]
 pub(crate) struct Container {
     handle: tandem_docker::Container,
-    pub(crate) pid: Option<u32>,
+    pid: Option<u32>,
     /// Whether the harness stopped it.
     is_ended: bool,
 }
 
 impl Container {
     /// Creates and starts the container of one node. Where `first_members` are given, it knows those at first, and
-    /// others as soon as [`Self::write_members`] names them.
-    pub(crate) async fn start(
+    /// others as soon as [`Runtime::write_members`] names them.
+    pub(crate) async fn create(
         image: &str,
         seat: &Seat,
         first_members: Option<&BTreeSet<String>>,
@@ -63,72 +65,80 @@ impl Container {
         Ok(Self { handle, pid, is_ended: false })
     }
 
-    /// Starts the same container again, with its files.
-    pub(crate) async fn restart(&mut self) -> anyhow::Result<()> {
-        self.handle.restart().await?;
-        self.is_ended = false;
-        self.pid = self.handle.pid().await;
-        Ok(())
-    }
-
     fn end(&mut self) {
         self.pid = None;
         self.is_ended = true;
     }
+}
 
-    /// SIGTERM, and SIGKILL after the grace time.
-    pub(crate) async fn stop(&mut self) -> anyhow::Result<()> {
+impl Runtime for Container {
+    fn lacks(&self, _: Capability) -> Option<&'static str> {
+        None
+    }
+
+    fn start(&mut self) -> Done<'_> {
+        Box::pin(async move {
+            self.handle.restart().await?;
+            self.is_ended = false;
+            self.pid = self.handle.pid().await;
+            Ok(())
+        })
+    }
+
+    fn kill(&mut self) -> Done<'_> {
         self.end();
-        self.handle.stop(GRACE).await
+        self.handle.kill()
     }
 
-    pub(crate) async fn kill(&mut self) -> anyhow::Result<()> {
+    fn stop(&mut self) -> Done<'_> {
         self.end();
-        self.handle.kill().await
+        self.handle.stop(GRACE)
     }
 
-    pub(crate) async fn pause(&self) -> anyhow::Result<()> {
-        self.handle.pause().await
+    fn set_paused(&mut self, is_paused: bool) -> Done<'_> {
+        if is_paused { self.handle.pause() } else { self.handle.resume() }
     }
 
-    pub(crate) async fn resume(&self) -> anyhow::Result<()> {
-        self.handle.resume().await
+    /// A running node reads the list as soon as it changes (`compat/spec/membership.md` §2.1).
+    fn write_members<'a>(&'a self, lines: &'a str) -> Done<'a> {
+        self.handle.write(HOME, MEMBERS_FILE, lines.as_bytes())
     }
 
-    /// Whether the container has ended without being stopped.
-    pub(crate) async fn ended_by_itself(&self) -> bool {
-        !self.is_ended && !self.handle.is_running().await
+    fn ended(&mut self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async move {
+            (!self.is_ended && !self.handle.is_running().await).then(|| "its container stopped".to_owned())
+        })
     }
 
-    /// The whole output so far.
-    pub(crate) async fn output(&self) -> Vec<u8> {
-        self.handle.output().await
-    }
-
-    /// Writes the list of members; a running node reads it as soon as it changes (`compat/spec/membership.md` §2.1).
-    pub(crate) async fn write_members(&self, members: &BTreeSet<String>) -> anyhow::Result<()> {
-        self.handle.write(HOME, MEMBERS_FILE, lines(members).as_bytes()).await
+    fn output(&self) -> BoxFuture<'_, String> {
+        Box::pin(async move { String::from_utf8_lossy(&self.handle.output().await).into_owned() })
     }
 
     /// Copies `logs/` and `conf/` to `dest`, and the output to `dest/logs/stdout.log`. A part that the image does not
     /// have is left out.
-    pub(crate) async fn keep(&self, dest: &Path) -> anyhow::Result<()> {
-        let logs = dest.join("logs");
-        std::fs::create_dir_all(&logs).with_context(|| format!("cannot create {}", logs.display()))?;
-        for part in ["logs", "conf"] {
-            self.handle.copy_out(&format!("{HOME}/{part}"), dest).await?;
-        }
-        let output = logs.join("stdout.log");
-        std::fs::write(&output, self.output().await).with_context(|| format!("cannot write {}", output.display()))
+    fn keep_logs<'a>(&'a self, dest: &'a Path) -> Done<'a> {
+        Box::pin(async move {
+            let logs = dest.join("logs");
+            std::fs::create_dir_all(&logs).with_context(|| format!("cannot create {}", logs.display()))?;
+            for part in ["logs", "conf"] {
+                self.handle.copy_out(&format!("{HOME}/{part}"), dest).await?;
+            }
+            let output = logs.join("stdout.log");
+            std::fs::write(&output, self.output().await).with_context(|| format!("cannot write {}", output.display()))
+        })
     }
 
-    pub(crate) async fn remove(self) -> anyhow::Result<()> {
-        self.handle.remove().await
+    fn remove(self: Box<Self>) -> Done<'static> {
+        self.handle.remove()
+    }
+
+    fn pid(&self) -> Option<u32> {
+        self.pid
     }
 }
 
 /// Variables of the official image (`compat/spec/reference-targets.md` §8).
-fn variables(seat: &Seat, options: &LaunchOptions) -> Vec<(&'static str, String)> {
+pub(super) fn variables(seat: &Seat, options: &LaunchOptions) -> Vec<(&'static str, String)> {
     let mut variables = vec![
         ("NACOS_SERVER_IP", seat.ip.clone()),
         ("PREFER_HOST_MODE", "ip".to_owned()),

@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 
 use super::docker::{self, Container, Contents};
 use super::former::Source;
+use super::kubernetes::{Namespace, Pod};
+use super::local::Process;
 use super::mariadb::MariaDb;
 use super::nacos::{self, Nacos};
 use super::options::{LaunchOptions, Mode, Network, ReferenceChoice};
@@ -16,10 +18,11 @@ use super::ports::Ports;
 use super::process;
 use super::reference::{Artifact, DEFAULT_VERSION};
 use super::rnacos::Rnacos;
-use super::seat::{DISTRIBUTION_PROPERTIES, Seat};
+use super::runtime::Runtime;
+use super::seat::{DISTRIBUTION_PROPERTIES, Seat, lines};
 use super::spec::{Kind, TargetSpec};
 use super::tandem::Tandem;
-use super::{Cluster, Node, NodeKind, Slot, is_of_jraft, remote};
+use super::{Cluster, Node, NodeKind, is_of_jraft, remote};
 use crate::cluster::guard::Guard;
 use crate::cluster::nemesis::{self, Clocks};
 use crate::cluster::network::{Endpoint, Fabric};
@@ -32,21 +35,31 @@ pub(super) const CONTEXT_PATH: &str = "/nacos";
 const KNOWN_IP: &str = "127.0.0.2";
 const LISTEN_IP: &str = "127.0.0.3";
 
-/// A kind of node that can be started on this machine.
+/// The server of a node: a program that runs as a process, or an image that runs as a container or a pod.
 pub(super) enum Launcher {
     Tandem(Tandem),
     Nacos(Nacos),
     Rnacos(Rnacos),
-    Docker { image: String, contents: Contents },
+    Image { image: String, contents: Contents },
 }
 
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
 /// [`LaunchOptions::keep_logs`] names a folder.
 pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
     if let Some(urls) = spec.urls() {
-        return remote::join(spec, urls, options).await;
+        let mut cluster = remote::join(spec, urls, options).await?;
+        if let Some(kubernetes) = options.kubernetes.as_ref().filter(|it| it.workers.is_some()) {
+            let guard = cluster.guard.insert(Arc::new(Guard::start(options.guard_program.as_deref())?));
+            cluster.namespace = Some(Namespace::create(kubernetes, options, guard).await?);
+        }
+        return Ok(cluster);
     }
     let options = &options.for_target(spec);
+    let is_local = options.with_mariadb || options.record || matches!(options.network, Network::Own { .. });
+    ensure!(
+        !is_local || options.kubernetes.is_none(),
+        "on Kubernetes the harness starts no database, records no messages and gives no network of its own"
+    );
     if options.with_mariadb {
         let mut options = LaunchOptions { with_mariadb: false, ..options.clone() };
         let database = Box::pin(MariaDb::start_for(&mut options)).await?;
@@ -111,6 +124,9 @@ async fn find_launchers_here(
 }
 
 async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>) -> anyhow::Result<Launcher> {
+    if let Some(kubernetes) = &options.kubernetes {
+        return kubernetes.image_of(kind).map(|(image, contents)| Launcher::Image { image, contents });
+    }
     match kind {
         Kind::Tandem => {
             let (guard, progress) = (guard.clone(), options.progress.clone());
@@ -142,6 +158,10 @@ async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>)
 /// When a version is not available.
 pub async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<()> {
     for group in &spec.groups {
+        if let Some(kubernetes) = options.kubernetes.as_ref().filter(|_| spec.urls().is_none()) {
+            kubernetes.image_of(&group.kind)?;
+            continue;
+        }
         if let Kind::Former(commit) = &group.kind {
             Source::find(commit)?;
         }
@@ -176,7 +196,7 @@ async fn find_image(image: String) -> anyhow::Result<Launcher> {
     let engine = docker::Engine::connect().await?;
     docker::sweep(&engine).await;
     let contents = docker::contents(&engine, &image).await?;
-    Ok(Launcher::Docker { image, contents })
+    Ok(Launcher::Image { image, contents })
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> anyhow::Result<T> + Send + 'static) -> anyhow::Result<T> {
@@ -197,18 +217,19 @@ fn prepare(spec: &TargetSpec, options: &LaunchOptions, guard: Arc<Guard>) -> any
     guard.dir(dir.path());
     let nodes = spec.node_count();
     let (ports, fabric) = match &options.network {
-        Network::Loopback => (Ports::reserve(nodes, options.ports.as_ref())?, None),
+        Network::Loopback if options.kubernetes.is_some() => (None, None),
+        Network::Loopback => (Some(Ports::reserve(nodes, options.ports.as_ref())?), None),
         Network::Own { seed, .. } => {
             let data = |node: usize| home(dir.path(), node).join("data");
             for node in 0..nodes {
                 std::fs::create_dir_all(data(node)).context("cannot create a data folder")?;
             }
-            (Ports::official(nodes), Some(Fabric::new(nodes, *seed, |node| nemesis::mount_data(&data(node)))?))
+            (Some(Ports::official(nodes)), Some(Fabric::new(nodes, *seed, |node| nemesis::mount_data(&data(node)))?))
         }
     };
     let mut cluster = Cluster::of_running(&spec.to_string(), Vec::new())?;
     cluster.access = options.access.of_started(CONTEXT_PATH);
-    (cluster.dir, cluster._ports, cluster.guard, cluster.fabric) = (Some(dir), Some(ports), Some(guard), fabric);
+    (cluster.dir, cluster._ports, cluster.guard, cluster.fabric) = (Some(dir), ports, Some(guard), fabric);
     Ok(cluster)
 }
 
@@ -218,29 +239,30 @@ async fn start(
     launchers: &[Arc<Launcher>],
     options: &LaunchOptions,
 ) -> anyhow::Result<()> {
-    let seats = seats(cluster, launchers, options)?;
+    let addresses = addresses(cluster, launchers, options).await?;
+    let seats = seats(cluster, &addresses, launchers, options)?;
     cluster.members = seats.iter().map(Seat::address).collect();
     cluster.recorder = options.record.then(|| record(&seats)).transpose()?;
-    let guard = cluster.guard.clone().context("a cluster without a guard cannot start anything")?;
     options.progress.status(&format!("starting {spec}"));
     let begun = Instant::now();
     let places: Vec<_> = seats.iter().zip(launchers).collect();
     let lonely = without_majority(&places);
     let (first, others): (Vec<_>, Vec<_>) = places.into_iter().partition(|(seat, _)| lonely.contains(&seat.index));
     if !first.is_empty() {
+        ensure!(
+            cluster.namespace.is_none(),
+            "on Kubernetes the official nodes of {spec} must be a majority: a minority starts only with another member list"
+        );
         let group: BTreeSet<String> = first.iter().map(|(seat, _)| seat.address()).collect();
         first.iter().try_for_each(|(seat, _)| seat.write_members(&group))?;
-        start_at(cluster, &first, Some(&group), options, &guard).await?;
+        start_at(cluster, &first, Some(&group), options).await?;
         let usable = cluster.wait_members(&group, options.ready_timeout, options.progress.as_ref()).await;
         with_logs(usable, cluster, &seats).await?;
-        for ((seat, _), slot) in first.iter().zip(&cluster.slots) {
-            match slot {
-                Slot::Container(Some(container)) => container.write_members(&cluster.members).await?,
-                _ => seat.write_members(&cluster.members)?,
-            }
+        for runtime in &cluster.runtimes {
+            runtime.write_members(&lines(&cluster.members)).await?;
         }
     }
-    let started = start_at(cluster, &others, None, options, &guard).await;
+    let started = start_at(cluster, &others, None, options).await;
     with_logs(started, cluster, &seats).await?;
     cluster.sort(&seats.iter().map(Seat::address).collect::<Vec<_>>());
     let usable = cluster.wait_ready(options.ready_timeout, options.progress.as_ref()).await;
@@ -256,15 +278,14 @@ async fn start_at(
     places: &[(&Seat, &Arc<Launcher>)],
     first_members: Option<&BTreeSet<String>>,
     options: &LaunchOptions,
-    guard: &Guard,
 ) -> anyhow::Result<()> {
     for (seat, launcher) in places {
-        let (node, slot) = launcher.start(seat, first_members, options, guard, cluster.fabric.as_ref()).await?;
+        let (node, runtime) = launcher.start(seat, first_members, options, cluster).await?;
         if let Some(recorder) = &cluster.recorder {
             recorder.set_process(seat.index, node.pid);
         }
         cluster.nodes.push(node);
-        cluster.slots.push(slot);
+        cluster.runtimes.push(runtime);
         if matches!(***launcher, Launcher::Rnacos(_)) {
             // A new member asks to join only once. A leader must answer, and accepts one member at a time.
             let running = cluster.nodes.iter().map(|node| node.address.clone()).collect();
@@ -275,7 +296,7 @@ async fn start_at(
 }
 
 /// Adds the last log lines of all nodes to the error of a failed start.
-async fn with_logs<T>(outcome: anyhow::Result<T>, cluster: &Cluster, seats: &[Seat]) -> anyhow::Result<T> {
+async fn with_logs<T>(outcome: anyhow::Result<T>, cluster: &mut Cluster, seats: &[Seat]) -> anyhow::Result<T> {
     match outcome {
         Ok(done) => Ok(done),
         Err(error) => {
@@ -295,23 +316,41 @@ fn without_majority(places: &[(&Seat, &Arc<Launcher>)]) -> Vec<usize> {
     if official.len() * 2 > places.len() { Vec::new() } else { official }
 }
 
-/// Creates the seats of all nodes, and writes their configuration.
-fn seats(cluster: &Cluster, launchers: &[Arc<Launcher>], options: &LaunchOptions) -> anyhow::Result<Vec<Seat>> {
-    let dir = cluster.dir.as_ref().map(|dir| dir.path()).context("a cluster without a directory")?;
+/// IP address and HTTP port of each node. On Kubernetes this creates the namespace, whose services have them.
+async fn addresses(
+    cluster: &mut Cluster,
+    launchers: &[Arc<Launcher>],
+    options: &LaunchOptions,
+) -> anyhow::Result<Vec<(String, u16)>> {
+    if let (Some(kubernetes), Some(guard)) = (&options.kubernetes, &cluster.guard) {
+        let namespace = cluster.namespace.insert(Namespace::create(kubernetes, options, guard).await?);
+        return Ok(namespace.reserve(launchers.len()).await?.into_iter().map(|ip| (ip, Pod::PORT)).collect());
+    }
     let ports = cluster._ports.as_ref().map(|ports| ports.http.as_slice()).unwrap_or_default();
     // All members use the same address. It must suit every version.
     let ip = launchers.iter().map(|launcher| launcher.ip()).max().unwrap_or("127.0.0.1");
-    let (ip, listen_ip) = if options.record { (KNOWN_IP, Some(LISTEN_IP)) } else { (ip, None) };
     let ip_of = |index: usize| match &cluster.fabric {
         Some(fabric) => fabric.address(Endpoint::Node(index)).to_string(),
-        None => ip.to_owned(),
+        None => if options.record { KNOWN_IP } else { ip }.to_owned(),
     };
-    let members: Vec<String> = ports.iter().enumerate().map(|(i, port)| format!("{}:{port}", ip_of(i))).collect();
-    let standalone = ports.len() == 1 && options.single_mode == Mode::Standalone;
-    let mut seats = Vec::with_capacity(ports.len());
-    for (index, (&port, launcher)) in ports.iter().zip(launchers).enumerate() {
+    Ok(ports.iter().enumerate().map(|(index, port)| (ip_of(index), *port)).collect())
+}
+
+/// Creates the seats of all nodes, and writes their configuration.
+fn seats(
+    cluster: &Cluster,
+    addresses: &[(String, u16)],
+    launchers: &[Arc<Launcher>],
+    options: &LaunchOptions,
+) -> anyhow::Result<Vec<Seat>> {
+    let dir = cluster.dir.as_ref().map(|dir| dir.path()).context("a cluster without a directory")?;
+    let listen_ip = options.record.then_some(LISTEN_IP);
+    let members: Vec<String> = addresses.iter().map(|(ip, port)| format!("{ip}:{port}")).collect();
+    let standalone = addresses.len() == 1 && options.single_mode == Mode::Standalone;
+    let mut seats = Vec::with_capacity(addresses.len());
+    for (index, ((ip, port), launcher)) in addresses.iter().cloned().zip(launchers).enumerate() {
         let home = home(dir, index);
-        let (heap_mb, ip) = (options.heap_mb, ip_of(index));
+        let heap_mb = options.heap_mb;
         let (members, access) = (members.clone(), cluster.access.clone());
         let seat = Seat { index, ip, port, listen_ip, home, standalone, members, heap_mb, access };
         seat.write(launcher.base_properties(), options)?;
@@ -325,13 +364,13 @@ pub(super) fn home(dir: &Path, index: usize) -> PathBuf {
     dir.join(format!("node{index}"))
 }
 
-/// Writes the output of containers to the files where processes write theirs, as far as possible. Error messages show
+/// Writes the output of containers and pods to the files where processes write theirs, as far as possible. Error messages show
 /// the end of these files.
-async fn write_outputs(cluster: &Cluster, seats: &[Seat]) {
-    for (slot, node) in cluster.slots.iter().zip(&cluster.nodes) {
+async fn write_outputs(cluster: &mut Cluster, seats: &[Seat]) {
+    for (runtime, node) in cluster.runtimes.iter_mut().zip(&cluster.nodes) {
         let seat = seats.iter().find(|seat| seat.address() == node.address);
-        if let (Slot::Container(Some(container)), Some(seat)) = (slot, seat) {
-            let _ = std::fs::write(seat.output(), container.output().await);
+        if let Some(seat) = seat.filter(|_| runtime.as_process().is_none()) {
+            let _ = std::fs::write(seat.output(), runtime.output().await);
         }
     }
 }
@@ -363,7 +402,7 @@ impl Launcher {
     fn ip(&self) -> &'static str {
         match self {
             Self::Nacos(nacos) => nacos::ip_for(&nacos.version),
-            Self::Docker { contents, .. } => nacos::ip_for(&contents.version),
+            Self::Image { contents, .. } => nacos::ip_for(&contents.version),
             Self::Tandem(_) | Self::Rnacos(_) => nacos::ip_for(""),
         }
     }
@@ -372,7 +411,7 @@ impl Launcher {
     pub(super) fn has_own_consensus(&self) -> bool {
         match self {
             Self::Nacos(nacos) => is_of_jraft(&nacos.version),
-            Self::Docker { contents, .. } => contents.kind == NodeKind::Nacos && is_of_jraft(&contents.version),
+            Self::Image { contents, .. } => contents.kind == NodeKind::Nacos && is_of_jraft(&contents.version),
             Self::Tandem(_) | Self::Rnacos(_) => false,
         }
     }
@@ -380,29 +419,32 @@ impl Launcher {
     pub(super) fn base_properties(&self) -> &'static [(&'static str, &'static str)] {
         match self {
             Self::Nacos(nacos) => nacos.base_properties(),
-            Self::Tandem(_) | Self::Docker { .. } => &DISTRIBUTION_PROPERTIES,
+            Self::Tandem(_) | Self::Image { .. } => &DISTRIBUTION_PROPERTIES,
             Self::Rnacos(_) => &[],
         }
     }
 
+    /// Starts a node for a cluster, in the runtime that suits both.
     pub(super) async fn start(
         &self,
         seat: &Seat,
         first_members: Option<&BTreeSet<String>>,
         options: &LaunchOptions,
-        guard: &Guard,
-        fabric: Option<&Fabric>,
-    ) -> anyhow::Result<(Node, Slot)> {
-        let mut node = self.describe(seat);
+        cluster: &Cluster,
+    ) -> anyhow::Result<(Node, Box<dyn Runtime>)> {
+        let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
+        let fabric = cluster.fabric.as_ref();
+        let started = |runtime: Box<dyn Runtime>| Ok((Node { pid: runtime.pid(), ..self.describe(seat) }, runtime));
         let mut command = match self {
             Self::Tandem(tandem) => tandem.command(seat),
             Self::Nacos(nacos) => nacos.command(seat),
             Self::Rnacos(rnacos) => rnacos.command(seat, options)?,
-            Self::Docker { .. } if options.record => bail!("what containers say to each other cannot be recorded"),
-            Self::Docker { image, .. } => {
-                let container = Container::start(image, seat, first_members, options, guard).await?;
-                node.pid = container.pid;
-                return Ok((node, Slot::Container(Some(Box::new(container)))));
+            Self::Image { .. } if options.record => bail!("what containers say to each other cannot be recorded"),
+            Self::Image { image, .. } => {
+                return started(match &cluster.namespace {
+                    Some(namespace) => Box::new(Pod::create(namespace, image, seat, options).await?),
+                    None => Box::new(Container::create(image, seat, first_members, options, guard).await?),
+                });
             }
         };
         if let Network::Own { clocks: Clocks::Settable, .. } = &options.network {
@@ -414,9 +456,7 @@ impl Launcher {
             command.args.push(format!("-Dtandem.peer.trusted={}", fabric.address(Endpoint::Clients)).into());
         }
         command.namespace = fabric.and_then(|fabric| fabric.namespace(seat.index)).cloned();
-        let running = command.spawn(guard)?;
-        node.pid = Some(running.pid());
-        Ok((node, Slot::Process { command, running: Some(running) }))
+        started(Box::new(Process::spawn(command, guard)?))
     }
 
     fn describe(&self, seat: &Seat) -> Node {
@@ -424,7 +464,7 @@ impl Launcher {
             Self::Tandem(tandem) => (NodeKind::Tandem, &tandem.version, tandem.launch(), tandem.artifact()),
             Self::Nacos(nacos) => (NodeKind::Nacos, &nacos.version, nacos.launch(seat), nacos.artifact()),
             Self::Rnacos(rnacos) => (NodeKind::Rnacos, &rnacos.version, "process".to_owned(), rnacos.artifact()),
-            Self::Docker { contents, .. } => {
+            Self::Image { contents, .. } => {
                 (contents.kind, &contents.version, contents.launch.to_owned(), contents.artifact.clone())
             }
         };

@@ -6,8 +6,9 @@
 //! - [`spec`]: the grammar; [`options`]: launch options; [`launch()`]: starts a cluster from both
 //! - [`remote`]: clusters that run already; [`access`]: protocol and credentials; [`guest`]: finds and removes the
 //!   harness' data at a cluster that lives on; [`secrets`]: keeps passwords of a command line out of all output
-//! - `tandem`, `nacos`, `rnacos`, `docker`: one launcher each; `former` serves `tandem`, `reference` and `java` serve
+//! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
+//! - `runtime`: where a node runs, implemented by `local`, `docker` and [`kubernetes`]
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
 //! - [`guard`]: releases everything when the harness itself is killed
@@ -17,10 +18,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, bail};
-use rustix::process::Signal;
 use tempfile::TempDir;
 
 pub mod access;
@@ -32,7 +32,9 @@ pub mod guest;
 mod hang;
 mod interrupt;
 pub(crate) mod java;
+pub mod kubernetes;
 mod launch;
+mod local;
 mod log_mark;
 pub mod mariadb;
 pub(crate) mod nacos;
@@ -49,6 +51,7 @@ pub mod recorder;
 pub(crate) mod reference;
 pub mod remote;
 mod rnacos;
+mod runtime;
 mod seat;
 pub mod secrets;
 pub mod spec;
@@ -64,6 +67,7 @@ pub use progress::{Progress, Silent, stderr_progress};
 pub use reference::cache_dir;
 #[cfg(test)]
 pub(crate) use remote::remote_node;
+pub(crate) use runtime::Capability;
 pub use spec::TargetSpec;
 
 use crate::client::{Access, NacosClient};
@@ -72,9 +76,10 @@ use crate::cluster::network::Fabric;
 use crate::cluster::recorder::Recorder;
 use crate::results::{Target, TargetNode};
 use ports::Ports;
-use process::{CommandLine, Running};
+use process::Running;
 pub(crate) use procfs::age;
 use ready::Prober;
+use runtime::{Remote, Runtime};
 
 /// A running cluster of any kind.
 #[derive(Debug)]
@@ -90,8 +95,10 @@ pub struct Cluster {
 
     /// The recorder of messages between members, if requested.
     recorder: Option<Recorder>,
-    /// The process or container of each node, in the same order.
-    slots: Vec<Slot>,
+    /// The process, container or pod of each node, in the same order.
+    runtimes: Vec<Box<dyn Runtime>>,
+    /// The Kubernetes namespace of the nodes and the workers of a load.
+    namespace: Option<kubernetes::Namespace>,
     /// `host:port` of every member, as in the member lists.
     members: BTreeSet<String>,
     prober: Prober,
@@ -166,26 +173,12 @@ named! {
     }
 }
 
-/// The kind of a node.
-#[derive(Debug)]
-enum Slot {
-    /// A child process; nothing runs between stop and start.
-    Process { command: CommandLine, running: Option<Running> },
-    /// A container, `None` once it is removed.
-    Container(Option<Box<docker::Container>>),
-    /// A server that the harness did not start.
-    Remote,
-}
-
 impl Node {
     /// `http://host:port/nacos`, without a trailing slash.
     pub fn base_url(&self) -> String {
         format!("{}://{}{}", self.access.scheme(), self.address, self.context_path)
     }
 }
-
-/// Time limit until all threads of a process have stopped after SIGSTOP.
-const FREEZE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Error of every operation that needs control over a node.
 const NOT_OURS: &str = "was not started by this harness, so it cannot be stopped, started or paused";
@@ -226,7 +219,8 @@ impl Cluster {
         Ok(Self {
             target: target.to_owned(),
             members: nodes.iter().map(|node| node.address.clone()).collect(),
-            slots: nodes.iter().map(|_| Slot::Remote).collect(),
+            runtimes: nodes.iter().map(|_| Box::new(Remote) as _).collect(),
+            namespace: None,
             access: nodes.first().map(|node| node.access.clone()).unwrap_or_default(),
             nodes,
             ready: Duration::ZERO,
@@ -255,10 +249,20 @@ impl Cluster {
         self.fabric.as_ref()
     }
 
-    fn now_runs_as(&self, i: usize, pid: Option<u32>) {
+    /// Takes over the process id of a node that has started or ended.
+    fn update_pid(&mut self, i: usize) {
+        let pid = self.runtimes.get(i).and_then(|it| it.pid());
+        if let Some(node) = self.nodes.get_mut(i) {
+            node.pid = pid;
+        }
         if let Some(recorder) = &self.recorder {
             recorder.set_process(i, pid);
         }
+    }
+
+    /// Whether the nodes are pods that the harness started.
+    pub fn is_on_kubernetes(&self) -> bool {
+        self.namespace.is_some() && self.can(0, Capability::Control).is_ok()
     }
 
     /// The node at a position.
@@ -279,8 +283,8 @@ impl Cluster {
     }
 
     fn of_processes<T: Default>(&self, read: impl Fn(u32) -> Option<T>) -> Vec<T> {
-        let is_foreign = |(slot, node): (&Slot, &Node)| matches!(slot, Slot::Remote) && node.pid.is_none();
-        if self.slots.iter().zip(&self.nodes).all(is_foreign) {
+        let is_elsewhere = self.is_on_kubernetes() || self.can(0, Capability::Control).is_err();
+        if is_elsewhere && self.nodes.iter().all(|node| node.pid.is_none()) {
             return Vec::new();
         }
         self.nodes.iter().map(|node| node.pid.and_then(&read).unwrap_or_default()).collect()
@@ -288,119 +292,64 @@ impl Cluster {
 
     /// Sorts the nodes by the order of these addresses.
     fn sort(&mut self, addresses: &[String]) {
-        let mut rows: Vec<_> = self.nodes.drain(..).zip(self.slots.drain(..)).collect();
+        let mut rows: Vec<_> = self.nodes.drain(..).zip(self.runtimes.drain(..)).collect();
         rows.sort_by_key(|(node, _)| addresses.iter().position(|address| *address == node.address));
-        (self.nodes, self.slots) = rows.into_iter().unzip();
+        (self.nodes, self.runtimes) = rows.into_iter().unzip();
     }
 
     // === faults ===
 
-    fn slot(&mut self, i: usize) -> anyhow::Result<(&mut Slot, &mut Node)> {
-        match (self.slots.get_mut(i), self.nodes.get_mut(i)) {
-            (Some(slot), Some(node)) => Ok((slot, node)),
-            _ => bail!("{} has no node {i}", self.target),
+    fn runtime(&mut self, i: usize) -> anyhow::Result<&mut dyn Runtime> {
+        match self.runtimes.get_mut(i) {
+            Some(runtime) => Ok(runtime.as_mut()),
+            None => bail!("{} has no node {i}", self.target),
         }
     }
 
-    /// Kills a node with SIGKILL; its directory and port stay.
+    /// Takes the outcome of an operation on a node, and names the node in its error.
+    fn changed(&mut self, i: usize, verb: &str, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
+        outcome.with_context(|| format!("cannot {verb} node {i} of {}", self.target))?;
+        self.update_pid(i);
+        Ok(())
+    }
+
+    /// Kills a node with SIGKILL; its data and address stay.
     pub async fn kill_node(&mut self, i: usize) -> anyhow::Result<()> {
-        self.end_node(i, true).await
+        let outcome = self.runtime(i)?.kill().await;
+        self.changed(i, "kill", outcome)
     }
 
-    /// Stops a node with SIGTERM, and SIGKILL when it does not end; its directory and port stay.
+    /// Stops a node with SIGTERM, and SIGKILL when it does not end; its data and address stay.
     pub async fn stop_node(&mut self, i: usize) -> anyhow::Result<()> {
-        self.end_node(i, false).await
+        let outcome = self.runtime(i)?.stop().await;
+        self.changed(i, "stop", outcome)
     }
 
-    async fn end_node(&mut self, i: usize, is_killed: bool) -> anyhow::Result<()> {
-        let guard = self.guard.clone();
-        let (slot, node) = self.slot(i)?;
-        match slot {
-            Slot::Process { running, .. } => {
-                if let Some(mut running) = running.take() {
-                    if is_killed {
-                        running.kill();
-                    } else {
-                        process::end_all(&mut [&mut running]).await;
-                    }
-                    if let Some(guard) = guard {
-                        guard.forget(running.pid());
-                    }
-                }
-            }
-            Slot::Container(Some(container)) if is_killed => container.kill().await?,
-            Slot::Container(Some(container)) => container.stop().await?,
-            _ => bail!("{} {NOT_OURS}", node.address),
-        }
-        node.pid = None;
-        self.now_runs_as(i, None);
-        Ok(())
-    }
-
-    /// Starts a stopped or killed node with the same directory and port. Returns at once: [`Self::wait_ready`] waits.
+    /// Starts a stopped or killed node with the same data and address. Returns at once: [`Self::wait_ready`] waits.
     pub async fn start_node(&mut self, i: usize) -> anyhow::Result<()> {
-        let guard = self.guard.clone();
-        let (slot, node) = self.slot(i)?;
-        match (slot, guard) {
-            (Slot::Process { running: Some(_), .. }, _) => bail!("{} is running already", node.address),
-            (Slot::Process { command, running }, Some(guard)) => {
-                let started = command.spawn(&guard)?;
-                node.pid = Some(started.pid());
-                *running = Some(started);
-            }
-            (Slot::Container(Some(container)), _) => {
-                container.restart().await?;
-                node.pid = container.pid;
-            }
-            _ => bail!("{} {NOT_OURS}", node.address),
-        }
-        let pid = node.pid;
-        self.now_runs_as(i, pid);
-        Ok(())
+        let outcome = self.runtime(i)?.start().await;
+        self.changed(i, "start", outcome)
     }
 
     /// Freezes a node (SIGSTOP): its sockets stay open and nothing answers.
     pub async fn pause(&mut self, i: usize) -> anyhow::Result<()> {
-        let (slot, node) = self.slot(i)?;
-        match slot {
-            Slot::Process { running: Some(running), .. } => {
-                running.signal(Signal::STOP);
-                let deadline = Instant::now() + FREEZE_TIMEOUT;
-                while !running.is_frozen() && Instant::now() < deadline {
-                    tokio::time::sleep(Duration::from_millis(1)).await;
-                }
-            }
-            Slot::Container(Some(container)) => container.pause().await?,
-            _ => bail!("{} is not running here, so it cannot be paused", node.address),
-        }
-        Ok(())
+        let outcome = self.runtime(i)?.set_paused(true).await;
+        self.changed(i, "pause", outcome)
     }
 
     /// Resumes a frozen node (SIGCONT).
     pub async fn resume(&mut self, i: usize) -> anyhow::Result<()> {
-        let (slot, node) = self.slot(i)?;
-        match slot {
-            Slot::Process { running: Some(running), .. } => running.signal(Signal::CONT),
-            Slot::Container(Some(container)) => container.resume().await?,
-            _ => bail!("{} is not running here, so it cannot be resumed", node.address),
-        }
-        Ok(())
+        let outcome = self.runtime(i)?.set_paused(false).await;
+        self.changed(i, "resume", outcome)
     }
 
     // === shutdown ===
 
     /// Copies each node's configuration and logs to `dest/nodeN/`.
     pub async fn keep_logs(&self, dest: &Path) -> anyhow::Result<()> {
-        for (i, (node, slot)) in self.nodes.iter().zip(&self.slots).enumerate() {
-            let to = dest.join(format!("node{i}"));
-            if let Slot::Container(Some(container)) = slot {
-                container.keep(&to).await.with_context(|| format!("cannot keep the logs of {}", node.address))?;
-            } else if let Some(home) = node.logs.as_deref().and_then(Path::parent) {
-                for part in ["logs", "conf"] {
-                    copy_tree(&home.join(part), &to.join(part))
-                        .with_context(|| format!("cannot keep the {part} of {}", node.address))?;
-                }
-            }
+        for (i, (node, runtime)) in self.nodes.iter().zip(&self.runtimes).enumerate() {
+            let kept = runtime.keep_logs(&dest.join(format!("node{i}"))).await;
+            kept.with_context(|| format!("cannot keep the logs of {}", node.address))?;
         }
         Ok(())
     }
@@ -408,12 +357,11 @@ impl Cluster {
     /// Ends every node (SIGTERM, then SIGKILL) and removes the files of the cluster.
     pub async fn shutdown(mut self) -> anyhow::Result<()> {
         process::end_all(&mut self.running()).await;
-        for slot in &mut self.slots {
-            if let Slot::Container(container) = slot
-                && let Some(container) = container.take()
-            {
-                container.remove().await?;
-            }
+        while let Some(runtime) = self.runtimes.pop() {
+            runtime.remove().await?;
+        }
+        if let Some(namespace) = self.namespace.take() {
+            namespace.remove().await?;
         }
         match self.dir.take() {
             Some(dir) => remove_dir(dir),
@@ -422,18 +370,12 @@ impl Cluster {
     }
 
     fn running(&mut self) -> Vec<&mut Running> {
-        self.slots
-            .iter_mut()
-            .filter_map(|slot| match slot {
-                Slot::Process { running, .. } => running.as_mut(),
-                _ => None,
-            })
-            .collect()
+        self.runtimes.iter_mut().filter_map(|it| it.as_process()?.running.as_mut()).collect()
     }
 }
 
 impl Drop for Cluster {
-    /// Like [`Cluster::shutdown`], but without a runtime. The guard removes containers.
+    /// Like [`Cluster::shutdown`], but without a runtime. The guard removes containers and namespaces.
     fn drop(&mut self) {
         process::end_all_blocking(&mut self.running());
         if let Some(dir) = self.dir.take()
@@ -447,29 +389,4 @@ impl Drop for Cluster {
 fn remove_dir(dir: TempDir) -> anyhow::Result<()> {
     let path = dir.path().to_owned();
     dir.close().with_context(|| format!("cannot remove {}", path.display()))
-}
-
-/// Copies files and directories. A missing source copies as nothing, and so do files that disappear meanwhile, such as
-/// rotated logs.
-fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {
-    if !from.is_dir() {
-        return Ok(());
-    }
-    std::fs::create_dir_all(to)?;
-    for entry in std::fs::read_dir(from)? {
-        let entry = entry?;
-        let kind = entry.file_type()?;
-        let target = to.join(entry.file_name());
-        let copied = if kind.is_dir() {
-            copy_tree(&entry.path(), &target)
-        } else if kind.is_file() {
-            std::fs::copy(entry.path(), target).map(drop)
-        } else {
-            Ok(())
-        };
-        if entry.path().exists() {
-            copied?;
-        }
-    }
-    Ok(())
 }

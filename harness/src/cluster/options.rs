@@ -10,6 +10,7 @@ use crate::cluster::nemesis::Clocks;
 use crate::cluster::network::ClientSide;
 
 use super::access::AccessOptions;
+use super::kubernetes::Kubernetes;
 use super::progress::{Progress, Silent};
 use super::spec::TargetSpec;
 
@@ -109,6 +110,8 @@ pub struct LaunchOptions {
     pub with_mariadb: bool,
     /// Protocol, namespace and credentials of the clients.
     pub access: AccessOptions,
+    /// The Kubernetes cluster in which nodes run; by default they run on this machine.
+    pub kubernetes: Option<Kubernetes>,
 }
 
 impl Default for LaunchOptions {
@@ -132,6 +135,7 @@ impl Default for LaunchOptions {
             guard_program: None,
             with_mariadb: false,
             access: AccessOptions::default(),
+            kubernetes: None,
         }
     }
 }
@@ -171,6 +175,7 @@ impl std::fmt::Debug for LaunchOptions {
             .field("record", &self.record)
             .field("network", &self.network)
             .field("guard_program", &self.guard_program)
+            .field("kubernetes", &self.kubernetes)
             .finish_non_exhaustive()
     }
 }

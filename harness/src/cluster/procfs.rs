@@ -12,7 +12,10 @@ pub(crate) const RUN_VARIABLE: &str = "TANDEM_RUN";
 
 /// Splits a `stat` file into its text up to the command, and the later fields.
 fn read_stat(path: impl AsRef<Path>) -> Option<(String, Vec<String>)> {
-    let stat = std::fs::read_to_string(path).ok()?;
+    split_stat(&std::fs::read_to_string(path).ok()?)
+}
+
+fn split_stat(stat: &str) -> Option<(String, Vec<String>)> {
     // The second field is the command in brackets and may itself hold spaces and brackets: read on from the last one.
     let (command, rest) = stat.rsplit_once(')')?;
     Some((command.to_owned(), rest.split_whitespace().map(str::to_owned).collect()))
@@ -26,6 +29,12 @@ fn stat_fields(pid: u32) -> Option<Vec<String>> {
 fn cpu_seconds_in(fields: &[String]) -> Option<f64> {
     let ticks: Option<u64> = fields.get(11..13)?.iter().map(|it| it.parse::<u64>().ok()).sum();
     Some(ticks? as f64 / TICKS_PER_SECOND)
+}
+
+/// The state letter and the CPU time in the text of a `stat` file, which may come from another machine.
+pub(crate) fn state_and_cpu_seconds(stat: &str) -> Option<(String, f64)> {
+    let (_, fields) = split_stat(stat)?;
+    Some((fields.first()?.clone(), cpu_seconds_in(&fields)?))
 }
 
 /// Field `number` of `/proc/PID/stat`, counted from one as in proc(5); only those after the command.

@@ -6,15 +6,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 
 use super::launch::{Launcher, find_launchers, home};
 use super::options::LaunchOptions;
 use super::ports::Ports;
-use super::seat::{Seat, lines, write_lines};
+use super::seat::{Seat, lines};
 use super::spec::{Kind, TargetSpec};
 use super::wait::has_jraft;
-use super::{Cluster, NOT_OURS, Slot};
+use super::{Capability, Cluster, NOT_OURS};
 use crate::cluster::guard::Guard;
 use crate::cluster::nemesis::{self, Action};
 
@@ -35,10 +35,8 @@ impl Cluster {
     /// # Errors
     /// When the node is not ours, or the file cannot be written.
     pub async fn touch_members(&self, i: usize) -> anyhow::Result<()> {
-        if let Some(Slot::Container(Some(container))) = self.slots.get(i) {
-            return container.write_members(&self.members).await;
-        }
-        write_lines(&self.home(i)?, &format!("# written again\n{}", lines(&self.members)))
+        let runtime = self.runtimes.get(i).with_context(|| format!("{} has no node {i}", self.target))?;
+        runtime.write_members(&format!("# written again\n{}", lines(&self.members))).await
     }
 
     /// Starts an additional node with an empty folder, and adds it to all member lists. Does not wait until the cluster
@@ -48,6 +46,7 @@ impl Cluster {
     /// When the other nodes are not ours, have networks of their own, or no such server can be started.
     pub async fn add_node(&mut self, kind: &Kind, options: &LaunchOptions) -> anyhow::Result<()> {
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
+        self.can(0, Capability::EditMembers).map_err(|why| anyhow!(why))?;
         ensure!(self.fabric.is_none(), "a node cannot be added where each has a network of its own");
         let launcher = find_one(kind, options, &guard).await?;
         let mut ports = Ports::reserve(1, options.ports.as_ref())?;
@@ -60,9 +59,9 @@ impl Cluster {
         let members: BTreeSet<String> = self.members.iter().cloned().chain([seat.address()]).collect();
         seat.members = members.iter().cloned().collect();
         seat.write(launcher.base_properties(), options)?;
-        let (node, slot) = launcher.start(&seat, None, options, &guard, None).await?;
+        let (node, runtime) = launcher.start(&seat, None, options, self).await?;
         self.nodes.push(node);
-        self.slots.push(slot);
+        self.runtimes.push(runtime);
         if let Some(held) = &mut self._ports {
             held.append(&mut ports);
         }
@@ -76,6 +75,7 @@ impl Cluster {
     /// When the node is not ours, or no such server can be started.
     pub async fn replace_node(&mut self, i: usize, kind: &Kind, options: &LaunchOptions) -> anyhow::Result<()> {
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
+        self.can(i, Capability::Replace).map_err(|why| anyhow!(why))?;
         // Find the new server first, so that the old node survives if there is none.
         let launcher = find_one(kind, options, &guard).await?;
         self.stop_node(i).await?;
@@ -87,12 +87,11 @@ impl Cluster {
         if let Some(group) = &group {
             seat.write_members(group)?;
         }
-        let (node, slot) = launcher.start(&seat, group.as_ref(), options, &guard, self.fabric.as_ref()).await?;
-        let pid = node.pid;
-        if let (Some(old), Some(old_slot)) = (self.nodes.get_mut(i), self.slots.get_mut(i)) {
-            (*old, *old_slot) = (node, slot);
+        let started = launcher.start(&seat, group.as_ref(), options, self).await?;
+        if let (Some(node), Some(runtime)) = (self.nodes.get_mut(i), self.runtimes.get_mut(i)) {
+            (*node, *runtime) = started;
         }
-        self.now_runs_as(i, pid);
+        self.update_pid(i);
         if let Some(group) = &group {
             self.wait_members(group, GROUP_LIMIT, options.progress.as_ref()).await?;
             seat.write_members(&self.members)?;
@@ -121,9 +120,12 @@ impl Cluster {
         let tandem = self.upgrade.clone().context("no upgrade was prepared")?;
         ensure!(self.node(i)?.is_former, "node {i} of {} runs no former commit", self.target);
         self.stop_node(i).await?;
-        let (Slot::Process { command, .. }, node) = self.slot(i)? else { bail!("node {i} is no process") };
-        (node.launch, node.artifact, node.is_former) = (tandem.launch(), tandem.artifact(), false);
-        (node.version, command.program) = (tandem.version, tandem.program);
+        let process = self.runtime(i)?.as_process().with_context(|| format!("node {i} is no process"))?;
+        process.command.program.clone_from(&tandem.program);
+        if let Some(node) = self.nodes.get_mut(i) {
+            (node.launch, node.artifact, node.is_former) = (tandem.launch(), tandem.artifact(), false);
+            node.version = tandem.version;
+        }
         self.start_node(i).await
     }
 

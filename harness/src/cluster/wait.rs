@@ -6,13 +6,20 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 
 use super::spec::is_first_generation;
-use super::{Cluster, HangWatch, Node, NodeKind, Progress, Slot, hang, is_of_jraft, process};
+use super::{Cluster, HangWatch, Node, NodeKind, Progress, hang, is_of_jraft};
 
 /// Time limit for the switch of official nodes to JRaft. They switch within 5 s of knowing every member's version.
 const SWITCH_LIMIT: Duration = Duration::from_secs(60);
 
 /// How often nodes are started again after a start that lost a race.
 const START_RETRIES_MAX: u32 = 9;
+
+/// In the output of a real node that ended because it read its database during an election
+/// (`compat/spec/reference-targets.md` §11).
+const NO_LEADER: &str = "dumpservice bean construction";
+
+/// Lines of output in the error about a node that ended.
+const LAST_LINES: usize = 15;
 
 /// Whether a node is real Nacos of the JRaft generation.
 pub(super) fn has_jraft(node: &Node) -> bool {
@@ -58,15 +65,19 @@ impl Cluster {
             let Some(first) = missing.first() else { return Ok(begun.elapsed()) };
             let up = nodes.len().saturating_sub(missing.len());
             progress.status(&format!("{what}: {up} of {} nodes usable ({first})", nodes.len()));
-            if let Some(i) = self.ended_without_leader().filter(|_| retries < START_RETRIES_MAX) {
+            if let Some((i, how, output)) = self.ended().await {
+                if retries >= START_RETRIES_MAX || !output.contains(NO_LEADER) {
+                    let lines: Vec<&str> = output.lines().collect();
+                    let said = lines[lines.len().saturating_sub(LAST_LINES)..].join("\n");
+                    bail!("{} at {} ended by itself ({how}):\n{said}", self.target, self.node(i)?.address);
+                }
                 progress
                     .line(&format!("node {i} of {} found no leader in its start; it is started again", self.target));
                 retries += 1;
-                self.kill_node(i).await?;
+                self.stop_node(i).await?;
                 self.start_node(i).await?;
                 continue;
             }
-            self.check_alive().await?;
             if begun.elapsed() > limit {
                 bail!("{what} was not usable within {} s ({})", limit.as_secs(), missing.join("; "));
             }
@@ -87,15 +98,14 @@ impl Cluster {
     ) -> anyhow::Result<()> {
         for i in among.iter().copied() {
             let Some(node) = self.nodes.get(i).filter(|node| has_jraft(node)) else { continue };
-            let output = match self.slots.get(i) {
-                Some(Slot::Process { command, running: Some(running) }) => Some((running.pid(), &command.output)),
-                Some(Slot::Container(Some(_))) => None,
-                _ => continue,
-            };
-            let start = match output {
-                _ if self.prober.answers(node).await => hang::Start::GoesOn,
-                Some((pid, output)) => hang::look_at(pid, output).await,
-                None => watch.by_cpu_time(i, node.pid.and_then(super::procfs::cpu_seconds).unwrap_or_default()),
+            let Some(runtime) = self.runtimes.get_mut(i).filter(|it| it.identity().is_some()) else { continue };
+            let start = if self.prober.answers(node).await {
+                hang::Start::GoesOn
+            } else if let (Some(pid), Some(process)) = (runtime.pid(), runtime.as_process()) {
+                hang::look_at(pid, &process.command.output).await
+            } else {
+                // A pod may still wait for its image.
+                runtime.cpu_seconds().await.map_or(hang::Start::Silent, |seconds| watch.by_cpu_time(i, seconds))
             };
             if watch.hangs(i, start) {
                 progress.line(&format!("{} hangs in its start; it is killed and started again", node.address));
@@ -106,15 +116,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// A real node that ended because it read its database during an election (`compat/spec/reference-targets.md` §11).
-    fn ended_without_leader(&mut self) -> Option<usize> {
-        self.slots.iter_mut().position(|slot| match slot {
-            Slot::Process { command, running: Some(running) } => {
-                running.ended().is_some()
-                    && process::tail(&command.output, 200).contains("dumpservice bean construction")
+    /// A node that should run and has ended: its position, how it ended, and its output.
+    async fn ended(&mut self) -> Option<(usize, String, String)> {
+        for (i, runtime) in self.runtimes.iter_mut().enumerate() {
+            if let Some(how) = runtime.ended().await {
+                return Some((i, how, runtime.output().await));
             }
-            _ => false,
-        })
+        }
+        None
     }
 
     /// Waits until all real nodes with JRaft have left the protocol before it. They switch some seconds after they are
@@ -150,25 +159,5 @@ impl Cluster {
     /// Checks that persistent writes work. Real Nacos with JRaft has no leader for a while after all nodes are up.
     fn needs_persistent_probe(&self) -> bool {
         self.nodes.iter().all(|node| has_jraft(node) && is_first_generation(&node.version))
-    }
-
-    /// Fails when a node that should run has ended, with the end of its log.
-    async fn check_alive(&mut self) -> anyhow::Result<()> {
-        for (slot, node) in self.slots.iter_mut().zip(&self.nodes) {
-            match slot {
-                Slot::Process { command, running: Some(running) } => {
-                    if let Some(status) = running.ended() {
-                        let said = process::tail(&command.output, 15);
-                        bail!("{} at {} ended by itself ({status}):\n{said}", self.target, node.address);
-                    }
-                }
-                Slot::Container(Some(container)) if container.ended_by_itself().await => {
-                    let said = String::from_utf8_lossy(&container.output().await).into_owned();
-                    bail!("the container at {} ended by itself:\n{said}", node.address);
-                }
-                _ => {}
-            }
-        }
-        Ok(())
     }
 }

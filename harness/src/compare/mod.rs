@@ -231,6 +231,10 @@ impl Runner<'_> {
 
     async fn conformance(&mut self) -> Result<()> {
         let Some(limit) = self.plan.profile.conformance else { return Ok(()) };
+        if self.parts.options.kubernetes.is_some() {
+            self.record.skip("conformance", "its cases need nodes on this machine; tandem conform starts them");
+            return Ok(());
+        }
         self.progress.line("conformance: the same requests at every kind of node");
         let work = tokio::time::timeout(limit, self.parts.conformance(&self.plan.targets));
         let outcome = tokio::select! {

@@ -12,6 +12,7 @@ use hdrhistogram::iterators::IterationValue;
 use hdrhistogram::serialization::{Deserializer, Serializer as _, V2DeflateSerializer};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::results::{Measurement, RoundStats};
@@ -38,11 +39,34 @@ const BOOTSTRAP_DRAWS: usize = 1000;
 const BOOTSTRAP_VALUES_PER_ROUND: usize = 512;
 
 /// The values of one round.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(into = "PortableRound", try_from = "PortableRound")]
 pub struct Round {
     histogram: Histogram<u64>,
     sum: f64,
     max: f64,
+}
+
+/// A [`Round`] on its way between processes. The histogram alone would only approximate the mean and the maximum.
+#[derive(Serialize, Deserialize)]
+struct PortableRound {
+    histogram: Option<String>,
+    sum: f64,
+    max: f64,
+}
+
+impl From<Round> for PortableRound {
+    fn from(round: Round) -> Self {
+        Self { histogram: (!round.is_empty()).then(|| round.encode()), sum: round.sum, max: round.max }
+    }
+}
+
+impl TryFrom<PortableRound> for Round {
+    type Error = anyhow::Error;
+
+    fn try_from(PortableRound { histogram, sum, max }: PortableRound) -> Result<Self> {
+        histogram.map_or(Ok(Self::new()), |it| Ok(Self { sum, max, ..Self::decode(&it)? }))
+    }
 }
 
 impl Default for Round {

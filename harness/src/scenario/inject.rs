@@ -7,9 +7,9 @@ use anyhow::{Context as _, Result, bail};
 use super::file::{Action, Direction, Step};
 use super::leader;
 use super::run::Context;
-use crate::cluster::Cluster;
 use crate::cluster::nemesis::{self, Action as Deed, Applied};
 use crate::cluster::network::{Endpoint, Rule};
+use crate::cluster::{Capability, Cluster};
 
 /// How long to wait for the effect of a one-time fault.
 const EFFECT_LIMIT: Duration = Duration::from_secs(12);
@@ -35,8 +35,14 @@ pub(super) fn impossible(cluster: &Cluster, step: &Step) -> Option<String> {
     let actions = if step.of.is_empty() { std::slice::from_ref(&step.action) } else { &step.of };
     let others: Vec<usize> = (1..cluster.nodes.len()).collect();
     // The nodes are not selected yet. Node 0 stands for them, because all nodes of a cluster are launched alike.
-    let deeds = actions.iter().flat_map(|action| deeds(*action, step, &[0], &others).0);
-    deeds.into_iter().find_map(|deed| nemesis::capability(&deed, cluster).err())
+    actions.iter().find_map(|action| {
+        let why = match action {
+            Action::Become => cluster.can(0, Capability::Replace).err(),
+            Action::TouchMembers => cluster.can(0, Capability::EditMembers).err(),
+            _ => deeds(*action, step, &[0], &others).0.iter().find_map(|deed| nemesis::capability(deed, cluster).err()),
+        };
+        Some(format!("the fault {action} cannot be injected: {}", why?))
+    })
 }
 
 /// Applies `action` to `nodes`; `from` is the other side of a link.
@@ -191,9 +197,9 @@ fn deeds(action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> (Vec<D
         Action::TransferLeader => (nodes.into_iter().map(|to| Deed::TransferLeader { to }).collect(), Vec::new()),
         Action::Snapshot => (vec![Deed::Snapshot { nodes }], Vec::new()),
         Action::Upgrade => (vec![Deed::Upgrade { nodes }], Vec::new()),
-        // A node can only be replaced if the harness can stop it.
-        Action::Become => (vec![Deed::Stop { nodes }], Vec::new()),
-        Action::TouchMembers | Action::Heal | Action::WaitReady | Action::Random => (Vec::new(), Vec::new()),
+        Action::Become | Action::TouchMembers | Action::Heal | Action::WaitReady | Action::Random => {
+            (Vec::new(), Vec::new())
+        }
     }
 }
 

@@ -32,6 +32,7 @@ mod released;
 mod running;
 mod selftest;
 mod tandem_cluster;
+mod workers;
 
 /// The usual options, with the program that gives everything back when the tests are killed. No test here measures real
 /// Nacos.

@@ -57,7 +57,7 @@ pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
     let count = args.listeners.unwrap_or(if kinds().any(|it| matches!(it, Kind::Url(_))) { 0 } else { HELD });
     let with_mariadb =
         kinds().all(|it| it.is_nacos_1() || matches!(it, Kind::Tandem | Kind::Former(_) | Kind::Docker(_)));
-    let options = args.run.launch.options();
+    let options = args.run.launch_options();
     let notify = Notify(args.samples.div_ceil(args.rounds) as usize);
     let plan = vec![Planned::new(notify, LIMIT), Planned::new(Converge, LIMIT)];
     let profile = Profile { one_at_a_time: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };

@@ -3,10 +3,13 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::ensure;
 use clap::Args;
 
+use crate::cli::kubernetes_args::image;
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
+use crate::cluster::kubernetes::{WORKERS_MAX, Workers};
 use crate::compare::profile::{LOAD_CONNECTIONS, Planned, Profile, REGISTER_RATE, WARM_UP};
 use crate::experiment::load::{Calls, Load, LoadPlan};
 
@@ -37,6 +40,13 @@ pub(in crate::cli) struct LoadArgs {
     /// Rounds; a ratio needs three
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
+    /// Send the open loop from this many pods, as an Indexed Job; leaves out the rate that the target reaches
+    #[arg(long, value_name = "N", requires_all = ["kube_context", "worker_image"], conflicts_with = "cacert",
+        value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX as i64))]
+    workers: Option<u32>,
+    /// Image of the workers, with this version of tandem in its PATH
+    #[arg(long, value_name = "IMAGE", value_parser = image, requires = "workers")]
+    worker_image: Option<String>,
     #[command(flatten)]
     measure: MeasureArgs,
 }
@@ -57,8 +67,16 @@ pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
         LoadPlan { warm_up: args.warm_up.unwrap_or(WARM_UP), ..plan(args.rate, args.connections, args.duration) };
     let limit = args.duration * 3 / 2 + SET_UP;
     let plan = args.kinds.iter().map(|calls| Planned::new(Load(*calls, plan), limit)).collect();
-    let begun = measure::prepare(args.measure, Profile::of("load", args.rounds as usize, plan)).await?;
+    let workers = args.workers.zip(args.worker_image).map(|(count, image)| Workers { count: count as usize, image });
+    ensure!(
+        args.workers.is_none_or(|it| it <= args.connections),
+        "each of the --workers needs one of the --connections"
+    );
+    let mut begun = measure::prepare(args.measure, Profile::of("load", args.rounds as usize, plan)).await?;
+    if let Some(kubernetes) = &mut begun.parts.options.kubernetes {
+        kubernetes.workers = workers;
+    }
     let rate_max = begun.parts.options.access.rate_max.unwrap_or(u32::MAX);
-    anyhow::ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}", args.rate);
+    ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}", args.rate);
     begun.run(|_| true).await
 }

@@ -4,11 +4,12 @@
 //! (`tandem __guard`) in its own session. It reads the list of resources from a pipe. When the pipe ends, it kills the
 //! remaining processes, removes their files, and exits.
 //!
-//! The pipe carries lines: `run ID`, `pid PID STARTTIME`, `forget PID`, `dir PATH`, `containers`.
+//! The pipe carries lines: `run ID`, `pid PID STARTTIME`, `forget PID`, `dir PATH`, `containers`,
+//! `namespace NAME CONTEXT`.
 
 mod watch;
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -55,6 +56,7 @@ impl Guard {
             .arg0("tandem")
             .arg(SUBCOMMAND)
             .current_dir("/")
+            .envs(["KUBECONFIG", "PATH"].into_iter().filter_map(absolute_paths))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -98,6 +100,11 @@ impl Guard {
         self.say(format_args!("containers"));
     }
 
+    /// Registers a Kubernetes namespace. It is removed when the harness ends.
+    pub(crate) fn namespace(&self, context: &str, name: &str) {
+        self.say(format_args!("namespace {name} {context}"));
+    }
+
     /// Writes to the guard. Errors are ignored: without a guard, only the protection against SIGKILL is lost.
     fn say(&self, line: std::fmt::Arguments<'_>) {
         let mut pipe = self.pipe.lock();
@@ -122,6 +129,13 @@ impl Drop for Guard {
             std::thread::sleep(Duration::from_millis(5));
         }
     }
+}
+
+/// A variable with a list of paths, made independent of the working directory, which the guard leaves.
+fn absolute_paths(variable: &str) -> Option<(&str, OsString)> {
+    let list = std::env::var_os(variable)?;
+    let paths = std::env::split_paths(&list).filter_map(|it| std::path::absolute(it).ok());
+    Some((variable, std::env::join_paths(paths).ok()?))
 }
 
 /// Reads the first line of the guard, at most for [`START_TIMEOUT`].

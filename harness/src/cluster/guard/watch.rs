@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group, setsid};
 
-use crate::cluster::{docker, procfs};
+use crate::cluster::{docker, kubernetes, procfs};
 
 /// Time limit for the end of killed processes. Afterwards, their directories are removed anyway.
 const DEATH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,6 +20,8 @@ struct Holdings {
     groups: BTreeMap<u32, u64>,
     dirs: Vec<PathBuf>,
     containers: bool,
+    /// Kubernetes namespaces: name and context.
+    namespaces: Vec<(String, String)>,
 }
 
 impl Holdings {
@@ -41,6 +43,7 @@ impl Holdings {
             }
             "dir" => self.dirs.push(PathBuf::from(rest)),
             "containers" => self.containers = true,
+            "namespace" => self.namespaces.extend(rest.split_once(' ').map(|it| (it.0.to_owned(), it.1.to_owned()))),
             _ => {}
         }
     }
@@ -61,6 +64,9 @@ impl Holdings {
             && let Some(run) = &self.run
         {
             docker::remove_containers_of(run);
+        }
+        for (name, context) in &self.namespaces {
+            kubernetes::remove_namespace(context, name);
         }
         for dir in &self.dirs {
             let _ = std::fs::remove_dir_all(dir);
@@ -117,11 +123,13 @@ mod tests {
         for line in ["run 1-2-0", "pid 10 77", "pid 11 78", "forget 10", "dir /tmp/a b", "pid x", "pid 1", "", "?"] {
             holdings.read(line);
         }
+        holdings.read("namespace tandem-1 my cluster");
         let expected = Holdings {
             run: Some("1-2-0".into()),
             groups: BTreeMap::from([(11, 78)]),
             dirs: vec![PathBuf::from("/tmp/a b")],
             containers: false,
+            namespaces: vec![("tandem-1".into(), "my cluster".into())],
         };
         assert_eq!(holdings, expected);
     }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::{Proof, list, process};
+use super::{Proof, list};
 use crate::client::raft::{GROUP, peer_of};
-use crate::cluster::{Cluster, NodeKind};
+use crate::cluster::{Capability, Cluster, NodeKind};
 
 /// Longest time that a group takes to elect a leader on a busy machine.
 const ELECTION_LIMIT: Duration = Duration::from_secs(10);
@@ -16,7 +16,7 @@ pub(super) fn capability(cluster: &Cluster) -> Result<(), String> {
     if cluster.nodes.len() < 2 {
         return Err(format!("{} has no list of members", cluster.target));
     }
-    process::capability(cluster, &(0..cluster.nodes.len()).collect::<Vec<_>>())
+    (0..cluster.nodes.len()).try_for_each(|node| cluster.can(node, Capability::EditMembers))
 }
 
 /// Whether a node takes commands for the Raft group.
@@ -48,7 +48,7 @@ pub(super) async fn know(cluster: &Cluster, member: usize, expected: bool) -> Pr
         return Proof::new(false, "no such member");
     };
     let (mut asked, mut others) = (Vec::new(), Vec::new());
-    for (i, node) in cluster.nodes.iter().enumerate().filter(|(i, node)| *i != member && node.pid.is_some()) {
+    for (i, node) in cluster.nodes.iter().enumerate().filter(|(i, _)| *i != member && cluster.is_running(*i)) {
         asked.push(i);
         let answer = cluster.ask(node, "/v1/core/cluster/nodes").await.unwrap_or_default();
         let is_listed = entries(&answer).iter().any(|entry| entry["address"] == address.as_str());

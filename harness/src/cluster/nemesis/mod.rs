@@ -23,6 +23,7 @@ pub(crate) use disk::mount as mount_data;
 
 use crate::cluster::Cluster;
 use crate::cluster::network::{Endpoint, Rule};
+use crate::cluster::runtime::Identity;
 
 /// An action on a cluster. Nodes are identified by their index in the cluster.
 #[derive(Debug, Clone, PartialEq)]
@@ -161,7 +162,7 @@ pub struct Applied {
 #[derive(Debug, Clone, Default)]
 struct Before {
     /// Process of each node.
-    pids: Vec<Option<process::Identity>>,
+    pids: Vec<Option<Identity>>,
     /// Program of each node.
     programs: Vec<Option<PathBuf>>,
     /// Packet counters of all directions that the action affects.
@@ -198,6 +199,9 @@ pub fn capability(action: &Action, cluster: &Cluster) -> Result<(), String> {
         }
     }
     match action {
+        _ if action.needs_own_network() && cluster.is_on_kubernetes() => {
+            Err("on Kubernetes the harness controls no network, disk or clock".to_owned())
+        }
         Action::Kill { .. }
         | Action::Stop { .. }
         | Action::Start { .. }
@@ -264,11 +268,11 @@ pub async fn apply(cluster: &mut Cluster, action: &Action) -> anyhow::Result<App
 pub async fn proof(cluster: &Cluster, applied: &Applied) -> Proof {
     let before = &applied.before;
     match &applied.action {
-        Action::Kill { nodes } | Action::Stop { nodes } => process::are_gone(nodes, &before.pids),
+        Action::Kill { nodes } | Action::Stop { nodes } => process::are_gone(cluster, nodes, &before.pids).await,
         Action::Start { nodes } => process::are_new(cluster, nodes, &before.pids),
         Action::Upgrade { nodes } => upgrade::are_upgraded(cluster, nodes, &before.programs),
-        Action::Pause { nodes } => process::are_frozen(cluster, nodes, true),
-        Action::Resume { nodes } => process::are_frozen(cluster, nodes, false),
+        Action::Pause { nodes } => process::are_frozen(cluster, nodes, true).await,
+        Action::Resume { nodes } => process::are_frozen(cluster, nodes, false).await,
         Action::Wipe { nodes } => disk::are_empty(cluster, nodes, before.removed),
         Action::Partition { .. } => links::disturbed(cluster, &before.links),
         Action::Links { rule, .. } if !rule.is_clear() => links::disturbed(cluster, &before.links),

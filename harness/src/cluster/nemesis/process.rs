@@ -1,21 +1,15 @@
 //! Signals to processes, starts and stops.
 
 use super::{Action, Proof, list};
-use crate::cluster::{Cluster, procfs};
-
-/// Identifies a process uniquely: its id and start time.
-pub(super) type Identity = (u32, u64);
+use crate::cluster::runtime::Identity;
+use crate::cluster::{Capability, Cluster};
 
 pub(super) fn capability(cluster: &Cluster, nodes: &[usize]) -> Result<(), String> {
-    match nodes.iter().find(|node| !cluster.is_ours(**node)) {
-        Some(node) => Err(format!("node {node} of {} was not started by this harness", cluster.target)),
-        None => Ok(()),
-    }
+    nodes.iter().try_for_each(|node| cluster.can(*node, Capability::Control))
 }
 
 pub(super) fn identities(cluster: &Cluster) -> Vec<Option<Identity>> {
-    let identity = |pid: u32| Some((pid, procfs::start_time(pid)?));
-    cluster.nodes.iter().map(|node| node.pid.and_then(identity)).collect()
+    cluster.runtimes.iter().map(|it| it.identity()).collect()
 }
 
 /// Kills, stops, starts, pauses or resumes nodes.
@@ -32,24 +26,27 @@ pub(super) async fn control(cluster: &mut Cluster, nodes: &[usize], action: &Act
     Ok(())
 }
 
-pub(super) fn are_gone(nodes: &[usize], before: &[Option<Identity>]) -> Proof {
-    let ran: Vec<(usize, Identity)> =
-        nodes.iter().filter_map(|node| Some((*node, before.get(*node).copied().flatten()?))).collect();
-    let alive: Vec<usize> =
-        ran.iter().filter(|(_, (pid, started))| procfs::is_alive(*pid, *started)).map(|(node, _)| *node).collect();
+pub(super) async fn are_gone(cluster: &Cluster, nodes: &[usize], before: &[Option<Identity>]) -> Proof {
+    let (mut ran, mut alive) = (Vec::new(), Vec::new());
+    for node in nodes {
+        let (Some(runtime), Some(Some(identity))) = (cluster.runtimes.get(*node), before.get(*node)) else { continue };
+        ran.push(identity.to_string());
+        if !runtime.is_gone(identity).await {
+            alive.push(*node);
+        }
+    }
     if ran.len() < nodes.len() {
         return Proof::new(false, format!("of {}, {} ran before", list(nodes), ran.len()));
     }
     if !alive.is_empty() {
         return Proof::new(false, format!("still there: the process of {}", list(&alive)));
     }
-    let pids: Vec<String> = ran.iter().map(|(_, (pid, _))| pid.to_string()).collect();
-    Proof::new(true, format!("gone: process {} of {}", pids.join(", "), list(nodes)))
+    Proof::new(true, format!("gone: {} of {}", ran.join(", "), list(nodes)))
 }
 
 pub(super) fn are_new(cluster: &Cluster, nodes: &[usize], before: &[Option<Identity>]) -> Proof {
     let now = identities(cluster);
-    let of = |all: &[Option<Identity>], node: usize| all.get(node).copied().flatten();
+    let of = |all: &[Option<Identity>], node: usize| all.get(node).cloned().flatten();
     let old: Vec<usize> = nodes
         .iter()
         .copied()
@@ -62,9 +59,14 @@ pub(super) fn are_new(cluster: &Cluster, nodes: &[usize], before: &[Option<Ident
     }
 }
 
-pub(super) fn are_frozen(cluster: &Cluster, nodes: &[usize], expected: bool) -> Proof {
-    let is_frozen = |node: usize| cluster.nodes.get(node)?.pid.and_then(procfs::state).map(|state| state == "T");
-    let others: Vec<usize> = nodes.iter().copied().filter(|node| is_frozen(*node) != Some(expected)).collect();
+pub(super) async fn are_frozen(cluster: &Cluster, nodes: &[usize], expected: bool) -> Proof {
+    let mut others = Vec::new();
+    for node in nodes {
+        match cluster.runtimes.get(*node) {
+            Some(runtime) if runtime.is_frozen().await == Some(expected) => {}
+            _ => others.push(*node),
+        }
+    }
     let state = if expected { "stopped" } else { "running" };
     if others.is_empty() {
         Proof::new(true, format!("the kernel says {state} of {}", list(nodes)))

@@ -229,6 +229,11 @@ fn owned(session: &Session<'_>, what: &str) -> Vec<String> {
 /// The services for checked instances; empty when the cluster refuses persistent instances.
 async fn checkable(session: &Session<'_>, count: usize, not_done: &mut Vec<(String, String)>) -> Result<Vec<String>> {
     let Some(client) = session.clients.first().filter(|_| count > 0) else { return Ok(Vec::new()) };
+    let what = format!("instances {}", Group::Checked.name());
+    if session.cluster.is_on_kubernetes() {
+        not_done.push((what, "pods cannot check ports on the loopback of the harness".to_owned()));
+        return Ok(Vec::new());
+    }
     let (api, services) = (session.api(), owned(session, "p"));
     let service = services.first().context("a cluster without nodes")?;
     let probe = Instance { metadata: String::new(), ..session.instance(service, 61_000) };
@@ -239,7 +244,6 @@ async fn checkable(session: &Session<'_>, count: usize, not_done: &mut Vec<(Stri
             Ok(services)
         }
         Err(error) => {
-            let what = format!("instances {}", Group::Checked.name());
             not_done.push((what, format!("a persistent instance was refused: {error}")));
             Ok(Vec::new())
         }

@@ -11,13 +11,15 @@
 //!   wait for a stalled server includes the stall (no coordinated omission).
 //! - [`saturation`]: every connection sends its next call as soon as the last is answered. This measures the highest
 //!   rate, but no latency, which would only depend on the number of connections.
+//! - [`workers`]: the open loop from several machines. Saturation is left out then, because one machine would drive it.
 //!
-//! Generator and servers share the machine. So a rate is valid for this machine only, and comparable only within the
-//! same run.
+//! Without workers, generator and servers share the machine. So a rate is valid for this machine only, and comparable
+//! only within the same run.
 
 mod configs;
 pub mod open_loop;
 pub mod saturation;
+pub mod workers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -178,6 +180,8 @@ pub async fn run(
     // Under a rate limit, saturation would measure the limit.
     let is_gentle = session.cluster.access().is_rate_limited();
     let plan = if is_gentle { LoadPlan { warm_up: Duration::ZERO, saturation: Duration::ZERO, ..plan } } else { plan };
+    let has_workers = session.cluster.has_workers();
+    let plan = if has_workers { LoadPlan { saturation: Duration::ZERO, ..plan } } else { plan };
     let mut rows = Vec::new();
     let mut sent = 0;
     let mut warm_up = None;
@@ -193,7 +197,10 @@ pub async fn run(
     ensure!(left * 4 >= plan.open_loop + plan.saturation, "there was no time left for it");
     let (plan, shortened) = plan.fitted(left);
     if !plan.open_loop.is_zero() && plan.rate > 0 {
-        let done = open_loop::run(session, plan, calls.clone()).await?;
+        let done = match has_workers {
+            true => workers::run(session, plan, &calls).await?,
+            false => open_loop::run(session, plan, calls.clone()).await?,
+        };
         sent += done.scheduled;
         let rate = plan.rate.to_string();
         let mut latency = Observation::new(experiment, "ms", done.latency).with("rate", &rate);
@@ -205,6 +212,10 @@ pub async fn run(
         if done.unsent > 0 {
             let note = format!("round {}: {} calls were never sent", session.round + 1, done.unsent);
             keep_first(&mut latency.notes, note);
+        }
+        for (calls, what) in done.lost {
+            latency.errors += calls;
+            latency.notes.push(format!("round {}: {what}; its {calls} calls count as failed", session.round + 1));
         }
         let lag = Observation::new(experiment, "ms", done.lag).with("rate", &rate).with(MEASURE, GENERATOR_LAG);
         rows.extend([latency, lag]);

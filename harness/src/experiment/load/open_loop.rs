@@ -10,8 +10,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 use super::LoadPlan;
 use crate::client::nacos::CALL_LIMIT;
@@ -25,8 +27,46 @@ const LEAD: Duration = Duration::from_millis(20);
 /// How long after the end of the schedule calls may still be sent. The remaining calls count as unsent.
 const OVERTIME: Duration = Duration::from_secs(5);
 
+/// Most single latencies that a slice keeps.
+const SAMPLES_MAX: usize = 100_000;
+
+/// The calls of a schedule that one process sends.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Slice {
+    /// Calls per second of the whole schedule.
+    pub rate: u32,
+    /// Length of the schedule.
+    pub duration: Duration,
+    /// Position in the repeated list of calls at which the schedule begins.
+    pub first: usize,
+    /// The slice has every call whose index leaves this remainder when divided by `workers`.
+    pub worker: usize,
+    /// Number of slices, at least one.
+    pub workers: usize,
+    /// Whether to return each latency besides the histogram, if the slice has at most 100,000 calls.
+    pub keeps_samples: bool,
+}
+
+impl Slice {
+    /// The whole schedule of a plan.
+    pub fn whole(plan: LoadPlan) -> Self {
+        Self { rate: plan.rate, duration: plan.open_loop, first: 0, worker: 0, workers: 1, keeps_samples: false }
+    }
+
+    /// Number of calls in the slice.
+    pub fn count(&self) -> usize {
+        let all = (f64::from(self.rate) * self.duration.as_secs_f64()).round() as usize;
+        all.saturating_sub(self.worker).div_ceil(self.workers)
+    }
+
+    /// Index in the whole schedule of the call at a position of the slice.
+    fn index(&self, position: usize) -> usize {
+        position * self.workers + self.worker
+    }
+}
+
 /// The results of the schedule.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct OpenLoopDone {
     /// Time from due to answered, ms.
     pub latency: Round,
@@ -40,15 +80,33 @@ pub struct OpenLoopDone {
     pub unsent: u64,
     /// Error of the first failed call.
     pub first_error: Option<String>,
+    /// For each worker that died: the number of its calls, whose outcome is unknown, and what happened.
+    pub lost: Vec<(u64, String)>,
+    /// Index and latency of each answered call, if [`Slice::keeps_samples`].
+    pub samples: Vec<(usize, Duration)>,
+}
+
+impl OpenLoopDone {
+    /// Adds the results of other calls of the same schedule.
+    pub(super) fn merge(&mut self, part: Self) {
+        self.latency.merge(&part.latency);
+        self.lag.merge(&part.lag);
+        self.scheduled += part.scheduled;
+        self.errors += part.errors;
+        self.unsent += part.unsent;
+        self.first_error = self.first_error.take().or(part.first_error);
+        self.lost.extend(part.lost);
+        self.samples.extend(part.samples);
+    }
 }
 
 /// The schedule that all connections share.
 struct Schedule {
     calls: Arc<[Call]>,
     start: Instant,
-    rate: f64,
+    slice: Slice,
     total: usize,
-    /// Index of the next call.
+    /// Position of the next call in the slice.
     next: AtomicUsize,
     /// One permit per call that is due. The semaphore serves waiting connections in order.
     due: Semaphore,
@@ -57,8 +115,8 @@ struct Schedule {
 }
 
 impl Schedule {
-    fn due_at(&self, index: usize) -> Instant {
-        self.start + Duration::from_secs_f64(index as f64 / self.rate)
+    fn due_at(&self, position: usize) -> Instant {
+        self.start + Duration::from_secs_f64(self.slice.index(position) as f64 / f64::from(self.slice.rate))
     }
 
     /// Releases calls when they become due; runs on a separate thread. At the end, one more permit per connection wakes
@@ -95,15 +153,25 @@ impl Drop for OverOnDrop {
 /// When the connections cannot be opened.
 pub async fn run(session: &Session<'_>, plan: LoadPlan, calls: Arc<[Call]>) -> Result<OpenLoopDone> {
     let connections = bulk::connect(&session.cluster.nodes, plan.connections).await?;
+    drive(connections, Slice::whole(plan), calls, session.stop).await
+}
+
+/// Sends a slice over open connections. Its times count from now.
+pub(super) async fn drive(
+    connections: Vec<Connection>,
+    slice: Slice,
+    calls: Arc<[Call]>,
+    stop: &CancellationToken,
+) -> Result<OpenLoopDone> {
     let start = Instant::now() + LEAD;
     let schedule = Arc::new(Schedule {
         calls,
         start,
-        rate: f64::from(plan.rate),
-        total: (f64::from(plan.rate) * plan.open_loop.as_secs_f64()).round() as usize,
+        slice,
+        total: slice.count(),
         next: AtomicUsize::new(0),
         due: Semaphore::new(0),
-        give_up: start + plan.open_loop + OVERTIME,
+        give_up: start + slice.duration + OVERTIME,
         over: AtomicBool::new(false),
     });
     let guard = OverOnDrop(schedule.clone());
@@ -123,13 +191,9 @@ pub async fn run(session: &Session<'_>, plan: LoadPlan, calls: Arc<[Call]>) -> R
         tokio::select! {
             part = workers.join_next() => {
                 let Some(part) = part else { break };
-                let part = part.context("a connection of the load generator ended unexpectedly")?;
-                done.latency.merge(&part.latency);
-                done.lag.merge(&part.lag);
-                done.errors += part.errors;
-                done.first_error = done.first_error.or(part.first_error);
+                done.merge(part.context("a connection of the load generator ended unexpectedly")?);
             }
-            () = session.stop.cancelled(), if !schedule.over.load(Ordering::Relaxed) => {
+            () = stop.cancelled(), if !schedule.over.load(Ordering::Relaxed) => {
                 schedule.over.store(true, Ordering::Relaxed);
             }
         }
@@ -147,16 +211,23 @@ async fn work(mut connection: Connection, schedule: Arc<Schedule>) -> OpenLoopDo
         let free_at = Instant::now();
         let Ok(permit) = schedule.due.acquire().await else { return done };
         permit.forget();
-        let index = schedule.next.fetch_add(1, Ordering::Relaxed);
+        let position = schedule.next.fetch_add(1, Ordering::Relaxed);
         let sent_at = Instant::now();
-        if index >= schedule.total || sent_at >= schedule.give_up || schedule.over.load(Ordering::Relaxed) {
+        if position >= schedule.total || sent_at >= schedule.give_up || schedule.over.load(Ordering::Relaxed) {
             return done;
         }
-        let due_at = schedule.due_at(index);
+        let due_at = schedule.due_at(position);
         done.lag.record_duration(sent_at.saturating_duration_since(due_at.max(free_at)));
-        let Some(call) = schedule.calls.get(index % schedule.calls.len().max(1)) else { return done };
+        let (index, calls) = (schedule.slice.index(position), schedule.calls.len().max(1));
+        let Some(call) = schedule.calls.get((schedule.slice.first % calls + index) % calls) else { return done };
         match connection.send(call, CALL_LIMIT).await {
-            Ok(_) => done.latency.record_duration(due_at.elapsed()),
+            Ok(_) => {
+                let latency = due_at.elapsed();
+                done.latency.record_duration(latency);
+                if schedule.slice.keeps_samples && schedule.total <= SAMPLES_MAX {
+                    done.samples.push((index, latency));
+                }
+            }
             Err(error) => {
                 done.errors += 1;
                 done.first_error.get_or_insert_with(|| error.to_string());

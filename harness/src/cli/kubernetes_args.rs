@@ -1,0 +1,87 @@
+//! Flags that run the targets on Kubernetes.
+
+use clap::Args;
+
+use crate::cluster::kubernetes::{BUSYBOX_IMAGE, Kubernetes, NACOS_IMAGE};
+use crate::cluster::spec::Kind;
+
+/// Longest name of a context or an image, in bytes.
+const NAME_BYTES_MAX: usize = 512;
+
+/// Flags that run the targets on Kubernetes.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Kubernetes")]
+pub(super) struct KubernetesArgs {
+    /// Start the targets as pods, each in a new namespace of this kubectl context
+    #[arg(long, value_name = "NAME", value_parser = context, conflicts_with_all = ["nacos_home", "reference"])]
+    kube_context: Option<String>,
+    /// Image of tandem nodes
+    #[arg(long, value_name = "IMAGE", value_parser = image, requires = "kube_context")]
+    tandem_image: Option<String>,
+    /// Image of nacos nodes, without a tag: their version gives the tag
+    #[arg(long, value_name = "REPOSITORY", value_parser = repository, requires = "kube_context", default_value = NACOS_IMAGE)]
+    nacos_image: String,
+    /// Image with busybox, which sends signals to the server in each pod
+    #[arg(long, value_name = "IMAGE", value_parser = image, requires = "kube_context", default_value = BUSYBOX_IMAGE)]
+    busybox_image: String,
+}
+
+impl KubernetesArgs {
+    /// The options these flags stand for; `None` unless a context is named.
+    pub(super) fn options(&self) -> Option<Kubernetes> {
+        Some(Kubernetes {
+            context: self.kube_context.clone()?,
+            tandem_image: self.tandem_image.clone(),
+            nacos_image: self.nacos_image.clone(),
+            busybox_image: self.busybox_image.clone(),
+            workers: None,
+        })
+    }
+}
+
+fn context(text: &str) -> Result<String, String> {
+    if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains(char::is_control) {
+        return Err(format!(
+            "a context is a name of 1 to {NAME_BYTES_MAX} bytes; `kubectl config get-contexts` lists them"
+        ));
+    }
+    Ok(text.to_owned())
+}
+
+pub(super) fn image(text: &str) -> Result<String, String> {
+    match format!("docker:{text}").parse() {
+        Ok(Kind::Docker(image)) if image.len() <= NAME_BYTES_MAX => Ok(image),
+        _ => {
+            Err(format!("an image is a name such as registry.example.com/name:tag, of at most {NAME_BYTES_MAX} bytes"))
+        }
+    }
+}
+
+fn repository(text: &str) -> Result<String, String> {
+    if text.rsplit('/').next().is_some_and(|name| name.contains([':', '@'])) {
+        return Err("leave out the tag: the version of the target gives it, as in nacos@1.4.1".to_owned());
+    }
+    image(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cli::validate;
+
+    #[test]
+    fn nothing_runs_on_kubernetes_without_a_named_context() {
+        let error = |line: &str| validate(line.split(' ').map(Into::into)).err().map(|it| it.to_string());
+        assert_eq!(error("tandem compare --kube-context a --nacos-image host:5000/nacos"), None);
+        assert_eq!(error("tandem bench load --kube-context a --workers 4 --worker-image a:1"), None);
+        for (line, expected) in [
+            ("tandem compare --kube-context=", "get-contexts"),
+            ("tandem compare --tandem-image a:1", "--kube-context"),
+            ("tandem compare --kube-context a --nacos-image nacos:1.4.1", "leave out the tag"),
+            ("tandem bench load --workers 4 --worker-image a:1", "--kube-context"),
+            ("tandem bench load --kube-context a --workers 4", "--worker-image"),
+            ("tandem bench load --kube-context a --workers 65 --worker-image a:1", "64"),
+        ] {
+            assert!(error(line).is_some_and(|it| it.contains(expected)), "{line}: {:?}", error(line));
+        }
+    }
+}
