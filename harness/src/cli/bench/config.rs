@@ -54,10 +54,15 @@ pub(in crate::cli) struct ConfigArgs {
 
 pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
     let kinds = || args.targets.iter().flat_map(TargetSpec::node_kinds);
-    let count = args.listeners.unwrap_or(if kinds().any(|it| matches!(it, Kind::Url(_))) { 0 } else { HELD });
-    let with_mariadb =
-        kinds().all(|it| it.is_nacos_1() || matches!(it, Kind::Tandem | Kind::Former(_) | Kind::Docker(_)));
     let options = args.run.launch_options();
+    let is_here = options.kubernetes.is_none();
+    if !is_here && args.listeners.is_some_and(|it| it > 0) {
+        bail!("--listeners measures the memory of a node, which is not read on Kubernetes");
+    }
+    let is_remote = !is_here || kinds().any(|it| matches!(it, Kind::Url(_)));
+    let count = args.listeners.unwrap_or(if is_remote { 0 } else { HELD });
+    let with_mariadb =
+        is_here && kinds().all(|it| it.is_nacos_1() || matches!(it, Kind::Tandem | Kind::Former(_) | Kind::Docker(_)));
     let notify = Notify(args.samples.div_ceil(args.rounds) as usize);
     let plan = vec![Planned::new(notify, LIMIT), Planned::new(Converge, LIMIT)];
     let profile = Profile { one_at_a_time: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };

@@ -21,9 +21,9 @@ pub struct Job {
 }
 
 impl Cluster {
-    /// Whether workers send the scheduled load to this cluster.
-    pub fn has_workers(&self) -> bool {
-        self.namespace.as_ref().is_some_and(|it| it.kubernetes.workers.is_some())
+    /// Number of workers that send the scheduled load to this cluster; `None` if the harness sends it.
+    pub fn workers(&self) -> Option<usize> {
+        Some(self.namespace.as_ref()?.kubernetes.workers.as_ref()?.count)
     }
 
     /// Starts the workers for one load, and waits until they run.

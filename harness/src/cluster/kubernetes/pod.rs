@@ -110,7 +110,7 @@ impl Pod {
         let Some(name) = self.name.take() else { return };
         let (kubectl, file) = (self.kubectl.clone(), self.earlier_output.clone());
         self.removal = Some(AbortOnDropHandle::new(tokio::spawn(async move {
-            let (output, deleted) = tokio::join!(output_of(&kubectl, &name), async {
+            let (output, deleted) = tokio::join!(output_of(&kubectl, &name, "--follow=true"), async {
                 kubectl.run(&["delete", "pod", &name, "--ignore-not-found"]).await
             });
             let mut file = std::fs::OpenOptions::new().create(true).append(true).open(file)?;
@@ -127,9 +127,10 @@ impl Pod {
     }
 }
 
-/// The end of the server's output; empty if there is none.
-async fn output_of(kubectl: &Kubectl, pod: &str) -> String {
-    kubectl.run(&[["logs", pod, "--container", SERVER].as_slice(), &OUTPUT_LIMITS].concat()).await.unwrap_or_default()
+/// The end of the server's output; empty if there is none. `follow` is the flag that says whether to wait for its exit.
+async fn output_of(kubectl: &Kubectl, pod: &str, follow: &str) -> String {
+    let args = [["logs", pod, "--container", SERVER, follow].as_slice(), &OUTPUT_LIMITS].concat();
+    kubectl.run(&args).await.unwrap_or_default()
 }
 
 impl Runtime for Pod {
@@ -191,7 +192,7 @@ impl Runtime for Pod {
         Box::pin(async move {
             match (&self.name, self.state().await) {
                 (Some(name), Some(State::Pending(why))) => format!("the pod {name} has not started: {why}"),
-                (Some(name), _) => output_of(&self.kubectl, name).await,
+                (Some(name), _) => output_of(&self.kubectl, name, "--follow=false").await,
                 (None, _) => String::new(),
             }
         })

@@ -170,9 +170,11 @@ fn ring_of(nodes: &[NodeContent]) -> Vec<String> {
 }
 
 /// Waits until official nodes report health to each other. For servers that the harness did not start, neither the
-/// start time nor always the kind is known. If every change is timed, such servers get the whole minute.
+/// start time nor always the kind is known. If every change is timed, such servers get the whole minute. So do
+/// official pods, whose age is not read.
 async fn wait_for_status_reports(session: &Session<'_>, pairs: bool) {
-    let of_others = pairs && session.cluster.nodes.iter().any(|it| it.kind == NodeKind::Url);
+    let has = |kind| session.cluster.nodes.iter().any(|it| it.kind == kind);
+    let of_others = pairs && has(NodeKind::Url) || session.cluster.is_on_kubernetes() && has(NodeKind::Nacos);
     let official = session.cluster.nodes.iter().filter(|it| it.kind == NodeKind::Nacos);
     let youngest = official.filter_map(|it| crate::cluster::age(it.pid?)).min().or(of_others.then_some(Duration::ZERO));
     let first = session.cluster.ready + FIRST_STATUS_REPORT;

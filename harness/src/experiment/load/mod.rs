@@ -180,7 +180,7 @@ pub async fn run(
     // Under a rate limit, saturation would measure the limit.
     let is_gentle = session.cluster.access().is_rate_limited();
     let plan = if is_gentle { LoadPlan { warm_up: Duration::ZERO, saturation: Duration::ZERO, ..plan } } else { plan };
-    let has_workers = session.cluster.has_workers();
+    let has_workers = session.cluster.workers().is_some();
     let plan = if has_workers { LoadPlan { saturation: Duration::ZERO, ..plan } } else { plan };
     let mut rows = Vec::new();
     let mut sent = 0;
@@ -213,6 +213,7 @@ pub async fn run(
             let note = format!("round {}: {} calls were never sent", session.round + 1, done.unsent);
             keep_first(&mut latency.notes, note);
         }
+        latency.notes.extend(session.cluster.workers().map(|count| format!("workers that sent the load: {count}")));
         for (calls, what) in done.lost {
             latency.errors += calls;
             latency.notes.push(format!("round {}: {what}; its {calls} calls count as failed", session.round + 1));

@@ -12,10 +12,10 @@ pub(super) const LINE_BYTES_MAX: u64 = 64 << 20;
 /// The line that starts the schedule.
 pub(super) const GO: &str = "go";
 
-/// Limits of an order. They are those of the command line, or above.
+/// Limits of an order. They are those of the command line.
 const RATE_MAX: u32 = 1_000_000;
 const CONNECTIONS_MAX: usize = 4096;
-const SECONDS_MAX: u64 = 366 * 86_400;
+const SECONDS_MAX: u64 = 86_400;
 
 /// The first line to a worker.
 #[derive(Serialize, Deserialize)]
