@@ -7,6 +7,7 @@ use super::figures::{self, Group};
 use super::format;
 use super::levels;
 use super::score::{self, Score};
+use crate::experiment::load::LOST;
 use crate::results::host::BUSY_SHARE_MAX;
 use crate::results::{Outcome, Results};
 
@@ -183,6 +184,11 @@ pub(super) fn disturbances(results: &Results) -> Vec<String> {
             "The load generator fell behind its schedule ({lag}). The load figures say more about this machine than \
              about the targets."
         ));
+    }
+    for row in &results.measurements {
+        let lost = row.notes.iter().filter(|it| it.ends_with(LOST));
+        warnings
+            .extend(lost.map(|note| format::one_line(&format!("{} at {}, {note}.", row.experiment, row.target), 400)));
     }
     if run.load.cpu_steal_share > STEAL_SHARE_MAX {
         warnings.push(format!(

@@ -216,7 +216,7 @@ pub async fn run(
         latency.notes.extend(session.cluster.workers().map(|count| format!("workers that sent the load: {count}")));
         for (calls, what) in done.lost {
             latency.errors += calls;
-            latency.notes.push(format!("round {}: {what}; its {calls} calls count as failed", session.round + 1));
+            latency.notes.push(format!("round {}: {what}; its {calls} {LOST}", session.round + 1));
         }
         let lag = Observation::new(experiment, "ms", done.lag).with("rate", &rate).with(MEASURE, GENERATOR_LAG);
         rows.extend([latency, lag]);
@@ -273,6 +273,9 @@ impl Cost {
         vec![row(SERVERS, now.servers - self.servers), row("generator", now.generator - self.generator)]
     }
 }
+
+/// End of the note about a worker that died. Reports find the note by it.
+pub const LOST: &str = "requests count as failed";
 
 /// Label of rows with the processor time per 1,000 calls: of the servers, or of the generator.
 pub const PROCESSOR_TIME_OF: &str = "processor_time_per_1000_calls_of";

@@ -29,6 +29,14 @@ fn many_failures_fit_into_25_lines_and_are_counted() {
 }
 
 #[test]
+fn a_dead_worker_is_a_warning() {
+    let mut results = super::figures::published();
+    let note = format!("round 1: worker 2 of 4 died (killed); its 500 {}", crate::experiment::load::LOST);
+    results.measurements[0].notes.push(note.clone());
+    assert!(lines(&results).iter().any(|it| it.starts_with("Warning: ") && it.contains(&note)));
+}
+
+#[test]
 fn a_run_without_api_cases_says_so() {
     let results = Results { conformance: None, ..fixture::sample() };
     assert_eq!(lines(&results)[0], "Compatibility: not measured");
