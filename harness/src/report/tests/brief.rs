@@ -30,10 +30,11 @@ fn many_failures_fit_into_25_lines_and_are_counted() {
 
 #[test]
 fn a_dead_worker_is_a_warning() {
-    let mut results = super::figures::published();
+    let mut results = fixture::sample();
     let note = format!("round 1: worker 2 of 4 died (killed); its 500 {}", crate::experiment::load::LOST);
     results.measurements[0].notes.push(note.clone());
-    assert!(lines(&results).iter().any(|it| it.starts_with("Warning: ") && it.contains(&note)));
+    let summary = crate::report::summary(&results);
+    assert!(summary.lines().any(|it| it.starts_with("Warning: ") && it.contains(&note)), "{summary}");
 }
 
 #[test]
