@@ -96,6 +96,8 @@ pub struct Node {
     auth: Arc<OnceLock<Arc<Auth>>>,
     /// The official console, if the operator names one.
     pub console: OnceLock<ConsoleFiles>,
+    /// The figures of the last minutes, for the built-in console.
+    pub trends: tandem_console::trends::Trends,
     /// The configuration service, once it loaded everything.
     pub configs: Arc<OnceLock<Arc<Configs>>>,
     /// Connections and memory, which clients share.
@@ -159,6 +161,7 @@ impl Node {
             database: OnceLock::new(),
             auth: Arc::default(),
             console: OnceLock::new(),
+            trends: Default::default(),
             configs: Arc::default(),
             members,
             http,
@@ -185,8 +188,7 @@ impl Node {
         self.callers.resolve().await;
         self.tasks.keep("callers", Arc::clone(&self.callers).keep_resolving());
         let stored = Stored::open(&self.settings, &self.members).await?;
-        if let Some(path) = &self.settings.console {
-            let files = ConsoleFiles::open(path)?;
+        if let Some(files) = ConsoleFiles::named_in(&self.settings) {
             self.console.get_or_init(|| files);
         }
         if !self.settings.standalone {

@@ -43,6 +43,14 @@ impl fmt::Debug for Account {
 }
 
 impl Account {
+    /// Whether any permission concerns this namespace. A pattern begins with the namespace.
+    pub fn has_permission_in(&self, namespace: &str) -> bool {
+        let concerns = |given: &Permission| {
+            resource::is_match(given.resource.split(':').next().unwrap_or_default(), resource::namespace(namespace))
+        };
+        self.is_admin || self.permissions.iter().any(concerns)
+    }
+
     /// Whether the user may do this.
     pub fn may(&self, resource: &str, action: Action) -> bool {
         if self.is_admin || resource == resource::PASSWORD {

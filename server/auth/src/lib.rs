@@ -110,6 +110,11 @@ impl User {
         *self.account.password == *DEFAULT_HASH
     }
 
+    /// Whether any permission of the user concerns this namespace.
+    pub fn has_permission_in(&self, namespace: &str) -> bool {
+        self.account.has_permission_in(namespace)
+    }
+
     /// Checks the permission for this.
     ///
     /// # Errors
@@ -181,6 +186,16 @@ impl Auth {
         }
     }
 
+    /// Whether the administrator has a password of its own.
+    ///
+    /// # Errors
+    /// When the database does not answer.
+    pub async fn is_set_up(&self) -> Result<bool, DatabaseError> {
+        let found = sql("SELECT username FROM users WHERE username = ? AND password = ?");
+        let found = found.bind(DEFAULT_USER).bind(DEFAULT_HASH);
+        Ok(self.has_users().await? && self.database.query(found).await?.is_empty())
+    }
+
     /// Gives the user `nacos` its first own password, or creates it in a database without users. Returns false if the
     /// administrator is set up already.
     ///
@@ -188,10 +203,8 @@ impl Auth {
     /// [`ManageError::Illegal`] if the password is the default one and the caller is no operator: it protects the user
     /// from everybody else ([`Credentials::is_operator`]). Also when the database fails.
     pub async fn set_up_admin(&self, password: &str, asker: Asker, is_operator: bool) -> Result<bool, ManageError> {
-        let found = sql("SELECT username FROM users WHERE username = ? AND password = ?");
-        let found = found.bind(DEFAULT_USER).bind(DEFAULT_HASH);
         let has_users = self.has_users().await?;
-        if has_users && self.database.query(found).await?.is_empty() {
+        if self.is_set_up().await? {
             return Ok(false);
         }
         if has_users && !is_operator {

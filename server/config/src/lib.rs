@@ -6,6 +6,7 @@
 //!
 //! # Layout
 //! - [`key`], [`validate`], [`aggregates`], [`file_type`]: names, rules and types
+//! - [`namespaces`]: the list of namespaces
 //! - [`publish`]: what clients publish
 //! - [`store`]: the official tables
 //! - [`releases`]: formal, beta and tag, and which one a client gets
@@ -23,6 +24,7 @@ pub mod cache;
 pub mod error;
 pub mod file_type;
 pub mod key;
+pub mod namespaces;
 pub mod notices;
 pub mod poll_time;
 pub mod polls;

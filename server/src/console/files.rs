@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use tandem_common::settings::Settings;
 use zip::ZipArchive;
 
 /// Where the pages are in a jar or folder. The jar of a whole server has the second one.
@@ -16,6 +17,9 @@ const ROOTS: [&str; 3] = ["static/", "BOOT-INF/classes/static/", ""];
 /// The jar in the folder of an official distribution.
 const SERVER_JAR: &str = "target/nacos-server.jar";
 const START_PAGE: &str = "index.html";
+/// The main script, and endpoints that only the consoles of Nacos 2.x and 3.x call. Without them these never load.
+const SCRIPT: &str = "/js/main.js";
+const LATER_ENDPOINTS: [&str; 3] = ["v1/console/server/guide", "v1/console/server/announcement", "v3/console/"];
 /// Files that are looked at to find the pages. A whole server has some hundreds.
 const FILES_MAX: usize = 20_000;
 /// Longest file. The editor has 2 MB.
@@ -45,10 +49,16 @@ pub struct ConsoleFile {
 }
 
 impl ConsoleFiles {
+    /// The console that the operator names. One that cannot work gets a warning, and the built-in console is served.
+    pub fn named_in(settings: &Settings) -> Option<Self> {
+        let path = settings.console.as_ref().filter(|_| settings.has_console)?;
+        Self::open(path).inspect_err(|error| tracing::warn!("{error:#}; the built-in console is served instead")).ok()
+    }
+
     /// Finds the pages at a path.
     ///
     /// # Errors
-    /// One sentence, when there is no console.
+    /// One sentence, when there is no console of Nacos 1.4.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         let shown = path.display();
         let server_jar = path.join(SERVER_JAR);
@@ -68,7 +78,15 @@ impl ConsoleFiles {
             )
         })?;
         let names = all.iter().filter_map(|name| name.strip_prefix(root)).map(str::to_owned).collect();
-        Ok(ConsoleFiles { source, root, names })
+        let files = ConsoleFiles { source, root, names };
+        let script = files.read(SCRIPT).with_context(|| format!("cannot read the console {shown} (tandem.console)"))?;
+        let calls =
+            |endpoint: &&str| script.iter().any(|it| memchr::memmem::find(&it.content, endpoint.as_bytes()).is_some());
+        anyhow::ensure!(
+            !LATER_ENDPOINTS.iter().any(calls),
+            "tandem.console is {shown}, a console of Nacos 2.x or 3.x, but only that of Nacos 1.4 works"
+        );
+        Ok(files)
     }
 
     /// The file at a path of the server, such as `/css/main.css`; `/` is the start page.

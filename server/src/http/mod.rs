@@ -11,7 +11,7 @@
 //! - [`pipeline`]: the stages every request passes (compat/spec/naming-api.md §1)
 //! - [`routes`]: every method and path that exists, with its callers; anything else is 501
 //! - [`guard`]: checks callers and their permissions
-//! - `console_files`: the static files of the official console
+//! - `console`: the built-in console; `console_files`: the static files of the official console
 //! - [`forward`]: hands a request to the owner of its service
 //! - [`request`], [`response`]: what controllers take and give; [`rest_result`]: the envelope of the core and console
 //!   APIs
@@ -24,6 +24,7 @@
 
 pub mod api;
 pub mod connection;
+mod console;
 mod console_files;
 pub mod content_type;
 pub mod cors;

@@ -30,7 +30,7 @@ use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
 use super::routes::{Family, Found, Route, Router};
 use super::streams::Upload;
-use super::{console_files, cors, error_page, firewall, guard, later};
+use super::{console, console_files, cors, error_page, firewall, guard, later};
 use crate::node::Node;
 
 /// Answers one complete request.
@@ -78,6 +78,7 @@ pub(super) async fn handle_with(
         cors::decorate(&request, &mut file);
         return file;
     }
+    console::enter(node, &mut request);
     let route = match find(router, &request, naming).or_else(|none| by_template(router, &mut request).ok_or(none)) {
         Ok(route) => route,
         Err(NoRoute::Naming) => {
@@ -96,6 +97,7 @@ pub(super) async fn handle_with(
     let is_served = match route.family {
         Family::ConfigV1 | Family::Config => node.serves_configs(),
         Family::Prometheus => node.settings.naming.has_prometheus_discovery,
+        Family::Console => node.settings.has_console,
         Family::NamingV1 | Family::Naming | Family::Plain => true,
     };
     if !is_served {
@@ -298,6 +300,7 @@ fn redirect(node: &Node, parts: &Head) -> Response {
 /// Whether configurations are published and imported at this path.
 pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
+        || matches!(path, tandem_console::EDITOR | tandem_console::IMPORT)
 }
 
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.

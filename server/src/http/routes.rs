@@ -11,7 +11,7 @@ use tandem_distro::forward_writes::Kind;
 use super::guard::{Guard, Resource};
 use super::request::Request;
 use super::response::{ApiError, Response};
-use super::{api, later, operators, peers};
+use super::{api, console, later, operators, peers};
 use crate::node::Node;
 
 /// The result of a controller method.
@@ -46,6 +46,8 @@ pub enum Family {
     Config,
     /// `/prometheus`: as `Naming`, and callers may log in by HTTP Basic authentication.
     Prometheus,
+    /// `/console`: exists only where the console is switched on.
+    Console,
     /// Endpoints without filters of their own.
     Plain,
 }
@@ -147,7 +149,7 @@ impl Route {
 
 /// All endpoints.
 pub fn all() -> Vec<Route> {
-    [api::routes(), later::routes(), peers::routes(), operators::routes()].concat()
+    [api::routes(), later::routes(), peers::routes(), operators::routes(), console::routes()].concat()
 }
 
 /// The result of a lookup.

@@ -71,6 +71,7 @@ pub fn serve_with(
         let limits = &node.settings.limits;
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = limits.connections.all + 1;
+        super::console::start(&node);
         let server = Arc::new(Server { router: Router::new(routes::all()), node, https });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 mod backup;
+mod console;
 mod damage;
 mod databases;
 mod https;

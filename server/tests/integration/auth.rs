@@ -464,12 +464,13 @@ async fn no_other_spelling_leads_around_the_guard() {
         "POST /nacos/v1/console/namespaces?_method=delete&namespaceId=a",
         "POST /nacos/v1/ns/instance?_method=delete&serviceName=s&ip=a&port=1",
         "GET /nacos/v1/ns/api/clientBeat?dom=s&ip=a&port=1",
-        "GET /nacos/",
+        "GET /nacos/?still=1",
+        "GET /nacos/console/users/",
     ] {
         for header in ["Accept: */*", "User-Agent: Nacos-Server:v1.4.1", "Client-Version: Nacos-Server"] {
             let answer = server.send(line, &[header], "").await;
             // Operators may read the page, and this host is one.
-            let expected = if line == "GET /nacos/" { 200 } else { 403 };
+            let expected = if line == "GET /nacos/?still=1" { 200 } else { 403 };
             assert_eq!(answer.status(), expected, "{line} {header}: {}", answer.body);
         }
     }

@@ -164,7 +164,10 @@ async fn the_page_shows_what_is_there_and_runs_nothing_of_it() {
     assert_eq!(server.ask(&register).await.body, "ok");
     let register = format!("POST /nacos/v1/ns/instance?serviceName=shop&ip=%22%3E{evil}&port=80&clusterName=b");
     assert_eq!(server.ask(&register).await.body, "ok");
-    for path in ["/nacos/", "/nacos/index.html"] {
+    let console = server.ask("GET /nacos/").await;
+    let policy = console.header("Content-Security-Policy").unwrap();
+    assert!(policy.starts_with("default-src 'none'; script-src 'self';") && !policy.contains("unsafe"), "{policy}");
+    for path in ["/nacos/?search=", "/nacos/index.html?still=1"] {
         let page = server.ask(&format!("GET {path}")).await;
         assert_eq!((page.status(), page.header("Content-Type")), (200, Some("text/html;charset=UTF-8")));
         assert!(page.header("Content-Security-Policy").is_some_and(|it| it.starts_with("default-src 'none'")));

@@ -29,6 +29,8 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
         "GET /(v1|v2|v3)/console/health/(liveness|readiness)",
         "GET /v3/admin/core/(state|state/liveness|state/readiness|ops/readiness)",
         "POST /(v1/auth|v1/auth/users|v3/auth/user)/(login|admin)",
+        // The console's login form and its files. Its pages ignore these tokens; `tests/data/console` asks with cookies.
+        "GET /(|index.html|console/|console/(login|console.css|console.js|icon.svg))",
         // Figures about the node and its members, and the names of namespaces, as at official nodes.
         "GET /actuator/(health|info|prometheus)",
         "GET /v1/(cs/health|ns/health/server|ns/catalog/rt/service|console/server/state|core/ops/idInfo)",
@@ -57,10 +59,10 @@ static READS: LazyLock<RegexSet> = LazyLock::new(|| {
     RegexSet::new(reads).unwrap()
 });
 
-/// Whether a route came with Nacos 2.x or 3.x.
+/// Whether a route is not one of Nacos 1.4: it came with 2.x or 3.x, or belongs to the built-in console.
 pub(crate) fn is_later(route: &Route) -> bool {
     let begins = ["/v2/", "/v3/", "/prometheus", "/v1/cs/history/configs", "/v1/auth/admin", "/v1/auth/users/admin"];
-    begins.iter().any(|begin| route.path.starts_with(begin))
+    route.family == routes::Family::Console || begins.iter().any(|begin| route.path.starts_with(begin))
 }
 
 /// Every address of this host is an operator's, so the requests enter behind the socket.

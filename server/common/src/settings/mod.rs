@@ -105,6 +105,8 @@ pub struct Settings {
     pub auth: AuthSettings,
     /// `tandem.console`: a jar or folder with the official console.
     pub console: Option<PathBuf>,
+    /// `tandem.console.enabled`: whether any console is served.
+    pub has_console: bool,
     /// Whether `/actuator/prometheus` is open (`management.endpoints.web.exposure.*`); official nodes keep it shut.
     pub prometheus: bool,
     /// Limits on everything from outside. No key changes them.
@@ -314,6 +316,7 @@ impl Settings {
             identity: None,
             auth: AuthSettings::default(),
             console: None,
+            has_console: true,
             prometheus: true,
             log: LogSettings { json: false, level: "info".to_owned() },
             notes: Vec::new(),

@@ -42,6 +42,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         identity: auth::identity(layers)?,
         auth: auth::read(layers)?,
         console: layers.text("tandem.console")?.map(PathBuf::from),
+        has_console: layers.switch("tandem.console.enabled", true)?,
         prometheus: exposed(layers, "prometheus")?,
         log: log(layers)?,
         notes,

@@ -22,7 +22,7 @@ pub fn routes() -> Vec<Route> {
     vec![Route::local("GET", PATH, backup).meant_for(Caller::Operator).writes(Resource::Named(resource::ADMIN))]
 }
 
-fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         if request.user.as_ref().is_some_and(|user| !user.is_admin()) {
             return Err(Denied::NotAllowed.into());

@@ -7,7 +7,7 @@
 //! - [`core_cluster`]: the member list, and commands for the consensus group
 //! - [`config_ops`]: upkeep of configurations
 //! - [`backup`]: all persistent data in one file
-//! - [`status_page`]: the page at the address of the official console
+//! - [`status_page`]: a read-only page, for nodes without a console
 //! - [`actuator`]: health for probes, metrics for Prometheus
 
 use super::routes::{Family, Route};

@@ -1,4 +1,5 @@
-//! A status page at the address of the official console: the cluster and the services of this node, read-only.
+//! A status page at the root of the node: its cluster and services, read-only. It is served when the console is switched
+//! off, and to requests with one of its parameters.
 //!
 //! It needs no further endpoint (official nodes serve a page here, too) and no script: the browser reloads it by
 //! itself. Text from clients is escaped, and the content security policy of the page forbids scripts.
@@ -33,6 +34,11 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     ["/", "/index.html"].map(|path| Route::local("GET", path, page).reads(Resource::Everything).reading_all()).to_vec()
+}
+
+/// Whether a request has a parameter of this page.
+pub(in crate::http) fn is_asked(request: &Request) -> bool {
+    ["search", "namespace", "service", "still"].iter().any(|name| request.params.get(name).is_some())
 }
 
 fn page<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -94,7 +100,7 @@ fn render(node: &Arc<Node>, query: &PageQuery) -> String {
         instances(&mut html, node, query);
     }
     let footer = if query.still {
-        "Read only. <a href=\"?\">Refresh by itself</a>".to_owned()
+        "Read only. <a href=\"?search=\">Refresh by itself</a>".to_owned()
     } else {
         format!("Read only; refreshes every {REFRESH_S} s. <a href=\"?still=1\">Hold still</a>")
     };
@@ -213,7 +219,7 @@ fn services(html: &mut String, node: &Arc<Node>, query: &PageQuery) {
 fn instances(html: &mut String, node: &Arc<Node>, query: &PageQuery) {
     let _ = writeln!(
         html,
-        "<section><p><a href=\"?\">All services</a></p><h2>{} <small>{}</small></h2>",
+        "<section><p><a href=\"?search=\">All services</a></p><h2>{} <small>{}</small></h2>",
         text(&query.service),
         text(&query.namespace)
     );

@@ -7,7 +7,7 @@ use tandem_common::clock::now_ms;
 use tandem_database::{Database, DatabaseError, Row, sql};
 
 /// Longest id.
-pub(crate) const ID_CHARS_MAX: usize = 128;
+pub const ID_CHARS_MAX: usize = 128;
 /// Value of the column `kp` for all namespaces of Nacos.
 const PRODUCT: &str = "1";
 /// Configurations that a namespace may have, as official nodes show it. Nothing depends on it.
@@ -16,22 +16,24 @@ const QUOTA: i64 = 200;
 /// A namespace as lists show it.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(missing_docs, reason = "the official JSON keys")]
 pub struct Namespace {
-    pub(crate) namespace: Arc<str>,
-    pub(crate) namespace_show_name: Arc<str>,
+    pub namespace: Arc<str>,
+    pub namespace_show_name: Arc<str>,
     quota: i64,
     config_count: i64,
     #[serde(rename = "type")]
-    pub(crate) kind: u8,
+    pub kind: u8,
 }
 
 /// A namespace with its description.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(missing_docs, reason = "the official JSON keys")]
 pub struct Detail {
     #[serde(flatten)]
-    pub(crate) namespace: Namespace,
-    pub(crate) namespace_desc: Option<Arc<str>>,
+    pub namespace: Namespace,
+    pub namespace_desc: Option<Arc<str>>,
 }
 
 /// The built-in namespace: without an id, and not in the table.
@@ -58,8 +60,23 @@ pub async fn all(database: &Database) -> Result<Vec<Namespace>, DatabaseError> {
     Ok(all_details(database).await?.into_iter().map(|detail| detail.namespace).collect())
 }
 
-/// The same with their descriptions.
-pub(crate) async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseError> {
+/// Id, name and description of every created namespace. Unlike [`all`], it counts no configurations.
+///
+/// # Errors
+/// When the database does not answer.
+pub async fn names(database: &Database) -> Result<Vec<[Arc<str>; 3]>, DatabaseError> {
+    let rows = sql("SELECT tenant_id, tenant_name, tenant_desc FROM tenant_info WHERE kp = ? ORDER BY tenant_id");
+    let named = |row: &Row| {
+        Ok([row.text("tenant_id")?, row.text("tenant_name")?, row.optional("tenant_desc")?.unwrap_or_default()])
+    };
+    database.query(rows.bind(PRODUCT)).await?.iter().map(named).collect()
+}
+
+/// As [`all`], with descriptions.
+///
+/// # Errors
+/// When the database does not answer.
+pub async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseError> {
     let (condition, tenants) = database.layout().configs_in("");
     let counted = sql(format!("SELECT count(*) AS configs FROM config_info a WHERE {condition}")).bind_all(tenants);
     let counted = database.query(counted).await?;

@@ -1,0 +1,26 @@
+//! The built-in web console: one more adapter over the services of a node, with the permissions of the APIs. Pages are
+//! rendered here, and every action is a form. The crate knows neither the connection nor the node.
+//!
+//! # Layout
+//! - [`host`]: what the console needs from the node
+//! - [`exchange`]: requests, responses and failures
+//! - `serve`: the stages of a request; `visit`: its user, permissions and parameters
+//! - `pages`: what each page shows and does; the HTML is in `templates/`, which `render` fills
+//! - `assets`: the style sheet and the script
+//! - `diff`, `line_ends`, `syntax`: what the editor does with contents
+//! - [`trends`]: the figures of the last minutes
+
+mod assets;
+mod diff;
+pub mod exchange;
+pub mod host;
+mod line_ends;
+mod pages;
+mod render;
+mod serve;
+mod syntax;
+pub mod trends;
+mod visit;
+
+pub use pages::{EDITOR, HOME, IMPORT, routes};
+pub use serve::serve;

@@ -1,0 +1,132 @@
+//! One configuration: its content and beta release, its history, and its listeners.
+
+use minijinja::{Value, context};
+use tandem_auth::resource::{self, Action};
+use tandem_common::clock::now_ms;
+use tandem_config::key::ConfigKey;
+use tandem_config::store::history::Change;
+use tandem_config::store::write::Special;
+use tandem_config::validate;
+
+use super::configs::title;
+use super::{Outcome, Reply, ask_first, done};
+use crate::diff;
+use crate::exchange::Failure;
+use crate::render::shortened;
+use crate::visit::{ROWS, Visit, encode};
+
+/// Maximum characters of a content on its page. The editor and the export have all of it.
+const SHOWN_CHARS_MAX: usize = 500_000;
+
+pub(super) fn resource_of(key: &ConfigKey) -> String {
+    let [data_id, group, namespace] = key.parts();
+    resource::of_config(&namespace, &group, &data_id)
+}
+
+/// The configuration that the parameters name, if the user has this permission for it.
+pub(super) fn key(visit: &Visit<'_>, action: Action) -> Result<ConfigKey, Failure> {
+    let key = ConfigKey::new(visit.text("dataId"), visit.text("group"), visit.namespace());
+    visit.need(&resource_of(&key), action)?;
+    validate::tenant(visit.namespace())?;
+    validate::names(visit.text("dataId"), visit.text("group"))?;
+    Ok(key)
+}
+
+/// The query that names a configuration.
+pub(super) fn query(key: &ConfigKey) -> String {
+    let [data_id, group, namespace] = key.parts().map(|part| encode(&part));
+    format!("ns={namespace}&group={group}&dataId={data_id}")
+}
+
+/// The values for the heading and the tabs.
+pub(super) fn heading(visit: &Visit<'_>, key: &ConfigKey) -> Value {
+    let [data_id, group, _] = key.parts();
+    context! { data_id, group, at => query(key), may_write => visit.may(&resource_of(key), Action::Write) }
+}
+
+pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
+    let (key, store) = (key(visit, Action::Read)?, &visit.host.configs()?.store);
+    let (detail, beta) = (store.detail(&key).await?, store.beta(&key).await?);
+    let beta = beta.map(|beta| {
+        let formal = detail.as_ref().map_or("", |detail| &detail.content);
+        context! { addresses => beta.beta_ips, diff => diff::view(formal, &beta.content) }
+    });
+    let detail = detail.map(|it| {
+        context! {
+            content => shortened(&it.content, SHOWN_CHARS_MAX), is_cut => it.content.chars().nth(SHOWN_CHARS_MAX).is_some(),
+            bytes => it.content.len(), md5 => it.md5, kind => it.file_type, modified => it.modify_time,
+            author => it.create_user, address => it.create_ip, description => it.desc, app => it.app_name, tags => it.config_tags,
+        }
+    });
+    Ok(Reply::Page("config", context! { config => heading(visit, &key), detail, beta }))
+}
+
+pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
+    let key = key(visit, Action::Write)?;
+    if let Some(question) = ask_first(visit, "Delete this configuration?", "删除此配置？", vec![title(&key)]) {
+        return Ok(question);
+    }
+    visit.host.configs()?.remove(&key, &visit.source()).await?;
+    Ok(Reply::Go(format!("history?{}&done=deleted", query(&key))))
+}
+
+pub(super) async fn stop_beta(visit: &Visit<'_>) -> Outcome {
+    let key = key(visit, Action::Write)?;
+    let english = "Stop the beta release? Its content is discarded.";
+    if let Some(question) = ask_first(visit, english, "停止 Beta 发布？其内容将被丢弃。", vec![title(&key)])
+    {
+        return Ok(question);
+    }
+    visit.host.configs()?.remove_special(&key, &Special::Beta(String::new()), now_ms()).await?;
+    done(visit, "saved")
+}
+
+/// The entry of the history with this id. It must belong to the configuration whose permission was checked.
+pub(super) async fn change(visit: &Visit<'_>, key: &ConfigKey, id: &str) -> Result<Change, Failure> {
+    let found = visit.host.configs()?.store.change_with_content(id.parse().unwrap_or(-1)).await?;
+    found
+        .filter(|change| change.key() == *key)
+        .ok_or_else(|| visit.absent("There is no such version.", "该历史版本不存在。"))
+}
+
+pub(super) async fn history(visit: &Visit<'_>) -> Outcome {
+    let (key, store) = (key(visit, Action::Read)?, &visit.host.configs()?.store);
+    let row = |it: &Change| {
+        context! {
+            id => &it.id, operation => it.op_type.trim(), time => it.times_ms[1], author => it.src_user.as_deref(),
+            address => it.src_ip.as_deref(),
+        }
+    };
+    let mut chosen = Value::UNDEFINED;
+    if let Some(id) = visit.given("version") {
+        let (change, present) = (change(visit, &key, id).await?, store.detail(&key).await?);
+        let diff =
+            diff::view(change.content.as_deref().unwrap_or_default(), present.as_ref().map_or("", |it| &it.content));
+        chosen = context! { entry => row(&change), diff };
+    }
+    let found = store.changes(&key, visit.page() as i32, ROWS as i32).await?;
+    let list = visit.list(found.page_items.iter().map(row).collect(), found.total_count as usize);
+    Ok(Reply::Page("history", context! { config => heading(visit, &key), list, chosen }))
+}
+
+/// Members take 200 ms to sample their listeners. So the page comes with those of this node, and its script asks for all.
+pub(super) async fn listeners(visit: &Visit<'_>) -> Outcome {
+    let (key, configs) = (key(visit, Action::Read)?, visit.host.configs()?);
+    let asks_all = visit.given("all").is_some();
+    let found = if asks_all { visit.host.listeners(&key).await? } else { configs.polls.of_config(&key) };
+    let item = configs.cache.get(&key).unwrap_or_default();
+    let judged = found.into_iter().map(|(address, md5)| {
+        (item.md5_for(&address, "") == md5 || item.tags.values().any(|it| *it.md5 == md5), address, md5)
+    });
+    // Stale listeners come first.
+    let all: Vec<_> = judged.collect::<std::collections::BTreeSet<_>>().into_iter().collect();
+    let row = |(is_current, address, md5): &(bool, String, String)| {
+        let is_beta = item.beta.as_ref().is_some_and(|(_, addresses)| addresses.contains(address));
+        context! { address, md5, is_beta, is_current => *is_current }
+    };
+    let list = visit.list(visit.on_page(&all).map(row).collect(), all.len());
+    let (stale, is_partial) =
+        (all.iter().filter(|it| !it.0).count(), !asks_all && !visit.host.members().peers().is_empty());
+    let all_url = visit.url_without(&["all"]) + "all=1";
+    Ok(Reply::Page("listeners", context! { config => heading(visit, &key), list, stale, is_partial, all_url }))
+}

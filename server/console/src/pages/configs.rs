@@ -1,0 +1,109 @@
+//! The list of configurations. It is searched in the node's memory, so it needs no scan of the database.
+
+use std::collections::BTreeSet;
+
+use memchr::memmem::Finder;
+use minijinja::context;
+use tandem_auth::resource::{self, Action};
+use tandem_common::tasks;
+use tandem_config::key::ConfigKey;
+use tandem_config::store::search::Search;
+
+use super::config::resource_of;
+use super::{Outcome, Reply, ask_first, done, is_found, namespaces};
+use crate::exchange::Failure;
+use crate::visit::{ROWS, Visit, encode};
+
+/// The start page: the configurations of the first namespace that the user sees.
+pub(super) async fn home(visit: &Visit<'_>) -> Outcome {
+    if !visit.sees(visit.namespace()) {
+        let none = visit.say(
+            "You have no permission yet. Ask an administrator for a role.",
+            "您还没有任何权限，请联系管理员分配角色。",
+        );
+        let first = namespaces::visible(visit).await?.into_iter().next().ok_or_else(|| Failure::new(403, none))?;
+        return Ok(Reply::Go(format!("configs?ns={}", encode(&first.id))));
+    }
+    match visit.host.configs() {
+        Ok(_) => list(visit).await,
+        Err(_) => super::services::list(visit),
+    }
+}
+
+pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
+    let (namespace, configs) = (visit.need_namespace()?, visit.host.configs()?);
+    let (name, group, content) =
+        (visit.search("q")?.to_lowercase(), visit.search("g")?.to_lowercase(), visit.search("text")?);
+    let (finder, mut not_in_memory) = (Finder::new(content), Vec::new());
+    let mut found = configs.cache.keys();
+    // A search for content reads up to all memory for contents, so only a few run at once.
+    let _turn = if content.is_empty() { None } else { configs.lists.acquire().await.ok() };
+    tasks::wait(|| {
+        found.retain(|key| {
+            let [data_id, of_group, tenant] = key.parts();
+            let is_named = tenant == namespace && is_found(&data_id, &name) && is_found(&of_group, &group);
+            if !is_named || !visit.may(&resource::of_config(namespace, &of_group, &data_id), Action::Read) {
+                return false;
+            }
+            match configs.cache.get(key).as_ref().map(|item| item.formal.as_ref().map(|formal| &formal.content)) {
+                Some(_) if content.is_empty() => true,
+                Some(Some(Some(text))) => finder.find(text).is_some(),
+                Some(Some(None)) => {
+                    not_in_memory.push(key.clone());
+                    false
+                }
+                Some(None) | None => false,
+            }
+        });
+    });
+    let mut found: BTreeSet<_> = found.into_iter().collect();
+    if !not_in_memory.is_empty() {
+        let search = Search { tenant: namespace, content, ..Search::default() };
+        let stored: BTreeSet<_> =
+            configs.store.summaries(search, 1, i32::MAX).await?.page_items.into_iter().map(|it| it.key).collect();
+        found.extend(not_in_memory.into_iter().filter(|key| stored.contains(key)));
+    }
+    let row = |key: &ConfigKey| {
+        let ([data_id, group, _], item) = (key.parts(), configs.cache.get(key).unwrap_or_default());
+        context! {
+            data_id, group, key => key.as_str(), kind => item.file_type.as_deref().unwrap_or_default(),
+            modified => item.formal.as_ref().map(|formal| formal.modified_ms), has_beta => item.beta.is_some(),
+            may_write => visit.may(&resource_of(key), Action::Write),
+        }
+    };
+    let rows = found.iter().skip((visit.page() - 1) * ROWS).take(ROWS).map(row).collect();
+    let may_write = visit.may(&resource::of_config(namespace, "", ""), Action::Write);
+    Ok(Reply::Page("configs", context! { list => visit.list(rows, found.len()), may_write }))
+}
+
+/// The ticked configurations of a page, if the user has this permission for all of them.
+pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>, Failure> {
+    let checked = |text: &str| {
+        let [data_id, group, _] = ConfigKey::of_text(text).parts();
+        let key = ConfigKey::new(&data_id, &group, visit.namespace());
+        visit.need(&resource_of(&key), action).map(|()| key)
+    };
+    (1..=ROWS).filter_map(|row| visit.given(&format!("pick{row}"))).map(checked).collect()
+}
+
+/// How questions name a configuration.
+pub(super) fn title(key: &ConfigKey) -> String {
+    let [data_id, group, namespace] = key.parts();
+    format!("{} / {group} / {data_id}", namespaces::in_registry(&namespace))
+}
+
+pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
+    let (keys, configs) = (picked(visit, Action::Write)?, visit.host.configs()?);
+    if keys.is_empty() {
+        return Err(visit.invalid("Select the configurations to delete.", "请先选择要删除的配置。"));
+    }
+    if let Some(question) =
+        ask_first(visit, "Delete these configurations?", "删除这些配置？", keys.iter().map(title).collect())
+    {
+        return Ok(question);
+    }
+    for key in &keys {
+        configs.remove(key, &visit.source()).await?;
+    }
+    done(visit, "deleted")
+}

@@ -1,0 +1,136 @@
+//! The pages. GET shows one, and a POST to the same URL runs the action in its parameter `do`. Every function checks the
+//! permission that the API asks for the same data.
+//!
+//! # Layout
+//! - `configs`: the list; `config`: one of them, its history and listeners; `editor`; `transfer`: import, export, clone
+//! - `services`: services, instances and subscribers
+//! - `namespaces`; `access`: users, roles and permissions; `session`: login and passwords
+//! - `cluster`: members, replication, clients and backups
+
+mod access;
+mod cluster;
+mod config;
+mod configs;
+mod editor;
+pub(crate) mod namespaces;
+mod services;
+pub(crate) mod session;
+mod transfer;
+
+use minijinja::{Value, context};
+
+use crate::assets;
+use crate::exchange::Failure;
+use crate::visit::Visit;
+
+/// The start page, and the beginning of every path of the console.
+pub const HOME: &str = "/console/";
+/// The path whose forms hold a whole configuration.
+pub const EDITOR: &str = "/console/edit";
+/// The path whose forms hold an archive.
+pub const IMPORT: &str = "/console/import";
+pub(crate) const LOGIN: &str = "/console/login";
+
+const PAGES: [&str; 19] = [
+    HOME,
+    LOGIN,
+    "/console/password",
+    "/console/configs",
+    "/console/config",
+    EDITOR,
+    "/console/history",
+    "/console/listeners",
+    IMPORT,
+    "/console/clone",
+    "/console/services",
+    "/console/service",
+    "/console/subscribers",
+    "/console/namespaces",
+    "/console/users",
+    "/console/roles",
+    "/console/permissions",
+    "/console/cluster",
+    "/console/clients",
+];
+
+/// Every method and path of the console. Each page takes a POST, because the login form is sent to the wanted page.
+pub fn routes() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let pages = PAGES.into_iter().flat_map(|path| [("GET", path), ("POST", path)]);
+    pages.chain(assets::ALL.map(|asset| ("GET", asset.0)))
+}
+
+pub(crate) enum Reply {
+    /// A template and its values.
+    Page(&'static str, Value),
+    /// A redirect to this URL below [`HOME`].
+    Go(String),
+    /// The host responds.
+    Download,
+}
+
+pub(crate) type Outcome = Result<Reply, Failure>;
+
+pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
+    match visit.request.path.trim_start_matches(HOME) {
+        "" => configs::home(visit).await,
+        "password" => Ok(Reply::Page("password", context! {})),
+        "configs" => configs::list(visit).await,
+        "config" => config::show(visit).await,
+        "edit" if visit.request.is_post => Ok(editor::show(visit).await.unwrap_or_else(|_| editor::keep_input(visit))),
+        "edit" => editor::show(visit).await,
+        "history" => config::history(visit).await,
+        "listeners" => config::listeners(visit).await,
+        "import" | "clone" => transfer::form(visit, Value::UNDEFINED),
+        "services" => services::list(visit),
+        "service" => services::instances(visit),
+        "subscribers" => services::subscribers(visit).await,
+        "namespaces" => namespaces::list(visit).await,
+        "users" => access::users(visit).await,
+        "roles" => access::roles(visit).await,
+        "permissions" => access::permissions(visit).await,
+        "cluster" => cluster::show(visit),
+        "clients" => cluster::clients(visit),
+        _ => Ok(Reply::Go(String::new())),
+    }
+}
+
+pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
+    match (visit.request.path.trim_start_matches(HOME), visit.raw("do")) {
+        ("password", "change") => session::change_password(visit).await,
+        ("configs", "delete") => configs::delete(visit).await,
+        ("configs", "export") => transfer::export(visit).await,
+        ("config", "delete") => config::delete(visit).await,
+        ("config", "stop-beta") => config::stop_beta(visit).await,
+        ("edit", "review") => editor::show(visit).await,
+        ("edit", "publish") => editor::publish(visit).await,
+        ("import", "import") => transfer::import(visit).await,
+        ("clone", "choose") => transfer::form(visit, Value::UNDEFINED),
+        ("clone", "clone") => transfer::clone(visit).await,
+        ("service", action) => services::change(visit, action).await,
+        ("namespaces", action) => namespaces::change(visit, action).await,
+        ("users" | "roles" | "permissions", action) => access::change(visit, action).await,
+        ("cluster", "backup") => cluster::backup(visit).await,
+        _ => Err(visit.unknown_action()),
+    }
+}
+
+/// The page that asks before a destructive action, unless the user has confirmed it.
+fn ask_first(visit: &Visit<'_>, english: &str, chinese: &str, subjects: Vec<String>) -> Option<Reply> {
+    let subjects: Value = subjects.into_iter().collect();
+    let page = context! { question => visit.say(english, chinese), subjects, fields => visit.to_repeat() };
+    (visit.raw("confirmed") != "yes").then_some(Reply::Page("confirm", page))
+}
+
+/// Returns to the view of the request, with the notice that the action is done.
+fn done(visit: &Visit<'_>, notice: &str) -> Outcome {
+    Ok(Reply::Go(format!("{}done={notice}", visit.url_without(&["edit"]))))
+}
+
+/// Whether a name contains the search text, which is in lower case. A star stands for any text.
+fn is_found(name: &str, search: &str) -> bool {
+    if search.is_empty() {
+        return true;
+    }
+    let name = name.to_lowercase();
+    search.split('*').try_fold(name.as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()
+}

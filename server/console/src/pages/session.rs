@@ -1,0 +1,80 @@
+//! Login, the first password, and a user's own password.
+
+use minijinja::context;
+use tandem_auth::{Credentials, DEFAULT_USER, Denied};
+
+use super::{Outcome, Reply, done};
+use crate::exchange::Failure;
+use crate::visit::Visit;
+
+/// The cookie with the token.
+pub(crate) const COOKIE: &str = "tandem_session";
+/// BCrypt ignores the rest of a longer password.
+const PASSWORD_BYTES_MAX: usize = 72;
+
+fn credentials<'a>(visit: &Visit<'_>, token: Option<&'a str>, login: Option<(&'a str, &'a str)>) -> Credentials<'a> {
+    Credentials { token, login, asker: visit.asker(), is_operator: visit.request.is_operator }
+}
+
+/// Finds the user of a request. After a login, returns the new token and the seconds that it is valid.
+pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i64)>, Failure> {
+    let host = visit.host;
+    let Some(name) = visit.given("login_name").filter(|_| visit.request.is_post) else {
+        if let (Some(token), Ok(auth)) = (visit.cookie(COOKIE), host.auth()) {
+            visit.user = match auth.identify(credentials(visit, Some(token), None)).await {
+                Err(failed @ Denied::Failed(_)) if visit.request.needs_login => return Err(failed.into()),
+                user => user.ok(),
+            };
+        }
+        return Ok(None);
+    };
+    let auth = host.auth()?;
+    if visit.given("login_password_again").is_some() {
+        let password = new_password(visit, "login_password")?;
+        if password == DEFAULT_USER {
+            return Err(visit.invalid("Everybody knows this password.", "这是众所周知的默认密码。"));
+        }
+        if !auth.set_up_admin(password, visit.asker(), visit.request.is_operator).await? {
+            return Err(visit.invalid("The first password is set already.", "初始密码已经设置过了。"));
+        }
+    }
+    let wrong = visit.say("The user name or the password is wrong.", "用户名或密码错误。");
+    let user = match auth.identify(credentials(visit, None, Some((name, visit.raw("login_password"))))).await {
+        Err(Denied::UnknownUser) => return Err(Failure::new(403, wrong)),
+        user => user?,
+    };
+    let token = auth.token(&user);
+    visit.user = Some(user);
+    Ok(Some(token))
+}
+
+/// The login form. It offers to set the first password while there is none.
+pub(crate) async fn form(visit: &Visit<'_>) -> Reply {
+    let is_first = match visit.host.auth() {
+        Ok(auth) => auth.is_set_up().await.is_ok_and(|is_set_up| !is_set_up),
+        Err(_) => false,
+    };
+    Reply::Page("login", context! { is_first, fields => visit.to_repeat() })
+}
+
+/// A password to store. Where the form asks for it twice, both must be the same.
+pub(super) fn new_password<'a>(visit: &Visit<'a>, name: &str) -> Result<&'a str, Failure> {
+    let password = visit.raw(name);
+    if password.trim().is_empty() || password.len() > PASSWORD_BYTES_MAX {
+        return Err(visit.invalid("A password must have 1 to 72 bytes.", "密码长度必须为 1 到 72 字节。"));
+    }
+    match visit.given(&format!("{name}_again")).is_none_or(|again| again == password) {
+        true => Ok(password),
+        false => Err(visit.invalid("The two passwords differ.", "两次输入的密码不一致。")),
+    }
+}
+
+pub(super) async fn change_password(visit: &Visit<'_>) -> Outcome {
+    let user = visit.user.as_ref().ok_or_else(|| Failure::new(403, visit.say("Log in first.", "请先登录。")))?;
+    // On an open node, anybody can log in with the default password.
+    if !visit.request.needs_login {
+        visit.need_admin()?;
+    }
+    visit.host.auth()?.change_password(&user.name, new_password(visit, "password")?, visit.asker()).await?;
+    done(visit, "saved")
+}

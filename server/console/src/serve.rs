@@ -1,0 +1,183 @@
+//! The stages of a request:
+//! 1. requests that a page of another origin sends are rejected
+//! 2. the user is known by the session cookie, which holds a token of the API. The API itself ignores that cookie
+//! 3. without a required login, the login form is shown. It repeats the request, so an expired session loses no input
+//! 4. the page is shown, or its action runs. A rejected action shows the page again, with the input and the reason
+
+use futures::future::BoxFuture;
+use minijinja::{Value, context};
+use tandem_auth::resource::{self, Action};
+
+use crate::exchange::{Failure, Request, Response};
+use crate::host::Host;
+use crate::pages::{self, Reply, namespaces, session};
+use crate::visit::{Visit, encode};
+use crate::{HOME, assets, render};
+
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+                      form-action 'self'; base-uri 'self'; frame-ancestors 'none'";
+/// The choices of a visitor, each kept in a cookie for a year.
+const PREFERENCES: [(&str, &[&str]); 2] = [("lang", &["en", "zh"]), ("theme", &["light", "dark", "auto"])];
+const YEAR_S: i64 = 365 * 24 * 60 * 60;
+
+/// Serves a request. Returns `None` when the host was told to respond with a download.
+pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, Option<Response>> {
+    Box::pin(async move {
+        if let Some(asset) = assets::find(request.path) {
+            return Some(asset);
+        }
+        let mut visit = Visit { host, request, user: None, is_chinese: false };
+        let wanted = preference(&visit, PREFERENCES[0]).unwrap_or((request.header)("accept-language"));
+        visit.is_chinese = wanted.starts_with("zh");
+        let mut headers = vec![
+            ("cache-control", "no-store".to_owned()),
+            ("content-security-policy", POLICY.to_owned()),
+            ("referrer-policy", "same-origin".to_owned()),
+            ("x-content-type-options", "nosniff".to_owned()),
+        ];
+        if is_cross_origin(request.is_post, request.header) {
+            let body = visit.say("Rejected: a page of another site sent this request.", "已拒绝：请求来自其他站点。");
+            return Some(Response {
+                status: 403,
+                content_type: "text/plain;charset=UTF-8",
+                headers,
+                body: body.into(),
+            });
+        }
+        let (reply, failure) = respond(&mut visit, &mut headers).await;
+        for (name, values) in PREFERENCES {
+            let chosen = visit.given(name).filter(|value| values.contains(value));
+            headers.extend(chosen.map(|value| cookie(request, &format!("tandem_{name}"), value, YEAR_S)));
+        }
+        let (status, body) = match reply {
+            Reply::Download => return None,
+            Reply::Go(url) => {
+                headers.push(("location", format!("{}{HOME}{url}", request.context_path)));
+                (303, String::new())
+            }
+            Reply::Page(template, page) => {
+                let status = failure.as_ref().map_or(200, |failure| failure.status);
+                match render::page(template, visit.is_chinese, frame(&visit, template, failure).await, page) {
+                    Ok(body) => (status, body),
+                    Err(error) => {
+                        tracing::error!(template, %error, "a page of the console does not render");
+                        (500, "This page does not render. The log of the node says why.".to_owned())
+                    }
+                }
+            }
+        };
+        Some(Response { status, content_type: "text/html;charset=UTF-8", headers, body })
+    })
+}
+
+/// Whether a page of another origin sent the request. Browsers send `Sec-Fetch-Site` over TLS and to localhost, and
+/// `Origin` with every POST and every script's request to another origin. Links from elsewhere carry no `Origin`.
+fn is_cross_origin<'a>(is_post: bool, header: &dyn Fn(&str) -> &'a str) -> bool {
+    let origin = header("origin");
+    match header("sec-fetch-site") {
+        "same-origin" | "none" => false,
+        // The scheme does not count, because a proxy may end TLS.
+        "" => !origin.is_empty() && origin.split_once("://").map(|(_, host)| host) != Some(header("host")),
+        _ => is_post || !origin.is_empty(),
+    }
+}
+
+fn preference<'a>(visit: &Visit<'a>, (name, values): (&str, &[&str])) -> Option<&'a str> {
+    [visit.given(name), visit.cookie(&format!("tandem_{name}"))].into_iter().flatten().find(|it| values.contains(it))
+}
+
+fn cookie(request: &Request<'_>, name: &str, value: &str, seconds: i64) -> (&'static str, String) {
+    let is_secure = request.is_https || (request.header)("origin").starts_with("https:");
+    let (path, secure) = (request.context_path, if is_secure { "; Secure" } else { "" });
+    ("set-cookie", format!("{name}={value}; Path={path}/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"))
+}
+
+async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)>) -> (Reply, Option<Failure>) {
+    let request = visit.request;
+    match session::identify(visit).await {
+        Ok(None) => {}
+        Ok(Some((token, seconds))) => {
+            headers.push(cookie(request, session::COOKIE, &token, seconds));
+            if visit.given("do").is_none() {
+                return (Reply::Go(visit.url_without(&[]).trim_end_matches(['?', '&']).to_owned()), None);
+            }
+        }
+        Err(failure) => return (session::form(visit).await, Some(failure)),
+    }
+    if request.is_post && request.path == pages::LOGIN && visit.raw("do") == "logout" {
+        headers.push(cookie(request, session::COOKIE, "", 0));
+        return (Reply::Go(String::new()), None);
+    }
+    if visit.user.is_none() && (request.needs_login || request.path == pages::LOGIN) {
+        let is_entrance = !request.is_post && [HOME, pages::LOGIN].contains(&request.path);
+        let failure = Failure::new(403, visit.say("Log in to continue.", "请登录后继续。"));
+        return (session::form(visit).await, (!is_entrance).then_some(failure));
+    }
+    let mut failure = None;
+    if request.is_post {
+        match pages::act(visit).await {
+            Ok(reply) => return (reply, None),
+            Err(rejected) => failure = Some(rejected),
+        }
+    }
+    match pages::show(visit).await {
+        Ok(Reply::Go(_)) if failure.is_some() => (Reply::Page("error", context! {}), failure),
+        Ok(reply) => (reply, failure),
+        Err(error) => (Reply::Page("error", context! {}), failure.or(Some(error))),
+    }
+}
+
+/// What every page shows around its content.
+async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> Value {
+    let request = visit.request;
+    let is_inside = visit.user.is_some() || !request.needs_login;
+    let typed = request.params.iter().filter(|(name, _)| !name.contains("password"));
+    let namespaces = if is_inside { namespaces::choices(visit).await } else { Value::UNDEFINED };
+    context! {
+        template, is_inside, namespaces,
+        base => [request.context_path, HOME].concat(),
+        assets => assets::version(),
+        theme => preference(visit, PREFERENCES[1]).unwrap_or("auto"),
+        here => visit.url_without(&[]),
+        ns => visit.namespace(),
+        in_ns => format!("ns={}", encode(visit.namespace())),
+        form => typed.map(|(name, value)| (*name, Value::from(*value))).collect::<std::collections::BTreeMap<_, _>>(),
+        is_post => request.is_post,
+        error => failure.map(|failure| failure.message),
+        user => visit.user.as_ref().map(|user| user.name.as_str()),
+        has_default_password => visit.user.as_ref().is_some_and(|user| user.has_default_password()),
+        is_open => !request.needs_login,
+        is_open_to_clients => !request.clients_need_login,
+        is_admin => visit.is_admin(),
+        sees_cluster => visit.may(resource::ADMIN, Action::Read),
+        trouble => visit.host.trouble().filter(|_| is_inside),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_links_may_come_from_another_origin() {
+        for (is_post, site, origin, expected) in [
+            (true, "same-origin", "https://proxy", false),
+            (true, "", "https://node:8848", false),
+            (true, "", "", false),
+            (false, "cross-site", "", false),
+            (true, "same-site", "http://node:80", true),
+            (true, "cross-site", "", true),
+            (true, "", "null", true),
+            (true, "", "http://node:8848.example", true),
+            (false, "", "http://node:80", true),
+            (false, "same-site", "http://node:80", true),
+        ] {
+            let header = |name: &str| match name {
+                "origin" => origin,
+                "host" => "node:8848",
+                _ => site,
+            };
+            assert_eq!(is_cross_origin(is_post, &header), expected, "{is_post} {site} {origin}");
+        }
+    }
+}

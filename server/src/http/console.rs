@@ -1,0 +1,240 @@
+//! Serves the built-in console ([`tandem_console`]), and gives it the services of this node.
+//!
+//! Its routes have no guard: a browser proves its user by a cookie, which only the console reads.
+
+use std::sync::{Arc, LazyLock};
+
+use futures::future::BoxFuture;
+use http::Method;
+use parking_lot::Mutex;
+use tandem_auth::{Auth, User};
+use tandem_cluster::members::Members;
+use tandem_common::{clock, java};
+use tandem_config::Configs;
+use tandem_config::archive::Layout;
+use tandem_config::key::ConfigKey;
+use tandem_config::store::search::Search;
+use tandem_console::exchange::{self, Failure};
+use tandem_console::host::{Client, Host, InstanceChange, Pending};
+use tandem_console::trends::{self, Sample, Trends};
+use tandem_database::Database;
+use tandem_naming::model::ServiceId;
+use tandem_naming::registry::Registry;
+use tandem_naming_service::v1::INSTANCE;
+
+use super::api::{config_listener, config_transfer, instance};
+use super::connection::head::Head;
+use super::operators::{backup, status_page};
+use super::request::Request;
+use super::response::{ApiError, Response};
+use super::routes::{Answer, Family, Route, Router};
+use super::{guard, pipeline};
+use crate::node::Node;
+
+pub(super) fn routes() -> Vec<Route> {
+    Family::Console.of([tandem_console::routes().map(|(method, path)| Route::local(method, path, serve)).collect()])
+}
+
+/// Lets the root of the node lead to the console. With a parameter of the status page, it stays that page.
+pub(super) fn enter(node: &Node, request: &mut Request) {
+    let is_root = matches!(request.path.as_str(), "/" | "/index.html" | "/console");
+    if is_root && node.settings.has_console && request.method != Method::POST && !status_page::is_asked(request) {
+        tandem_console::HOME.clone_into(&mut request.path);
+    }
+}
+
+/// Starts to sample the figures for the plots.
+pub(super) fn start(node: &Arc<Node>) {
+    if !node.settings.has_console {
+        return;
+    }
+    let weak = Arc::downgrade(node);
+    node.tasks.spawn("figures of the console", async move {
+        while weak.upgrade().map(|node| node.trends.record(sample(&node))).is_some() {
+            tokio::time::sleep(trends::PERIOD).await;
+        }
+    });
+}
+
+fn sample(node: &Node) -> Sample {
+    let configs = node.configs.get();
+    let (reads, publications) = configs.map(|configs| configs.calls()).unwrap_or_default();
+    let count = |service: &Arc<tandem_naming::model::Service>| {
+        let state = service.read();
+        (state.ephemeral.len() + state.persistent.len()) as u64
+    };
+    Sample {
+        instances: node.registry.services().iter().map(count).sum(),
+        clients: node.connected().len() as u64,
+        listeners: configs.map_or(0, |configs| configs.polls.len() as u64),
+        pushes: node.pushes.get().0 as u64,
+        reads,
+        publications,
+    }
+}
+
+fn serve<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async move {
+        let host = Serving { node, request, download: Mutex::default() };
+        let asked = exchange::Request {
+            is_post: request.method == Method::POST,
+            path: &request.path,
+            context_path: &node.settings.context_path,
+            query: request.raw_query.as_deref().unwrap_or_default(),
+            params: request.params.iter().collect(),
+            header: &|name| request.header(name),
+            peer: request.peer.ip(),
+            address: request.client_address(),
+            is_https: request.is_https,
+            is_operator: guard::speaks_as_member(node, request),
+            needs_login: node.needs_operator_login(),
+            clients_need_login: node.needs_login(),
+        };
+        let Some(exchange::Response { status, content_type, headers, body }) =
+            tandem_console::serve(&host, &asked).await
+        else {
+            return host.download.lock().take().ok_or_else(|| ApiError::internal("the download is missing"));
+        };
+        let content_type = Some(content_type.into());
+        Ok(Response { status, content_type, headers, body: body.into(), is_fixed: true, ..Response::default() })
+    })
+}
+
+/// The node, while it serves one request of the console.
+struct Serving<'a> {
+    node: &'a Arc<Node>,
+    request: &'a Request,
+    download: Mutex<Option<Response>>,
+}
+
+impl Serving<'_> {
+    /// The request as controllers get it from the guard.
+    fn by(&self, user: Option<&User>) -> Request {
+        Request { user: user.cloned(), ..self.request.clone() }
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        Failure::new(error.status, error.causes.join("; "))
+    }
+}
+
+impl Host for Serving<'_> {
+    fn configs(&self) -> Result<&Arc<Configs>, Failure> {
+        match self.node.serves_configs() {
+            true => Ok(self.node.configs()?),
+            false => Err(Failure::new(404, "this node serves no configurations: see nacos.functionMode and db.url")),
+        }
+    }
+
+    fn auth(&self) -> Result<&Arc<Auth>, Failure> {
+        Ok(self.node.auth()?)
+    }
+
+    fn database(&self) -> Result<&Arc<Database>, Failure> {
+        Ok(self.node.current_database()?)
+    }
+
+    fn registry(&self) -> &Registry {
+        &self.node.registry
+    }
+
+    fn members(&self) -> &Members {
+        &self.node.members
+    }
+
+    fn trends(&self) -> &Trends {
+        &self.node.trends
+    }
+
+    fn is_leader(&self) -> bool {
+        self.node.persistent.get().is_some_and(|member| member.is_leader())
+    }
+
+    fn trouble(&self) -> Option<String> {
+        let of_replica = self.node.persistent.get().and_then(|member| member.trouble());
+        let of_database = || self.node.lacks_database().then(|| "the database does not respond".to_owned());
+        let of_status =
+            || (!self.node.is_ready()).then(|| format!("not ready, status {}", self.node.status.current().as_str()));
+        of_replica.or_else(of_database).or_else(of_status)
+    }
+
+    fn clients(&self) -> Vec<Client> {
+        let all = self.node.connected().into_iter();
+        all.map(|it| Client { address: it.peer.to_string(), agent: it.version, app: it.app }).collect()
+    }
+
+    fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<(String, String)>> {
+        Box::pin(async { Ok(config_listener::listeners_of(self.node, key).await?.into_iter().collect()) })
+    }
+
+    fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>> {
+        Box::pin(async {
+            let own = self.node.subscribers.of(id, clock::now_ms(), self.node.switches.get().default_push_cache_millis);
+            let own = own.into_iter().map(|it| {
+                let address = format!("{}:{}", java::host_address(it.address.ip()), it.address.port());
+                Client { address, agent: it.agent.clone(), app: it.app.clone() }
+            });
+            // Members also report services whose names only contain this one.
+            let others = self.node.distro.remote_subscribers(&id.namespace, &id.name).await.into_iter();
+            let others = others.filter(|it| *it.service_name == *id.name);
+            own.chain(others.map(|it| Client { address: it.addr_str, agent: it.agent, app: it.app })).collect()
+        })
+    }
+
+    /// Passes the pipeline as a request of v1, because the owner may be an official member.
+    fn change_instance<'a>(&'a self, user: Option<&'a User>, change: InstanceChange) -> Pending<'a, ()> {
+        static ROUTER: LazyLock<Router> = LazyLock::new(|| Router::new(Family::NamingV1.of([instance::routes()])));
+        Box::pin(async move {
+            let InstanceChange { service, key, weight, enabled } = change;
+            let query = url::form_urlencoded::Serializer::new(String::new())
+                .extend_pairs([("namespaceId", &*service.namespace), ("serviceName", &service.name)])
+                .extend_pairs([("ip", &*key.ip), ("clusterName", &key.cluster), ("port", &key.port.to_string())])
+                .extend_pairs([("weight", weight.to_string()), ("enabled", enabled.to_string())])
+                .finish();
+            let bearer =
+                user.map(|user| self.auth().map(|auth| format!("Bearer {}", auth.token(user).0))).transpose()?;
+            let headers = bearer.map(|bearer| ("authorization", bearer));
+            let target = format!("{}{INSTANCE}?{query}", self.node.settings.context_path);
+            let head = Head::new(Method::PATCH, &target, headers.into_iter().collect());
+            let response = pipeline::handle(self.node, &ROUTER, head, Default::default(), self.request.peer).await;
+            match response.status {
+                200 => Ok(()),
+                status => Err(Failure::new(status, String::from_utf8_lossy(&response.body))),
+            }
+        })
+    }
+
+    fn import<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, serde_json::Value> {
+        Box::pin(async move {
+            let mut imported = config_transfer::import_into(self.node, &self.by(user), "ns").await?;
+            if let Some(data) = imported.data.as_object_mut().filter(|_| imported.code != 200) {
+                data.extend([
+                    ("code".to_owned(), imported.code.into()),
+                    ("message".to_owned(), imported.message.into()),
+                ]);
+            }
+            Ok(imported.data)
+        })
+    }
+
+    fn send_export<'a>(&'a self, user: Option<&'a User>, namespace: &'a str, ids: &'a [i64]) -> Pending<'a, ()> {
+        Box::pin(async move {
+            let search = Search { tenant: namespace, ..Search::default() };
+            let archive = config_transfer::archive(self.node, &self.by(user), ids, search, Layout::V2).await?;
+            *self.download.lock() = Some(archive);
+            Ok(())
+        })
+    }
+
+    fn send_backup<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, ()> {
+        Box::pin(async move {
+            let mut response = backup::backup(self.node, &self.by(user)).await?;
+            let name = format!("attachment;filename=tandem-{}.backup", time::OffsetDateTime::now_utc().date());
+            response.headers.push(("Content-Disposition", name));
+            *self.download.lock() = Some(response);
+            Ok(())
+        })
+    }
+}

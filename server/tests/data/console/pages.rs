@@ -1,0 +1,161 @@
+//! Every page: with markup in everything that users name, and as a picture. A cluster shows its members.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use super::tab::{DESKTOP, Tab};
+use super::{Api, Sdk, closed_node, encoded};
+use crate::node::{KEY, Node, start_cluster};
+
+const PHONE: (u32, u32) = (375, 740);
+/// Leaves an attribute, a text area and a title, and fits the 50 characters of a user's name.
+const MARKUP: &str = "\"'></textarea></title><u><script>x=1</script>";
+
+/// Fills the namespace `dev`, with `text` wherever a node takes any text.
+fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
+    api.done(
+        "POST /v1/console/namespaces",
+        &[("customNamespaceId", "dev"), ("namespaceName", text), ("namespaceDesc", text)],
+    );
+    let named = [("tenant", "dev"), ("group", "DEFAULT_GROUP"), ("dataId", "shop.yaml"), ("type", "yaml")];
+    for content in [content, &content.replace("20", "50")] {
+        api.done(
+            "POST /v1/cs/configs",
+            &[&named[..], &[("content", content), ("desc", text), ("appName", text)]].concat(),
+        );
+    }
+    let beta =
+        encoded(&[&named[..], &[("content", &*content.replace("20", "80")), ("accessToken", &api.token)]].concat());
+    api.node.until("the beta is published", |node| {
+        node.call(&format!("POST /v1/cs/configs?{beta}"), &format!("betaIps: {text}"), b"").0 == 200
+    });
+    for name in ["gateway.json", "logging.xml", "payment.properties"] {
+        api.publish("dev", name, "a=1");
+    }
+    api.done("POST /v1/auth/users", &[("username", text), ("password", "p")]);
+    api.done("POST /v1/auth/roles", &[("username", text), ("role", text)]);
+    api.done("POST /v1/auth/permissions", &[("role", text), ("resource", &format!("dev:{text}:*")), ("action", "r")]);
+    let sdk = Sdk::connect(api, text);
+    sdk.register("dev", "shop", "10.0.0.2", json!({"version": "2.4.1", "team": text}));
+    sdk.subscribe("dev", "shop");
+    sdk.listen("dev", "shop.yaml", content);
+    sdk
+}
+
+/// Every page that a URL leads to, and whether it shows the text of [`fill`].
+fn pages() -> Vec<(&'static str, String, bool)> {
+    let (config, service) = ("ns=dev&group=DEFAULT_GROUP&dataId=shop.yaml", "ns=dev&service=DEFAULT_GROUP@@shop");
+    let of_config =
+        [("config", ""), ("edit", ""), ("review", "&from=promote"), ("history", "&version=2"), ("listeners", "")];
+    let of_config = of_config
+        .map(|(name, more)| (name, format!("{}?{config}{more}", name.replace("review", "edit")), name != "listeners"));
+    let of_service = ["service", "subscribers"].map(|name| (name, format!("{name}?{service}"), true));
+    let lists = ["configs", "clone", "services", "namespaces", "users", "roles", "permissions", "clients"];
+    let others = ["import", "cluster", "password"].map(|name| (name, format!("{name}?ns=dev"), false));
+    let lists = lists.map(|name| (name, format!("{name}?ns=dev"), true));
+    [&lists[..], &of_config, &of_service, &others, &[("new", "edit?ns=dev".to_owned(), false)]].concat()
+}
+
+#[test]
+fn markup_stays_text_on_every_page() {
+    let node = closed_node(&["-Dtandem.auth.password=secret"]);
+    let Some(mut tab) = Tab::open(&node) else { return };
+    let api = Api::log_in(&node, "nacos", "secret");
+    let _sdk = fill(&api, MARKUP, &format!("# {MARKUP} 20\n"));
+    api.register("dev", "shop", MARKUP, json!({MARKUP: MARKUP}));
+    api.register(MARKUP, "shop", "10.0.0.1", json!({}));
+    let check = |tab: &mut Tab, shows_it: bool| {
+        tab.lacks("u, body script");
+        assert_eq!(tab.browser.eval("window.x"), json!(null));
+        let shown = tab.browser.eval("document.querySelector('main').textContent").to_string()
+            + &json!(tab.text("input")).to_string();
+        assert!(!shows_it || shown.contains(json!(MARKUP).to_string().trim_matches('"')), "{shown}");
+    };
+    check(tab.go("").log_in(MARKUP, "wrong"), true);
+    tab.log_in("nacos", "secret").browser.resize(PHONE);
+    let planted = encoded(
+        &["ns", "q", "g", "text", "dataId", "group", "service", "edit", "from", "page"].map(|name| (name, MARKUP)),
+    );
+    for (_, url, shows_it) in pages() {
+        check(tab.go(&url).lacks("#error"), shows_it);
+        assert_eq!(
+            tab.browser.number("document.documentElement.scrollWidth"),
+            i64::from(PHONE.0),
+            "{url} fits a phone"
+        );
+        check(tab.go(&format!("{}?{planted}", url.split('?').next().unwrap())), false);
+    }
+    check(tab.go("users").follow(MARKUP, "Delete"), true);
+    // A live region is parsed again by the script.
+    tab.go("service?ns=dev&service=DEFAULT_GROUP@@shop");
+    api.register("dev", "shop", "10.0.0.77", json!({}));
+    check(tab.comes_to_show("tbody", "10.0.0.77"), true);
+    check(tab.follow(&format!("{MARKUP}:80"), "Take offline"), true);
+    tab.confirm().shows("tbody .warn", "offline").had_no_errors();
+}
+
+#[test]
+fn a_cluster_shows_its_members_and_every_member_takes_changes() {
+    let flags = ["-Dtandem.grpc=true".to_owned(), format!("-Dnacos.core.auth.default.token.secret.key={KEY}")];
+    let mut nodes: [Node; 3] = std::array::from_fn(|_| Node { flags: flags.to_vec(), ..Node::new() });
+    start_cluster(&mut nodes);
+    let Some(mut tab) = Tab::open(&nodes[0]) else { return };
+    tab.shows("#open", "This node is open")
+        .follow("", "Cluster")
+        .comes_to_show("#up", "3 / 3")
+        .comes_to_show("#replicas", "agree");
+    tab.wait("document.querySelector('th:has(.accent)')?.textContent.includes(document.querySelector('#leader').textContent)");
+
+    // At least two of the members are not the owner of the service.
+    let api = Api::log_in(&nodes[1], "nacos", "nacos");
+    api.register("", "cart", "10.0.0.1", json!({}));
+    for (weight, node) in (2..).zip(&nodes) {
+        let form = format!("do=weight&ip=10.0.0.1&port=80&cluster=DEFAULT&weight={weight}");
+        node.until("it takes the change", |node| {
+            node.send("POST /console/service?service=DEFAULT_GROUP@@cart", &form).0 == 303
+        });
+        node.until("another member has it", |_| api.hosts("", "cart") == [format!("10.0.0.1 {weight}.0")]);
+    }
+    // A node measures the lag of the services that it owns.
+    (0..3).for_each(|number| api.register("", &format!("stock{number}"), "10.0.0.1", json!({})));
+    tab.comes_to_show("tbody", " ms");
+    let content =
+        "server:\n  port: 8080\n  shutdown: graceful\ndatasource:\n  url: jdbc:mysql://db:3306/shop\n  pool-size: 20\n";
+    let sdk = fill(&api, "shop-team", content);
+    tab.go("listeners?ns=dev&group=DEFAULT_GROUP&dataId=shop.yaml").comes_to_show("tbody", "10.9.8.7");
+    tab.go("subscribers?ns=dev&service=DEFAULT_GROUP@@shop").comes_to_show("tbody", "Nacos-Java-Client");
+
+    tab.press("#lang").shows("header nav", "配置").press("#theme").go("cluster").shows("h1", "集群");
+    assert_eq!(tab.browser.eval("getComputedStyle(document.documentElement).colorScheme"), "dark");
+    if let Some(folder) = std::env::var_os("TANDEM_SCREENSHOTS") {
+        tab.root = format!("http://127.0.0.1:{}/nacos/", nodes[1].port);
+        api.register("dev", "shop", "10.0.0.1", json!({"version": "2.4.0"}));
+        pictures(&mut tab, Path::new(&folder));
+        tab.root = format!("http://127.0.0.1:{}/nacos/", nodes[0].port);
+    }
+    tab.go("cluster?lang=en").had_no_errors();
+    drop(sdk);
+    nodes[2].kill();
+    tab.comes_to_show("#up", "2 / 3").shows("#replicas", "not all compared");
+    nodes[0].kill();
+    tab.wait("!document.querySelector('#stale').hidden");
+}
+
+fn pictures(tab: &mut Tab, folder: &Path) {
+    std::fs::create_dir_all(folder).unwrap();
+    let more = [("login", "login?"), ("confirm", "users?"), ("error", "service?service=none")];
+    for (name, url, _) in pages().into_iter().chain(more.map(|(name, url)| (name, url.to_owned(), false))) {
+        for (lang, theme) in [("en", "light"), ("en", "dark"), ("zh", "light"), ("zh", "dark")] {
+            tab.go(&format!("{url}&lang={lang}&theme={theme}"));
+            if name == "confirm" {
+                tab.act("delete-user");
+            }
+            for (device, size) in [("phone", PHONE), ("desktop", DESKTOP)] {
+                tab.browser.resize(size);
+                std::fs::write(folder.join(format!("{device}-{lang}-{theme}-{name}.png")), tab.browser.picture())
+                    .unwrap();
+            }
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! A browser at the console of a node. It acts by clicks and keys, as a person does.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::devtools::Browser;
+use crate::node::Node;
+
+pub(super) const DESKTOP: (u32, u32) = (1200, 760);
+
+pub(super) struct Tab {
+    pub(super) browser: Browser,
+    pub(super) root: String,
+    downloads: TempDir,
+}
+
+impl Tab {
+    /// Opens the root of a node. `None` without a browser, where none is required.
+    pub(super) fn open(node: &Node) -> Option<Tab> {
+        let (mut browser, downloads) = (Browser::start_or_skip()?, tempfile::tempdir().unwrap());
+        browser.resize(DESKTOP);
+        browser.call("Browser.setDownloadBehavior", json!({"behavior": "allow", "downloadPath": downloads.path()}));
+        let root = format!("http://127.0.0.1:{}/nacos/", node.port);
+        browser.navigate(&root);
+        Some(Tab { browser, root, downloads })
+    }
+
+    /// Opens a URL of the console, without the question about unsaved input.
+    pub(super) fn go(&mut self, url: &str) -> &mut Self {
+        self.browser.eval("document.querySelector('#editor')?.dispatchEvent(new Event('submit'))");
+        self.browser.navigate(&format!("{}console/{url}", self.root));
+        self
+    }
+
+    /// Does something that leads to another page, and waits for that page.
+    pub(super) fn leave_by(&mut self, deed: impl FnOnce(&mut Browser)) -> &mut Self {
+        self.browser.eval("window.isLeft = true");
+        deed(&mut self.browser);
+        self.wait("!window.isLeft && document.readyState === 'complete'")
+    }
+
+    pub(super) fn press(&mut self, selector: &str) -> &mut Self {
+        self.leave_by(|browser| browser.click(selector))
+    }
+
+    /// Presses the button of an action.
+    pub(super) fn act(&mut self, action: &str) -> &mut Self {
+        self.press(&format!("button[value='{action}']:not([hidden])"))
+    }
+
+    /// Presses the first link or button with this text, in the row that contains `row`.
+    pub(super) fn follow(&mut self, row: &str, text: &str) -> &mut Self {
+        let (row, text) = (json!(row), json!(text));
+        self.browser.eval(&format!(
+            "[...document.querySelectorAll('a, button')].find(it => it.textContent === {text} && \
+             (it.closest('tr')?.textContent ?? '').includes({row})).setAttribute('data-wanted', '')"
+        ));
+        self.press("[data-wanted]")
+    }
+
+    pub(super) fn confirm(&mut self) -> &mut Self {
+        self.press("[name=confirmed]")
+    }
+
+    /// Types into the visible fields with these names.
+    pub(super) fn fill(&mut self, fields: &[(&str, &str)]) -> &mut Self {
+        for (name, text) in fields {
+            self.browser.write(&format!("[name='{name}']:not([type=hidden])"), text);
+        }
+        self
+    }
+
+    /// Types at the start of the content.
+    pub(super) fn prepend(&mut self, text: &str) -> &mut Self {
+        self.browser.eval("{ const it = document.querySelector('textarea'); it.focus(); it.setSelectionRange(0, 0); }");
+        self.browser.call("Input.insertText", json!({"text": text}));
+        self
+    }
+
+    pub(super) fn choose(&mut self, name: &str, value: &str) -> &mut Self {
+        let chosen = format!(
+            "{{ const it = document.querySelector('select[name={name}]'); it.value = {}; it.value }}",
+            json!(value)
+        );
+        assert_eq!(self.browser.eval(&chosen), value);
+        self
+    }
+
+    /// Presses Enter where the focus is. The modifier 2 is Ctrl.
+    pub(super) fn enter(&mut self, modifiers: u32) -> &mut Self {
+        let key = json!({"type": "keyDown", "key": "Enter", "text": "\r", "windowsVirtualKeyCode": 13, "modifiers": modifiers});
+        self.leave_by(|browser| drop(browser.call("Input.dispatchKeyEvent", key)))
+    }
+
+    pub(super) fn log_in(&mut self, name: &str, password: &str) -> &mut Self {
+        self.browser.write("#login [name=login_name]", name);
+        self.browser.write("#login [name=login_password]", password);
+        self.enter(0)
+    }
+
+    /// The texts of all matching elements, one a line; for fields, their values.
+    pub(super) fn text(&mut self, selector: &str) -> String {
+        let all = format!("[...document.querySelectorAll({})]", json!(selector));
+        let text = self.browser.eval(&format!("{all}.map(it => it.value ?? it.textContent).join('\\n')"));
+        text.as_str().unwrap().to_owned()
+    }
+
+    #[track_caller]
+    pub(super) fn shows(&mut self, selector: &str, part: &str) -> &mut Self {
+        assert!(
+            self.text(selector).contains(part),
+            "no {part:?} in {selector}:\n{}",
+            self.browser.eval("document.body.innerText")
+        );
+        self
+    }
+
+    #[track_caller]
+    pub(super) fn lacks(&mut self, selector: &str) -> &mut Self {
+        let found = self.browser.eval(&format!("document.querySelector({})?.outerHTML ?? ''", json!(selector)));
+        assert_eq!(found, "", "{selector} at {}", self.browser.eval("location.href"));
+        self
+    }
+
+    /// Waits until the page shows a text, without reloading it.
+    pub(super) fn comes_to_show(&mut self, selector: &str, part: &str) -> &mut Self {
+        self.wait(&format!(
+            "[...document.querySelectorAll({})].some(it => it.textContent.includes({}))",
+            json!(selector),
+            json!(part)
+        ))
+    }
+
+    pub(super) fn wait(&mut self, condition: &str) -> &mut Self {
+        let begun = Instant::now();
+        while self.browser.eval(condition) != true {
+            assert!(
+                begun.elapsed().as_secs() < 60,
+                "never {condition}:\n{}",
+                self.browser.eval("document.body.innerText")
+            );
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        self
+    }
+
+    /// Presses the button of an action, and returns the file that it downloads.
+    pub(super) fn download(&mut self, action: &str, ending: &str) -> PathBuf {
+        self.browser.click(&format!("button[value='{action}']"));
+        let begun = Instant::now();
+        loop {
+            let mut files = std::fs::read_dir(self.downloads.path()).unwrap().map(|entry| entry.unwrap().path());
+            if let Some(file) = files.find(|file| file.extension().is_some_and(|it| it == ending)) {
+                return file;
+            }
+            assert!(begun.elapsed().as_secs() < 60, "no download:\n{}", self.text("main"));
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    pub(super) fn upload(&mut self, file: &std::path::Path) -> &mut Self {
+        let input =
+            self.browser.call("Runtime.evaluate", json!({"expression": "document.querySelector('[type=file]')"}));
+        self.browser.call("DOM.setFileInputFiles", json!({"files": [file], "objectId": input["result"]["objectId"]}));
+        self.press("main button.primary")
+    }
+
+    /// Checks that no script failed and no policy was violated. Rejected requests are a part of the tests.
+    pub(super) fn had_no_errors(&mut self) {
+        self.browser.errors.retain(|error| !error.contains("the server responded with a status of 4"));
+        assert_eq!(self.browser.errors, [""; 0]);
+    }
+}
