@@ -69,9 +69,18 @@ lint_scripts() {
   shellcheck --external-sources "${scripts[@]}"
 }
 
+# Lints the scripts of the console and checks their types, with the versions of .ci/js/package-lock.json.
+lint_javascript() {
+  mkdir -p "$cache/js" && cp .ci/js/package*.json "$cache/js" &&
+    npm ci --prefix "$cache/js" --ignore-scripts --no-audit --no-fund --prefer-offline --loglevel=error &&
+    "$cache/js/node_modules/.bin/biome" lint --error-on-warnings --vcs-enabled=false server/console/assets/*.js &&
+    "$cache/js/node_modules/.bin/tsc" --noEmit --allowJs --checkJs --strict --target es2022 --lib es2022,dom,dom.iterable \
+      --moduleDetection force server/console/assets/*.js
+}
+
 # Fails for a new source file in a language that no step lints: its linter and type checker must be added with it.
 no_unlinted_language() {
-  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' | grep -vxFf .ci/unlinted.txt; then
+  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' ':!server/console/assets/*.js' | grep -vxFf .ci/unlinted.txt; then
     echo "these files need their linter and type checker in .ci/run"
     return 1
   fi
@@ -87,4 +96,4 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing install_built lint_scripts no_unlinted_language nothing_left
+export -f install_missing install_built lint_scripts lint_javascript no_unlinted_language nothing_left
