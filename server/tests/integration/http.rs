@@ -185,3 +185,14 @@ async fn the_page_shows_what_is_there_and_runs_nothing_of_it() {
     assert_eq!(server.ask("GET /nacos/nothing.html").await.status(), 404);
     assert_eq!(server.ask("POST /nacos/").await.status(), 500);
 }
+
+#[tokio::test]
+async fn the_console_also_searches_contents_that_are_not_in_memory() {
+    let server = Server::with(|settings| settings.limits.config_bytes = 8).await;
+    for (name, content) in [("held", "pool"), ("stored", "a-pool-of-ten"), ("other", "something-else")] {
+        let publish = format!("POST /nacos/v1/cs/configs?group=G&dataId={name}&content={content}");
+        assert_eq!(server.ask(&publish).await.body, "true");
+    }
+    let page = server.ask("GET /nacos/console/configs?text=pool").await.body;
+    assert_eq!([">held<", ">stored<", ">other<"].map(|name| page.contains(name)), [true, true, false]);
+}

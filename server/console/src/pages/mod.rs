@@ -73,6 +73,7 @@ pub(crate) type Outcome = Result<Reply, Failure>;
 pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
     match visit.request.path.trim_start_matches(HOME) {
         "" => configs::home(visit).await,
+        "password" if visit.user.is_none() => Ok(session::form(visit).await),
         "password" => Ok(Reply::Page("password", context! {})),
         "configs" => configs::list(visit).await,
         "config" => config::show(visit).await,

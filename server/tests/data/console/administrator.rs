@@ -178,7 +178,10 @@ fn access(tab: &mut Tab) {
 
 fn reader(tab: &mut Tab, api: &Api<'_>) {
     tab.log_in("reader", "two").shows("tbody", "app.yaml");
-    assert_eq!([tab.text("option"), tab.text("header nav a")], ["dev", "Configurations\nServices\nNamespaces"]);
+    assert_eq!(
+        [tab.text("option"), tab.text("header nav .wide, header nav a + a")],
+        ["dev", "Configurations\nServices\nNamespaces"]
+    );
     let shop = "ns=dev&service=DEFAULT_GROUP@@shop";
     let views = ["config", "history", "listeners"].map(|page| format!("{page}?{APP}"));
     for url in views.into_iter().chain([format!("service?{shop}"), "configs?ns=dev".into(), "namespaces".into()]) {

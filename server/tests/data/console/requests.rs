@@ -1,6 +1,10 @@
 //! What a browser at the console does not send: requests without permission, and from other sites. Also the settings.
 
+use std::io::{Cursor, Write as _};
+
 use serde_json::json;
+use zip::CompressionMethod;
+use zip::write::{SimpleFileOptions, ZipWriter};
 
 use super::{Api, closed_node};
 use crate::node::{FORM, Node, standalone_with, text};
@@ -93,6 +97,26 @@ fn lists_are_paged_and_large_contents_pass_the_editor() {
     let seen = &review.split_once(r#"name="seen" value=""#).unwrap().1[..32];
     assert_eq!(node.send("POST /console/edit", &format!("do=publish&seen={seen}&{form}")).0, 303);
     assert!(node.read("large").1 == "0123456789abcde\n".repeat(200_000));
+}
+
+#[test]
+fn a_large_archive_is_imported_and_a_persistent_instance_goes_offline() {
+    let node = standalone_with(Vec::new());
+    let (mut archive, content) = (ZipWriter::new(Cursor::new(Vec::new())), "x".repeat(5 << 20));
+    archive.start_file("G/large", SimpleFileOptions::default().compression_method(CompressionMethod::Stored)).unwrap();
+    archive.write_all(content.as_bytes()).unwrap();
+    let head = b"--B\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    let form = [head, archive.finish().unwrap().get_ref().as_slice(), b"\r\n--B--\r\n"].concat();
+    let line = "POST /console/import?ns=&import=true&do=import";
+    assert_eq!(node.call(line, "Content-Type: multipart/form-data; boundary=B", &form).0, 200);
+    assert!(node.read("large").1 == content);
+
+    let instance = "ip=127.0.0.1&port=9&cluster=DEFAULT";
+    node.write("POST /v1/ns/instance", &format!("serviceName=db&{instance}&ephemeral=false&weight=3"));
+    let offline = format!("do=offline&confirmed=yes&{instance}");
+    assert_eq!(node.send("POST /console/service?service=DEFAULT_GROUP@@db", &offline).0, 303);
+    let page = node.get("/console/service?service=DEFAULT_GROUP@@db").1;
+    assert!(["persistent", "Take online", r#"name="weight" value="3""#].iter().all(|it| page.contains(it)), "{page}");
 }
 
 #[test]
