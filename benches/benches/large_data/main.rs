@@ -3,6 +3,7 @@
 //!
 //! Arguments: the path of `tandem-server`, then optionally the `-D` flags of a MySQL database **whose data is deleted**.
 
+mod load;
 mod node;
 
 use std::path::{Path, PathBuf};
@@ -12,31 +13,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
+use self::load::{content, for_each};
 use self::node::{Client, Cost, Node, Server};
 
 const SIZES: [usize; 2] = [2_000, 20_000];
 const INSTANCES_PER_SERVICE: usize = 10;
-const LOADERS: usize = 8;
 /// Time between two publishes beside a snapshot or a backup.
 const PERIOD: Duration = Duration::from_millis(10);
-
-/// From 2 to 24 KB that do not compress well; 250 MiB for 20,000.
-fn content(number: usize) -> String {
-    let word = |at: usize| format!("{:016x}", ((number * 1_000_003 + at) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    (0..125 + number * 7 % 1_390).map(word).collect()
-}
-
-/// Has several clients do something for each number, spread over the nodes.
-fn for_each(nodes: &[Node], count: usize, work: impl Fn(&mut Client, usize) -> Result<()> + Sync) -> Result<()> {
-    std::thread::scope(|scope| {
-        let loader = |first: usize| {
-            let (mut client, work) = (Client::new(nodes[first % nodes.len()].port), &work);
-            scope.spawn(move || (first..count).step_by(LOADERS).try_for_each(|number| work(&mut client, number)))
-        };
-        let loaders: Vec<_> = (0..LOADERS).map(loader).collect();
-        loaders.into_iter().try_for_each(|it| it.join().ok().context("a client panicked")?)
-    })
-}
 
 fn fill(nodes: &[Node], size: usize) -> Result<()> {
     for_each(nodes, size / INSTANCES_PER_SERVICE, |client, service| {
