@@ -16,6 +16,14 @@ const CONTEXT: usize = 3;
 const ROWS_MAX: usize = 2_000;
 const LINE_CHARS_MAX: usize = 2_000;
 
+/// Maximum lines of a content that is compared. Each line takes memory, however short it is.
+const LINES_MAX: usize = 200_000;
+
+/// Whether a content has too many lines to be compared.
+pub(crate) fn is_too_long(text: &str) -> bool {
+    b"\r\n".iter().any(|end| memchr::memchr_iter(*end, text.as_bytes()).count() > LINES_MAX)
+}
+
 /// The steps from one list of lines to the other.
 pub(crate) fn steps(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
     let deadline = Some(Instant::now() + SEARCH_MAX);
@@ -24,6 +32,9 @@ pub(crate) fn steps(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
 
 /// The values for the macro `diff` of the templates.
 pub(crate) fn view(old: &str, new: &str) -> Value {
+    if is_too_long(old) || is_too_long(new) {
+        return context! { is_too_long => true };
+    }
     let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
     let (mut rows, mut all, mut removed, mut added) = (Vec::new(), 0, 0, 0);
     let mut row = |kind: &str, numbers: [Option<usize>; 2], line: &str| {
@@ -70,5 +81,6 @@ mod tests {
         assert_eq!(counts("a\nb\n", "a\nb\n"), [0, 0, 0]);
         assert_eq!(counts("a\nb\n", "a\nb"), [1, 1, 0]);
         assert_eq!(counts("", &"x\n".repeat(ROWS_MAX + 7)), [0, ROWS_MAX + 7, 7]);
+        assert!(view("", &"\n".repeat(LINES_MAX + 1)).get_attr("is_too_long").unwrap().is_true());
     }
 }

@@ -1,6 +1,7 @@
 //! Restores what a text area loses. Browsers send every line end as CRLF, and show NUL as U+FFFD.
 //!
 //! An unchanged line gets its original bytes back. A new or changed line gets the most frequent line end of the original.
+//! In a content that is too long for a diff, every line gets that line end.
 
 use similar::DiffTag;
 
@@ -20,18 +21,21 @@ fn lines(mut text: &str) -> Vec<(&str, &str)> {
 
 /// The content that a user means who was shown `original` and sent `typed`.
 pub(crate) fn restore(original: &str, typed: &str) -> String {
+    let [crlf, cr, lf] = ["\r\n", "\r", "\n"].map(|end| original.matches(end).count());
+    let counts = [("\r", cr - crlf), ("\r\n", crlf), ("\n", lf - crlf)];
+    let usual = counts.iter().max_by_key(|(_, count)| *count).map_or("\n", |(end, _)| end);
+    let is_regular = counts.iter().filter(|(_, count)| *count > 0).count() < 2 && !original.contains('\0');
+    let uniform = typed.replace("\r\n", "\n").replace('\r', "\n").replace('\n', usual);
+    if is_regular || diff::is_too_long(original) || diff::is_too_long(&uniform) {
+        return uniform;
+    }
     let visible = original.replace('\0', "\u{fffd}");
-    let (old, shown, mut new) = (lines(original), lines(&visible), lines(typed));
-    let count = |end: &&str| old.iter().filter(|line| line.1 == *end).count();
-    let usual = ["\r", "\r\n", "\n"].into_iter().max_by_key(count).unwrap_or("\n");
-    new.iter_mut().filter(|line| !line.1.is_empty()).for_each(|line| line.1 = usual);
-    if original.contains('\0') || old.iter().any(|line| !["", usual].contains(&line.1)) {
-        let [before, after] = [&shown, &new].map(|lines| lines.iter().map(|line| line.0).collect::<Vec<_>>());
-        let steps = diff::steps(&before, &after).into_iter().map(|step| step.as_tag_tuple());
-        for (from, to) in steps.filter(|step| step.0 == DiffTag::Equal).flat_map(|(_, from, to)| from.zip(to)) {
-            let is_last = old[from].1.is_empty() || new[to].1.is_empty();
-            new[to] = (old[from].0, if is_last { new[to].1 } else { old[from].1 });
-        }
+    let (old, shown, mut new) = (lines(original), lines(&visible), lines(&uniform));
+    let [before, after] = [&shown, &new].map(|lines| lines.iter().map(|line| line.0).collect::<Vec<_>>());
+    let steps = diff::steps(&before, &after).into_iter().map(|step| step.as_tag_tuple());
+    for (from, to) in steps.filter(|step| step.0 == DiffTag::Equal).flat_map(|(_, from, to)| from.zip(to)) {
+        let is_last = old[from].1.is_empty() || new[to].1.is_empty();
+        new[to] = (old[from].0, if is_last { new[to].1 } else { old[from].1 });
     }
     new.into_iter().flat_map(|(text, end)| [text, end]).collect()
 }

@@ -18,6 +18,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
                       form-action 'self'; base-uri 'self'; frame-ancestors 'none'";
 /// The choices of a visitor, each kept in a cookie for a year.
 const PREFERENCES: [(&str, &[&str]); 2] = [("lang", &["en", "zh"]), ("theme", &["light", "dark", "auto"])];
+/// Maximum characters of a field that a page shows again. The editor keeps its content itself.
+const FIELD_CHARS_MAX: usize = 2_000;
 const YEAR_S: i64 = 365 * 24 * 60 * 60;
 
 /// Serves a request. Returns `None` when the host was told to respond with a download.
@@ -141,7 +143,7 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
         here => visit.url_without(&[]),
         ns => visit.namespace(),
         in_ns => format!("ns={}", encode(visit.namespace())),
-        form => typed.map(|(name, value)| (*name, Value::from(*value))).collect::<std::collections::BTreeMap<_, _>>(),
+        form => typed.map(|(name, value)| (*name, Value::from(render::shortened(value, FIELD_CHARS_MAX)))).collect::<std::collections::BTreeMap<_, _>>(),
         is_post => request.is_post,
         error => failure.map(|failure| failure.message),
         user => visit.user.as_ref().map(|user| user.name.as_str()),

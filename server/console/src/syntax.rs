@@ -5,6 +5,9 @@ use tandem_common::settings::properties;
 use tandem_common::yaml;
 use xmlparser::{ElementEnd, Token, Tokenizer};
 
+/// Maximum bytes of a content that is checked. Parsers take many times its size in memory.
+const BYTES_MAX: usize = 1024 * 1024;
+
 /// The first error in a content.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Mistake {
@@ -13,11 +16,12 @@ pub(crate) struct Mistake {
     pub(crate) what: String,
 }
 
-/// Checks a content. `None` for a type without a check.
+/// Checks a content. `None` for a type without a check, and beyond [`BYTES_MAX`].
 pub(crate) fn check(file_type: &str, content: &str) -> Option<Result<(), Mistake>> {
     let text = content.strip_prefix('\u{feff}').unwrap_or(content);
     let of_settings = |error: properties::SyntaxError| Mistake { line: error.line, what: error.what };
     Some(match file_type {
+        _ if text.len() > BYTES_MAX => return None,
         "yaml" => yaml::flatten(text, &mut |_| Ok(())).map_err(of_settings),
         "properties" => properties::parse(text).map(drop).map_err(of_settings),
         "json" => serde_json::from_str::<IgnoredAny>(text)
@@ -87,7 +91,7 @@ mod tests {
             assert_eq!(check(file_type, good), Some(Ok(())), "{good}");
             assert_eq!(check(file_type, bad).unwrap().unwrap_err().line, 2, "{bad}");
         }
-        assert_eq!(check("text", "{"), None);
+        assert_eq!([check("text", "{"), check("json", &"{".repeat(BYTES_MAX + 1))], [None, None]);
     }
 
     #[test]

@@ -17,6 +17,8 @@ pub(crate) const ROWS: usize = 50;
 const PAGE_MAX: usize = 1_000_000;
 /// Maximum characters of a search text.
 const SEARCH_CHARS_MAX: usize = 256;
+/// Maximum bytes of a request that a form repeats. Anybody can make the login form do that.
+const REPEATED_BYTES_MAX: usize = 1024 * 1024;
 /// The parameters that select a view. Forms are sent to URLs with these alone, so a link cannot plant an action in them.
 const OF_VIEWS: [&str; 13] =
     ["ns", "q", "g", "text", "troubled", "page", "dataId", "group", "service", "edit", "version", "from", "all"];
@@ -178,7 +180,9 @@ impl<'a> Visit<'a> {
     /// The parameters that a form must send again to repeat this request. Passwords are never written into a page.
     pub(crate) fn to_repeat(&self) -> Value {
         let is_kept = |name: &str| !name.contains("password") && !name.starts_with("login_") && name != "file";
-        let kept = self.request.params.iter().filter(|(name, _)| self.request.is_post && is_kept(name));
+        let bytes: usize = self.request.params.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let is_repeated = self.request.is_post && self.given("do").is_some() && bytes <= REPEATED_BYTES_MAX;
+        let kept = self.request.params.iter().filter(|(name, _)| is_repeated && is_kept(name));
         kept.map(|(name, value)| context! { name => *name, value => *value }).collect()
     }
 }
