@@ -28,6 +28,8 @@ fn fill(nodes: &[Node], size: usize) -> Result<()> {
     for_each(nodes, NAMESPACES, |client, number| {
         client.call("POST /v1/console/namespaces", &format!("customNamespaceId=n{number}&namespaceName=n")).map(drop)
     })?;
+    // The first entry of the history belongs to the first configuration.
+    Client::new(nodes[0].port).call("POST /v1/cs/configs", "dataId=c0&group=G&content=first")?;
     // The last hundred are further versions of the first configuration.
     for_each(nodes, size + 100, |client, number| {
         let name = if number < size { number } else { 0 };
@@ -55,7 +57,7 @@ fn pages(size: usize) -> Vec<(String, String, String)> {
         ("configs?text=0123456789abcdef0123".to_owned(), total(0)),
         (format!("config?{config}"), r#"id="content""#.to_owned()),
         (format!("edit?{config}"), "<textarea".to_owned()),
-        (format!("history?{config}&version=1"), total(101)),
+        (format!("history?{config}&version=1"), total(102)),
         (format!("listeners?{config}"), total(0)),
         ("import".to_owned(), r#"type="file""#.to_owned()),
         ("clone".to_owned(), r#"name="to""#.to_owned()),
