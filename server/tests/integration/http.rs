@@ -164,7 +164,10 @@ async fn the_page_shows_what_is_there_and_runs_nothing_of_it() {
     assert_eq!(server.ask(&register).await.body, "ok");
     let register = format!("POST /nacos/v1/ns/instance?serviceName=shop&ip=%22%3E{evil}&port=80&clusterName=b");
     assert_eq!(server.ask(&register).await.body, "ok");
-    for path in ["/nacos/", "/nacos/index.html"] {
+    let console = server.ask("GET /nacos/").await;
+    let policy = console.header("Content-Security-Policy").unwrap();
+    assert!(policy.starts_with("default-src 'none'; script-src 'self';") && !policy.contains("unsafe"), "{policy}");
+    for path in ["/nacos/?search=", "/nacos/index.html?still=1"] {
         let page = server.ask(&format!("GET {path}")).await;
         assert_eq!((page.status(), page.header("Content-Type")), (200, Some("text/html;charset=UTF-8")));
         assert!(page.header("Content-Security-Policy").is_some_and(|it| it.starts_with("default-src 'none'")));
@@ -181,4 +184,15 @@ async fn the_page_shows_what_is_there_and_runs_nothing_of_it() {
     // Other methods and the rest of the path are as before.
     assert_eq!(server.ask("GET /nacos/nothing.html").await.status(), 404);
     assert_eq!(server.ask("POST /nacos/").await.status(), 500);
+}
+
+#[tokio::test]
+async fn the_console_also_searches_contents_that_are_not_in_memory() {
+    let server = Server::with(|settings| settings.limits.config_bytes = 8).await;
+    for (name, content) in [("held", "pool"), ("stored", "a-pool-of-ten"), ("other", "something-else")] {
+        let publish = format!("POST /nacos/v1/cs/configs?group=G&dataId={name}&content={content}");
+        assert_eq!(server.ask(&publish).await.body, "true");
+    }
+    let page = server.ask("GET /nacos/console/configs?text=pool").await.body;
+    assert_eq!([">held<", ">stored<", ">other<"].map(|name| page.contains(name)), [true, true, false]);
 }

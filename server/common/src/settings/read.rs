@@ -46,6 +46,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         identity: auth::identity(layers)?,
         auth: auth::read(layers)?,
         console: layers.text("tandem.console")?.map(PathBuf::from),
+        has_console: layers.switch("tandem.console.enabled", true)?,
         prometheus: exposed(layers, "prometheus")?,
         shutdown_delay: Duration::from_secs(number(layers, "tandem.shutdown-delay-secs", 0, 0, 600)?),
         log: log(layers)?,
