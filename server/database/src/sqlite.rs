@@ -5,6 +5,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use anyhow::Context as _;
+use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, OpenFlags};
 use tandem_raft::core::store::StoreError;
 
@@ -23,6 +24,11 @@ pub(super) fn connect(path: &Path, flags: OpenFlags) -> rusqlite::Result<Connect
     connection.set_prepared_statement_cache_capacity(STATEMENTS_MAX);
     // `LIKE` as in MySQL with the collation of the official schema.
     connection.execute_batch("PRAGMA synchronous = OFF; PRAGMA case_sensitive_like = ON")?;
+    // Several times as fast as `LIKE` and `instr`, which compare byte by byte.
+    connection.create_scalar_function("contains", 2, FunctionFlags::SQLITE_UTF8, |call| {
+        let [text, part] = [0, 1].map(|at| call.get_raw(at).as_bytes().unwrap_or_default());
+        Ok(memchr::memmem::find(text, part).is_some())
+    })?;
     Ok(connection)
 }
 

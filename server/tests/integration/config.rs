@@ -246,7 +246,20 @@ pub(crate) async fn replay(storage: StorageSettings) {
     }
     assert!(wrong.is_empty(), "{} of {calls} calls:\n{}", wrong.len(), wrong.join("\n"));
     assert!(calls > 150, "{calls} calls");
+    contents_are_searched_for_exact_text(&server).await;
     crate::storages::empty(server.node.database().unwrap()).await;
+}
+
+async fn contents_are_searched_for_exact_text(server: &Server) {
+    for (name, content) in [("one", "x5%25_y"), ("two", "5%25_y"), ("pattern", "x5abcy"), ("upper", "5%25_Y")] {
+        let line = format!("POST /nacos/v1/cs/configs?dataId={name}&group=G&content={content}");
+        assert_eq!(server.ask(&line).await.status(), 200);
+    }
+    let store = &server.node.configs().unwrap().store;
+    let mut found = store.containing("", "5%_y").await.unwrap();
+    found.sort();
+    assert_eq!(found.iter().map(|key| key.as_str()).collect::<Vec<_>>(), ["one+G", "two+G"]);
+    assert_eq!(store.containing("h6ns", "5%_y").await.unwrap(), []);
 }
 
 async fn namespace(node: &Node, id: &str) {

@@ -210,6 +210,23 @@ impl Store {
         self.database.page(select("count(*) AS total"), rows.and(" ORDER BY a.id"), page, size, summary).await
     }
 
+    /// The configurations of a namespace whose content has exactly this text.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn containing(&self, tenant: &str, text: &str) -> Result<Vec<ConfigKey>, DatabaseError> {
+        let (of_namespace, tenants) = self.layout().configs_in(tenant);
+        let has_text = if self.database.is_shared() { "INSTR(a.content, ?) > 0" } else { "contains(a.content, ?)" };
+        let select = format!("SELECT data_id, group_id, tenant_id FROM config_info a WHERE {of_namespace}");
+        // Each half is read by a thread of its own.
+        let half = |rest: u8| {
+            let statement = sql(format!("{select} AND a.id % 2 = {rest} AND {has_text}"));
+            self.database.query(statement.bind_all(tenants.iter().copied()).bind(text))
+        };
+        let (even, odd) = futures::try_join!(half(0), half(1))?;
+        even.iter().chain(&odd).map(|row| self.key(row)).collect()
+    }
+
     /// All that is known of a configuration.
     ///
     /// # Errors

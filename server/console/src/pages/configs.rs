@@ -1,4 +1,4 @@
-//! The list of configurations. It is searched in the node's memory, so it needs no scan of the database.
+//! The list of configurations. It is searched in the node's memory, and in the database only for contents that memory lacks.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,6 @@ use minijinja::context;
 use tandem_auth::resource::{self, Action};
 use tandem_common::tasks;
 use tandem_config::key::ConfigKey;
-use tandem_config::store::search::Search;
 
 use super::config::resource_of;
 use super::{Outcome, Reply, ask_first, done, is_found, namespaces};
@@ -58,9 +57,7 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     });
     let mut found: BTreeSet<_> = found.into_iter().collect();
     if !not_in_memory.is_empty() {
-        let search = Search { tenant: namespace, content, ..Search::default() };
-        let stored: BTreeSet<_> =
-            configs.store.summaries(search, 1, i32::MAX).await?.page_items.into_iter().map(|it| it.key).collect();
+        let stored: BTreeSet<_> = configs.store.containing(namespace, content).await?.into_iter().collect();
         found.extend(not_in_memory.into_iter().filter(|key| stored.contains(key)));
     }
     let row = |key: &ConfigKey| {
