@@ -104,6 +104,11 @@ impl Cache {
         self.state.read().items.keys().cloned().collect()
     }
 
+    /// Whether it has the published content of every configuration.
+    pub fn has_all_contents(&self) -> bool {
+        self.state.read().items.values().filter_map(|item| item.formal.as_ref()).all(|it| it.content.is_some())
+    }
+
     /// Changes whenever a configuration is created or removed.
     pub fn names_revision(&self) -> watch::Receiver<u64> {
         self.names.subscribe()
@@ -230,5 +235,8 @@ mod tests {
         assert_eq!(kept(), [6, 0, 2]);
         cache.fill(&keys[1], &item("bbbbbb"));
         assert_eq!(kept(), [0, 6, 2]);
+        assert!(!cache.has_all_contents());
+        cache.put(&keys[0], Item::default());
+        assert!(cache.has_all_contents());
     }
 }

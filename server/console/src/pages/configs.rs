@@ -1,4 +1,4 @@
-//! The list of configurations. It is searched in the node's memory, and in the database only for contents that memory lacks.
+//! The list of configurations. It is searched in the node's memory, and in the database only if that lacks contents.
 
 use std::collections::BTreeSet;
 
@@ -33,10 +33,11 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     let (namespace, configs) = (visit.need_namespace()?, visit.host.configs()?);
     let (name, group, content) =
         (visit.search("q")?.to_lowercase(), visit.search("g")?.to_lowercase(), visit.search("text")?);
-    let (finder, mut not_in_memory) = (Finder::new(content), Vec::new());
-    let mut found = configs.cache.keys();
-    // A search for content reads up to all memory for contents, so only a few run at once.
+    // A search for content reads all contents, so only a few run at once.
     let _turn = if content.is_empty() { None } else { configs.lists.acquire().await.ok() };
+    let (finder, asks_database) = (Finder::new(content), !content.is_empty() && !configs.cache.has_all_contents());
+    let mut found =
+        if asks_database { configs.store.containing(namespace, content).await? } else { configs.cache.keys() };
     tasks::wait(|| {
         found.retain(|key| {
             let [data_id, of_group, tenant] = key.parts();
@@ -47,19 +48,12 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
             match configs.cache.get(key).as_ref().map(|item| item.formal.as_ref().map(|formal| &formal.content)) {
                 Some(_) if content.is_empty() => true,
                 Some(Some(Some(text))) => finder.find(text).is_some(),
-                Some(Some(None)) => {
-                    not_in_memory.push(key.clone());
-                    false
-                }
+                Some(Some(None)) => asks_database,
                 Some(None) | None => false,
             }
         });
     });
-    let mut found: BTreeSet<_> = found.into_iter().collect();
-    if !not_in_memory.is_empty() {
-        let stored: BTreeSet<_> = configs.store.containing(namespace, content).await?.into_iter().collect();
-        found.extend(not_in_memory.into_iter().filter(|key| stored.contains(key)));
-    }
+    let found: BTreeSet<_> = found.into_iter().collect();
     let row = |key: &ConfigKey| {
         let ([data_id, group, _], item) = (key.parts(), configs.cache.get(key).unwrap_or_default());
         context! {
