@@ -256,7 +256,10 @@ impl PeerClient {
         limit: Duration,
     ) -> Result<T, PeerError> {
         let headers = self.as_tandem(&self.headers().tandem, Some(ring));
-        let answer = self.http.ask_tandem(self.call(Method::POST, peer, path, headers, body)?);
+        let answer = async {
+            let answer = self.http.begin(self.call(Method::POST, peer, path, headers, body)?).await?;
+            Ok::<_, PeerError>((answer.status().as_u16(), transport::read(answer.into_body()).await?))
+        };
         let (status, body) = timeout(limit, answer).await.map_err(|_| PeerError::Timeout)??;
         read_json(&successful(status, body)?)
             .map_err(|error| PeerError::Transport(format!("unreadable answer: {error}")))

@@ -1,86 +1,16 @@
-//! Connections for calls between Tandem nodes, of which a busy node makes thousands a second.
-//!
-//! hyper runs each connection in a task of its own, so a call passes between two tasks several times. Here the calling task
-//! writes the request and reads the answer itself. Links save a twentieth of the processor time of a cluster that takes
-//! registrations at full speed.
+//! Reads an HTTP/1 answer. The node does not use this: it stays because it is a released function.
 
 use std::io;
 
-use bytes::{Buf, Bytes};
 use httparse::Status;
-use parking_lot::Mutex;
-use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::TcpStream;
-use tokio::time::Instant;
+use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
 
-use super::transport::{ANSWER_BYTES_MAX, Call, POOL_IDLE};
+use super::transport::ANSWER_BYTES_MAX;
 
 /// Maximum size of the head of an answer, and of a line between its chunks, bytes.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Maximum number of headers in an answer. Proxies add some to those of the node.
 const HEADERS_MAX: usize = 64;
-
-/// A connection to a Tandem node.
-#[derive(Debug)]
-pub(super) struct Link {
-    address: String,
-    stream: BufReader<TcpStream>,
-    last_used: Instant,
-}
-
-/// The links that no call uses at the moment.
-#[derive(Debug, Default)]
-pub(super) struct IdleLinks(Mutex<Vec<Link>>);
-
-impl IdleLinks {
-    /// Takes an open link to this address. Links that were idle for too long are closed.
-    pub(super) fn take(&self, address: &str) -> Option<Link> {
-        let (mut links, now) = (self.0.lock(), Instant::now());
-        links.retain(|link| now - link.last_used < POOL_IDLE && link.is_silent());
-        let position = links.iter().rposition(|link| link.address == address)?;
-        Some(links.remove(position))
-    }
-}
-
-impl Link {
-    pub(super) fn new(address: &str, stream: TcpStream) -> Self {
-        Link { address: address.to_owned(), stream: BufReader::new(stream), last_used: Instant::now() }
-    }
-
-    /// Whether the peer has neither closed the connection nor sent anything unasked. This mostly needs no system call.
-    fn is_silent(&self) -> bool {
-        self.stream.buffer().is_empty()
-            && self.stream.get_ref().try_read(&mut [0]).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
-    }
-
-    /// Sends a call to this path, and returns status and body of the answer. The link joins `idle` only after a complete
-    /// answer, so the answer to a cancelled call never reaches the next one.
-    pub(super) async fn exchange(mut self, call: &Call, path: &str, idle: &IdleLinks) -> io::Result<(u16, Bytes)> {
-        let head = head(call, &self.address, path);
-        let sent = self.stream.get_mut().write_all_buf(&mut Buf::chain(&head[..], &call.body[..])).await;
-        // A peer that refuses a request may answer before it has read all of it.
-        let answer = read_answer(&mut self.stream).await?;
-        if sent.is_ok() && answer.keeps_alive {
-            self.last_used = Instant::now();
-            idle.0.lock().push(self);
-        }
-        Ok((answer.status, answer.body.into()))
-    }
-}
-
-/// The request line and the headers of a call.
-fn head(call: &Call, address: &str, path: &str) -> Vec<u8> {
-    let mut head = Vec::with_capacity(512);
-    let length = call.body.len().to_string();
-    let start = [call.method.as_str(), " ", path, " HTTP/1.1\r\nHost: ", address, "\r\nContent-Length: ", &length];
-    start.iter().for_each(|part| head.extend_from_slice(part.as_bytes()));
-    for (name, value) in &call.headers {
-        let line: [&[u8]; 4] = [b"\r\n", name.as_ref(), b": ", value.as_bytes()];
-        line.iter().for_each(|part| head.extend_from_slice(part));
-    }
-    head.extend_from_slice(b"\r\n\r\n");
-    head
-}
 
 /// An answer of a peer.
 #[derive(Debug, PartialEq, Eq)]
@@ -159,13 +89,9 @@ fn malformed() -> io::Error {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use http::{HeaderMap, Method};
-    use tokio::net::TcpListener;
+    use tokio::io::BufReader;
 
     use super::*;
-    use crate::peers::transport::{PeerError, PeerHttp};
 
     const OK: &str = "HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\n[]";
     const CHUNKED: &str = "HTTP/1.1 501 \r\nTransfer-Encoding: chunked\r\n\r\n1\r\n[\r\n1;x=y\r\n]\r\n0\r\n\r\n";
@@ -208,57 +134,5 @@ mod tests {
         assert!(
             read_answer(BufReader::new(tokio::io::AsyncReadExt::chain(endless, tokio::io::repeat(0)))).await.is_err()
         );
-    }
-
-    /// A peer that answers each request with the number of its connection. The body of a request says what it does then.
-    async fn peer() -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let serve = |number: u8, stream: TcpStream| async move {
-            let mut stream = BufReader::new(stream);
-            while read_lines(&mut stream, b"\r\n\r\n").await.is_ok() {
-                let order = read_lines(&mut stream, b"\r\n").await.unwrap();
-                let answer = format!("HTTP/1.1 200 \r\nContent-Length: 1\r\n\r\n{number}");
-                if order == b"late\r\n" {
-                    tokio::time::sleep(Duration::from_millis(200)).await;
-                }
-                let times = if order == b"twice\r\n" { 2 } else { 1 };
-                if stream.write_all(answer.repeat(times).as_bytes()).await.is_err() || order == b"close\r\n" {
-                    return;
-                }
-            }
-        };
-        tokio::spawn(async move {
-            for number in 1.. {
-                tokio::spawn(serve(number, listener.accept().await.unwrap().0));
-            }
-        });
-        address
-    }
-
-    async fn ask(http: &PeerHttp, address: &str, order: &str) -> Result<Bytes, PeerError> {
-        let (url, body) = (format!("http://{address}/"), format!("{order}\r\n").into());
-        Ok(http.ask_tandem(Call { method: Method::POST, url, headers: HeaderMap::new(), body }).await?.1)
-    }
-
-    #[tokio::test]
-    async fn a_link_is_used_again_only_after_exactly_one_complete_answer() {
-        for (order, next_connection) in [("keep", "1"), ("close", "2"), ("twice", "2"), ("late", "2")] {
-            let (http, address) = (PeerHttp::new(Duration::from_secs(5)), peer().await);
-            assert_eq!(ask(&http, &address, "keep").await.unwrap(), "1");
-            let patience = Duration::from_millis(if order == "late" { 20 } else { 5000 });
-            let answer = tokio::time::timeout(patience, ask(&http, &address, order)).await;
-            assert_eq!(answer.is_err(), order == "late");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-            assert_eq!(ask(&http, &address, "keep").await.unwrap(), next_connection, "{order}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_closed_port_refuses() {
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let address = socket.local_addr().unwrap().to_string();
-        assert_eq!(ask(&PeerHttp::new(Duration::from_secs(5)), &address, "keep").await, Err(PeerError::Refused));
     }
 }

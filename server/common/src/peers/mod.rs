@@ -5,7 +5,7 @@
 //! - [`client`]: one function per call, to members only
 //! - [`headers`]: the headers of each kind of call, and the version that this node reports
 //! - `forward_request`: forwards a client's request to the owner
-//! - [`transport`]: connections, timeouts and errors; [`link`]: the connections between Tandem nodes
+//! - [`transport`]: connections, timeouts and errors
 
 pub mod client;
 mod forward_request;

@@ -1,10 +1,9 @@
 //! HTTP calls with exactly the given headers. General-purpose clients add some of their own.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, Method, Request, Response, Uri};
+use http::{HeaderMap, Method, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::client::legacy::connect::{HttpConnector, capture_connection};
@@ -12,14 +11,12 @@ use hyper_util::client::legacy::{Client, Error, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tower_service::Service as _;
 
-use super::link::{IdleLinks, Link};
 #[cfg(feature = "simulation")]
 use crate::simulation;
 
 /// How long idle connections are kept. Tomcat may close them after 20 s.
-pub(super) const POOL_IDLE: Duration = Duration::from_secs(15);
+const POOL_IDLE: Duration = Duration::from_secs(15);
 /// How long the system repeats data that a peer does not acknowledge. Without this limit, a request that failed here
 /// would be delivered minutes later, when the peer is reachable again. A registration that was forwarded to a node
 /// behind a partition could then restore an instance that was deregistered elsewhere.
@@ -78,8 +75,6 @@ pub enum AnswerBody {
 #[derive(Debug, Clone)]
 pub struct PeerHttp {
     client: Client<HttpConnector, Full<Bytes>>,
-    connector: HttpConnector,
-    links: Arc<IdleLinks>,
     connect_timeout: Duration,
 }
 
@@ -95,8 +90,8 @@ impl PeerHttp {
             .pool_idle_timeout(POOL_IDLE)
             .pool_timer(hyper_util::rt::TokioTimer::new())
             .http1_title_case_headers(true)
-            .build(connector.clone());
-        PeerHttp { client, connector, links: Arc::default(), connect_timeout }
+            .build(connector);
+        PeerHttp { client, connect_timeout }
     }
 
     /// Checks whether a member accepts a connection within `limit`. Nothing is sent.
@@ -138,26 +133,6 @@ impl PeerHttp {
         let status = answer.status().as_u16();
         let body = timeout(silence, read(answer.into_body())).await.map_err(|_| PeerError::Timeout)??;
         Ok((status, body))
-    }
-
-    /// Sends a call to a Tandem node over a [`Link`], and returns status and body of the answer.
-    pub(super) async fn ask_tandem(&self, call: Call) -> Result<(u16, Bytes), PeerError> {
-        #[cfg(feature = "simulation")]
-        if let Some(process) = simulation::current() {
-            let answer = process.call(call, self.connect_timeout).await?;
-            return Ok((answer.status().as_u16(), read(answer.into_body()).await?));
-        }
-        let target = call.url.trim_start_matches("http://");
-        let (address, path) = target.split_at(target.find('/').unwrap_or(target.len()));
-        let link = match self.links.take(address) {
-            Some(link) => link,
-            None => {
-                let url = Uri::try_from(&call.url).map_err(|error| described(&error, false))?;
-                let connected = self.connector.clone().call(url).await;
-                Link::new(address, connected.map_err(|error| described(&error, true))?.into_inner())
-            }
-        };
-        link.exchange(&call, path, &self.links).await.map_err(|error| described(&error, false))
     }
 
     /// As [`Self::begin`]. The head of the answer must arrive within `silence` after connecting.
@@ -252,4 +227,18 @@ fn described(error: &dyn std::error::Error, is_connecting: bool) -> PeerError {
         cause = one.source();
     }
     PeerError::Transport(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_closed_port_refuses() {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let url = format!("http://{}/", socket.local_addr().unwrap());
+        let call = Call { method: Method::POST, url, headers: HeaderMap::new(), body: Bytes::new() };
+        assert_eq!(PeerHttp::new(Duration::from_secs(5)).ask(call).await, Err(PeerError::Refused));
+    }
 }
