@@ -30,11 +30,9 @@ pub const WEIGHT_MAX: f64 = 10_000.0;
 /// The smallest weight except zero. Smaller weights are raised to it.
 pub const WEIGHT_MIN: f64 = 0.01;
 
-/// The group and the name, if the text has both. Every request needs them, and `split_once` prepares each search as if the
-/// text were long.
+/// The group and the name, if the text has both.
 pub fn split_group(grouped: &str) -> Option<(&str, &str)> {
-    let at = grouped.as_bytes().windows(2).position(|pair| pair == SPLITTER.as_bytes())?;
-    Some((grouped.get(..at)?, grouped.get(at + 2..)?))
+    grouped.split_once(SPLITTER)
 }
 
 /// The group of a grouped name. Empty if there is none.
