@@ -124,14 +124,21 @@ impl JsonBuffer {
     pub fn string(&mut self, text: &str) -> &mut Self {
         self.out.push(b'"');
         let wide = if self.keeps_wide { 0xff } else { 0xf0 };
-        let plain = |byte: &u8| *byte >= 0x20 && *byte != b'"' && *byte != b'\\' && *byte < wide;
-        if text.as_bytes().iter().all(plain) {
-            self.out.extend_from_slice(text.as_bytes());
-        } else {
-            text.chars().for_each(|c| self.escaped(c));
+        let is_special = |byte: &u8| *byte < 0x20 || *byte == b'"' || *byte == b'\\' || *byte >= wide;
+        let mut rest = text;
+        loop {
+            // Whole blocks first, which the compiler tests without a branch for each byte.
+            let blocks = rest.as_bytes().as_chunks::<16>().0.iter();
+            let skipped =
+                16 * blocks.take_while(|it| !it.iter().fold(false, |any, byte| any | is_special(byte))).count();
+            let Some(at) = rest.as_bytes()[skipped..].iter().position(is_special) else { break };
+            let (plain, special) = rest.split_at(skipped + at);
+            let mut special = special.chars();
+            self.raw(plain);
+            special.next().into_iter().for_each(|c| self.escaped(c));
+            rest = special.as_str();
         }
-        self.out.push(b'"');
-        self
+        self.raw(rest).raw("\"")
     }
 
     fn escaped(&mut self, c: char) {
@@ -256,6 +263,19 @@ impl JsonBuffer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_special_character_is_found_at_every_position() {
+        for plain in ["a", "键"] {
+            for (special, escaped) in [("\n", "\\n"), ("\"\\", "\\\"\\\\"), ("😀", "\\uD83D\\uDE00")] {
+                for (before, after) in (0..40).map(|at| (plain.repeat(at), plain.repeat(39 - at))) {
+                    let mut json = JsonBuffer::new();
+                    json.string(&format!("{before}{special}{after}{special}"));
+                    assert_eq!(json.into_bytes(), format!("\"{before}{escaped}{after}{escaped}\"").into_bytes());
+                }
+            }
+        }
+    }
 
     #[test]
     fn escapes() {

@@ -30,6 +30,8 @@ use crate::node::Node;
 
 /// Time between two looks for instances that are due.
 const TICK: Duration = Duration::from_secs(1);
+/// Shortest time between two looks for removed instances. Every registration would wake that task otherwise.
+const CHANGES_REST: Duration = Duration::from_millis(20);
 /// Shortest time between two beats, also when metadata asks for less, and between attempts at an owner that fails.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 /// Usual time between two beats.
@@ -73,9 +75,13 @@ impl Instances {
     /// Sends beats, for ever.
     pub(super) async fn run(self: Arc<Self>) {
         let instances = Arc::downgrade(&self);
-        let mut changes = self.node.registry.subscribe_to(move |id, _| {
-            instances.upgrade().is_some_and(|instances| instances.held.lock().contains_key(id))
-        });
+        let mut changes = self
+            .node
+            .registry
+            .subscribe_to(move |id, _| {
+                instances.upgrade().is_some_and(|instances| instances.held.lock().contains_key(id))
+            })
+            .with_rest(CHANGES_REST);
         loop {
             let due: Vec<_> = tokio::select! {
                 changed = changes.next() => changed.iter().flat_map(|(id, _)| self.removed(id)).collect(),
@@ -127,6 +133,9 @@ impl Instances {
         } else if self.present(id, given).is_none() {
             // Its client left meanwhile.
             self.remove(id, given, false).await;
+        } else if self.node.registry.get(id).is_some_and(|it| it.read().ephemeral.contains_key(&given[0].key())) {
+            // It may be removed before the next look.
+            self.change(id, &given[0].key(), |held| held.is_listed = true);
         }
     }
 
@@ -218,9 +227,11 @@ impl Instances {
     }
 
     fn beat_soon(&self, id: &ServiceId, key: &InstanceKey) {
-        if let Some(held) = self.held.lock().get_mut(id).and_then(|held| held.get_mut(key)) {
-            held.next_beat = Instant::now() + PERIOD_MIN;
-        }
+        self.change(id, key, |held| held.next_beat = Instant::now() + PERIOD_MIN);
+    }
+
+    fn change(&self, id: &ServiceId, key: &InstanceKey, change: impl FnOnce(&mut Held)) {
+        self.held.lock().get_mut(id).and_then(|held| held.get_mut(key)).map(change);
     }
 
     /// Instances whose beat is due.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use h2::RecvStream;
 use h2::server::{Connection, SendResponse};
@@ -146,7 +147,7 @@ async fn begin(
     begun.unwrap_or_else(|late| Err(late.into())).inspect_err(|error| debug!(%peer, %error, "handshake failed")).ok()
 }
 
-/// Starts a task for each call of a client until its connection ends.
+/// Serves the calls of a client until its connection ends.
 async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, client: &Arc<Client>) {
     let (mut calls, mut stream) = (Calls::new(client), None);
     loop {
@@ -168,7 +169,11 @@ async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, client: &Arc<C
         match request.uri().path() {
             REQUEST => match calls.admit(&client) {
                 Some(admission) => {
-                    tokio::spawn(unary(client, admission, request.into_body(), respond));
+                    // Most calls wait for nothing, and need no task.
+                    let mut call = Box::pin(unary(client, admission, request.into_body(), respond));
+                    if call.as_mut().now_or_never().is_none() {
+                        tokio::spawn(call);
+                    }
                 }
                 None => _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many calls at once".to_owned())),
             },

@@ -3,6 +3,7 @@
 //! The runtime is fair between tasks, but one host can open thousands of connections with hundreds of calls each. Everybody
 //! else would wait behind them. So the tasks of a busy address take turns, and wait in a queue of their own.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -20,6 +21,11 @@ const BUSY_AFTER: Duration = Duration::from_millis(15);
 const WINDOW: Duration = Duration::from_millis(200);
 /// After this much work for a busy address, the other tasks of the thread run first.
 const TIME_SLICE: Duration = Duration::from_millis(1);
+
+thread_local! {
+    /// When the turn began that this thread works in.
+    static TURN_BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
+}
 
 /// The turns of all addresses that have a connection.
 #[derive(Debug, Default)]
@@ -78,9 +84,15 @@ impl Turns {
     }
 
     async fn poll_in_turn<T>(&self, work: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> Poll<T> {
+        // Work within a turn is part of it, until its time is used up.
+        if TURN_BEGAN.get().is_some_and(|began| began.elapsed() < TIME_SLICE) {
+            return futures::poll!(work);
+        }
         let _turn = self.turn().await;
         let began = Instant::now();
+        let outer = TURN_BEGAN.replace(Some(began));
         let polled = futures::poll!(work);
+        TURN_BEGAN.set(outer);
         let (took, mut used) = (began.elapsed(), self.used.lock());
         if began >= used.window_began + WINDOW {
             (used.window_began, used.in_window) = (began, Duration::ZERO);
@@ -128,6 +140,20 @@ mod tests {
         };
         futures::future::try_join_all([1; 100].into_iter().chain([2]).map(call)).await.unwrap();
         assert!(order.lock()[..25].contains(&2), "{order:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn work_within_a_turn_needs_another_only_when_the_time_is_used_up() {
+        let turns = Turns::new();
+        turns.used.lock().in_window = BUSY_AFTER;
+        let work = async {
+            let inner = || futures::FutureExt::now_or_never(turns.start(pin!(async {})));
+            let at_once = inner();
+            TURN_BEGAN.set(Some(Instant::now() - TIME_SLICE));
+            [at_once, inner()]
+        };
+        assert_eq!(turns.start(pin!(work)).await, [Some(()), None]);
+        assert_eq!(TURN_BEGAN.get(), None);
     }
 
     #[tokio::test]

@@ -30,6 +30,8 @@ pub(super) const LISTEN: &str = "ConfigBatchListenRequest";
 
 /// The error code for a missing configuration.
 const NOT_FOUND: u16 = 300;
+/// Room for the fields of an answer besides the content, bytes.
+const FIELD_BYTES: usize = 256;
 /// The header that names a preferred tag.
 const PREFERRED_TAG: &str = "Vipserver-Tag";
 
@@ -114,7 +116,10 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
     let mut json = success();
-    json.raw(",\"content\":").string(&String::from_utf8_lossy(&content));
+    json.reserve(content.len() + content.len() / 8 + FIELD_BYTES);
+    // The strict check is many times as fast as the lossy one.
+    let text = str::from_utf8(&content).map_or_else(|_| String::from_utf8_lossy(&content), Into::into);
+    json.raw(",\"content\":").string(&text);
     if let Some(key) = release.data_key.as_deref().or((kind == Kind::Formal).then_some("")) {
         json.raw(",\"encryptedDataKey\":").string(key);
     }
