@@ -101,7 +101,7 @@ impl Embedded {
 
     /// Runs a query on this thread.
     pub(super) fn look_up(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
-        self.checked(self.current()?.query(statement)?)
+        self.checked(self.current()?.look_up(statement)?)
     }
 
     fn checked(&self, rows: Vec<Row>) -> Result<Vec<Row>, DatabaseError> {

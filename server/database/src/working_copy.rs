@@ -68,18 +68,27 @@ impl WorkingCopy {
 
     /// The rows that a statement finds, as long as they are not too many.
     pub(super) fn query(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
+        let idle = self.readers.lock().pop();
+        let reader = idle.map_or_else(|| self.connect().inspect_err(|error| self.note(error)), Ok);
+        let reader = reader.map_err(|error| self.check().err().unwrap_or(error.into()))?;
+        let rows = self.read(&reader, statement)?;
+        let mut readers = self.readers.lock();
+        if readers.len() < READERS_KEPT {
+            readers.push(reader);
+        }
+        Ok(rows)
+    }
+
+    /// As [`WorkingCopy::query`], for a few rows by a key. It takes the connection that writes, if that is free: all others
+    /// forget their cached pages at every write.
+    pub(super) fn look_up(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
+        self.writer.try_lock().map_or_else(|| self.query(statement), |writer| self.read(&writer, statement))
+    }
+
+    fn read(&self, connection: &Connection, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
         let mut found = Found::default();
-        let mut read = || {
-            let idle = self.readers.lock().pop();
-            let reader = idle.map_or_else(|| self.connect(), Ok)?;
-            drivers::each(&reader, statement, &mut |row| found.add(row).map_err(anyhow::Error::msg))?;
-            let mut readers = self.readers.lock();
-            if readers.len() < READERS_KEPT {
-                readers.push(reader);
-            }
-            anyhow::Ok(())
-        };
-        let read = read().map_err(|error| match error.downcast::<rusqlite::Error>() {
+        let read = drivers::each(connection, statement, &mut |row| found.add(row).map_err(anyhow::Error::msg));
+        let read = read.map_err(|error| match error.downcast::<rusqlite::Error>() {
             Ok(error) => {
                 self.note(&error);
                 error.into()
