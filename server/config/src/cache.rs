@@ -109,6 +109,14 @@ impl Cache {
         self.state.read().items.values().filter_map(|item| item.formal.as_ref()).all(|it| it.content.is_some())
     }
 
+    /// Whether reading the contents of a configuration is worth it before a client asks for them.
+    pub(super) fn has_room_for(&self, key: &ConfigKey) -> bool {
+        let state = self.state.read();
+        state.content_bytes < self.content_bytes_max - self.content_bytes_max / 16
+            || key.as_str().starts_with(STEERING_PREFIX)
+            || state.items.get(key).is_some_and(|item| item.content_bytes() > 0)
+    }
+
     /// Changes whenever a configuration is created or removed.
     pub fn names_revision(&self) -> watch::Receiver<u64> {
         self.names.subscribe()

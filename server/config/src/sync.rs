@@ -75,7 +75,8 @@ impl Configs {
             return Ok(());
         }
         let now = self.moment();
-        let item = self.store.item(key).await?;
+        // At a database server, only the content tells the sum.
+        let item = self.store.read_item(key, self.is_shared() || self.cache.has_room_for(key)).await?;
         match item.is_empty() {
             true => begun.remove(key),
             false => begun.insert(key.clone(), now),

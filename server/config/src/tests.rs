@@ -18,7 +18,11 @@ impl Home {
 
     /// A node that reads what is in the database.
     async fn start(&self) -> Arc<Configs> {
-        let (settings, tasks) = (Settings::loopback(self.folder.path(), 1), Tasks::default());
+        self.start_with(Settings::loopback(self.folder.path(), 1)).await
+    }
+
+    async fn start_with(&self, settings: Settings) -> Arc<Configs> {
+        let tasks = Tasks::default();
         let members = Arc::new(Members::new(&settings));
         let client = Arc::new(PeerClient::new("127.0.0.1:1", Box::new(|_| false), "/nacos", &[]));
         Configs::start(Arc::clone(&self.database), &members, client, &settings, &tasks).await.unwrap()
@@ -139,6 +143,24 @@ async fn what_others_write_is_found_by_comparing() {
         (read(&configs, "a", ANYBODY).await.as_deref(), read(&configs, "gone", ANYBODY).await),
         (Some("1"), None)
     );
+}
+
+#[tokio::test]
+async fn contents_beyond_the_memory_have_their_sums_and_are_read_on_demand() {
+    let (home, configs) = configs().await;
+    let content = |number: usize| format!("{number:0100}");
+    for number in 0..20 {
+        configs.publish(&publication(&number.to_string(), &content(number)), &source(1)).await.unwrap();
+    }
+    let mut settings = Settings::loopback(home.folder.path(), 1);
+    settings.limits.config_bytes = 500 * EMBEDDED_SHARE;
+    let small = home.start_with(settings).await;
+    assert_eq!(small.cache.keys().iter().filter(|key| small.cache.has_room_for(key)).count(), 5);
+    for number in 0..20 {
+        let known = small.cache.get(&ConfigKey::new(&number.to_string(), "G", "")).unwrap();
+        assert_eq!(*known.formal.as_ref().unwrap().md5, releases::md5(content(number).as_bytes()));
+        assert_eq!(read(&small, &number.to_string(), ANYBODY).await, Some(content(number)));
+    }
 }
 
 #[tokio::test]

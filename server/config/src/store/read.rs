@@ -12,8 +12,8 @@ use crate::releases::{self, Item, Release};
 
 /// Rows without contents that are read at a time.
 const PAGE: i64 = 5_000;
-/// The columns of every kind of release.
-const COLUMNS: &str = "data_id, group_id, tenant_id, content, md5 AS stored_md5, TO_MILLIS(gmt_modified) AS modified";
+/// The columns of every kind of release, besides its content.
+const COLUMNS: &str = "data_id, group_id, tenant_id, md5 AS stored_md5, TO_MILLIS(gmt_modified) AS modified";
 
 /// The time and the MD5 of each version of a configuration, by its name among [`Item::versions`].
 #[derive(Debug, Default)]
@@ -36,11 +36,17 @@ impl Store {
     /// # Errors
     /// Errors of the database.
     pub async fn item(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
+        self.read_item(key, true).await
+    }
+
+    /// As [`Store::item`]. Without contents, the sums are those that the database holds.
+    pub(crate) async fn read_item(&self, key: &ConfigKey, with_contents: bool) -> Result<Item, DatabaseError> {
         let (layout, key) = (self.layout(), &self.normal(key));
+        let content = if with_contents { ", content" } else { "" };
         let select = |table: &str, kind: u8, name: &str, file_type: &str, condition: &str| {
             let data_key = layout.key_of(table);
             format!(
-                "SELECT {kind} AS kind, {name} AS name, {file_type} AS type, {data_key} AS data_key, {COLUMNS} \
+                "SELECT {kind} AS kind, {name} AS name, {file_type} AS type, {data_key} AS data_key, {COLUMNS}{content} \
                  FROM {table} a WHERE {condition}"
             )
         };
@@ -58,7 +64,7 @@ impl Store {
         let statement = (1..selects.len()).fold(statement, |statement, _| of_key(statement, key));
         let mut item = Item::default();
         for row in self.database.look_up(statement).await? {
-            let Some(release) = self.release(key, &row)? else { continue };
+            let Some(release) = self.release(key, &row, with_contents)? else { continue };
             let name = row.text("name")?;
             match row.integer("kind")? {
                 1 => (item.file_type, item.formal) = (row.optional("type")?, Some(release)),
@@ -67,7 +73,7 @@ impl Store {
             }
         }
         for (rule, row) in self.gray_rows(key).await? {
-            let Some(release) = self.release(key, &row)? else { continue };
+            let Some(release) = self.release(key, &row, with_contents)? else { continue };
             match rule.is_beta() {
                 true => item.beta = Some((release, addresses(&rule.clients))),
                 false => drop(item.tags.insert(rule.clients, release)),
@@ -83,7 +89,7 @@ impl Store {
         }
         let ((condition, values), data_key) = (self.any_spelling(key), self.layout().key_of(GRAY));
         let text = format!(
-            "SELECT id, app_name, gray_rule, {data_key} AS data_key, {COLUMNS} FROM {GRAY} WHERE {condition} \
+            "SELECT id, app_name, gray_rule, {data_key} AS data_key, content, {COLUMNS} FROM {GRAY} WHERE {condition} \
              ORDER BY gmt_modified"
         );
         let rows = self.database.query(sql(text).bind_all(values)).await?;
@@ -91,14 +97,15 @@ impl Store {
     }
 
     /// The release in a row. `None` if the database has found the row of another name, because it ignores case.
-    fn release(&self, key: &ConfigKey, row: &Row) -> Result<Option<Release>, DatabaseError> {
+    fn release(&self, key: &ConfigKey, row: &Row, with_content: bool) -> Result<Option<Release>, DatabaseError> {
         if self.key(row)? != *key {
             return Ok(None);
         }
-        let content = Bytes::copy_from_slice(row.text("content")?.as_bytes());
-        let (md5, stored) = (releases::md5(&content).into(), row.text("stored_md5")?);
+        let content = with_content.then(|| row.text("content")).transpose()?;
+        let (content, stored) = (content.map(|it| Bytes::copy_from_slice(it.as_bytes())), row.text("stored_md5")?);
+        let md5 = content.as_ref().map_or_else(|| stored.clone(), |content| releases::md5(content).into());
         let data_key = row.optional("data_key")?.filter(|key| !key.is_empty());
-        let mut release = Release { md5, content: Some(content), modified_ms: row.integer("modified")?, data_key };
+        let mut release = Release { md5, content, modified_ms: row.integer("modified")?, data_key };
         // At a database server, people edit contents and leave the sum.
         if release.md5 != stored && !self.database.is_shared() {
             let why = damaged(key).to_string();
