@@ -13,6 +13,7 @@
 //! - [`private`]: files that only the user of this program may read
 
 pub mod core;
+mod crc;
 pub mod driver;
 mod folders;
 pub mod format;

@@ -3,9 +3,9 @@
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
 
-use super::CRC;
 use crate::core::store::StoreError;
 use crate::core::{Configuration, PeerId, SnapshotMeta};
+use crate::crc;
 use crate::format::Format;
 
 /// The name of the message on disk.
@@ -206,7 +206,7 @@ impl FilesMeta {
 }
 
 fn own_checksum(wire: &[u8]) -> u64 {
-    CRC.checksum(wire.split_last_chunk::<8>().map_or(wire, |(before, _)| before))
+    crc::checksum(wire.split_last_chunk::<8>().map_or(wire, |(before, _)| before))
 }
 
 fn framed(bytes: &[u8]) -> Option<(&[u8], &[u8])> {

@@ -17,18 +17,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crc::{CRC_64_ECMA_182, Crc, Table};
 use parking_lot::Mutex;
 
 use self::meta::FilesMeta;
 use crate::core::store::{Chunk, Incoming, Snapshots, StoreError};
 use crate::core::{Index, SnapshotMeta};
+use crate::crc;
 use crate::format::{self, FORMAT, Format};
 use crate::{paced, private};
 
 /// Name of the record of files and checksums, on disk and in requests.
 pub const META_FILE: &str = "__raft_snapshot_meta";
-const CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_ECMA_182);
 const PREFIX: &str = "snapshot_";
 /// How the names of folders begin that are not complete yet.
 const WRITING: &str = "temp";
@@ -308,7 +307,7 @@ impl Snapshots for Archive {
 /// CRC-64/ECMA-182 of a file as Java prints it: hexadecimal without leading zeros.
 fn checksum(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?;
-    let (mut digest, mut buffer) = (CRC.digest(), vec![0; 64 * 1024]);
+    let (mut digest, mut buffer) = (crc::digest(), vec![0; 64 * 1024]);
     loop {
         let read = file.read(&mut buffer)?;
         if read == 0 {

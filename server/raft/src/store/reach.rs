@@ -8,8 +8,8 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::record::CRC;
 use crate::core::Index;
+use crate::crc;
 
 /// The end of a durable frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Reach {
 
     fn encode(self) -> Vec<u8> {
         let mut bytes = [self.segment, self.end, self.last].map(u64::to_be_bytes).concat();
-        bytes.extend(CRC.checksum(&bytes).to_be_bytes());
+        bytes.extend(crc::checksum(&bytes).to_be_bytes());
         bytes
     }
 }

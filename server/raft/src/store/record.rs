@@ -2,16 +2,15 @@
 //! §6).
 
 use bytes::Bytes;
-use crc::{CRC_64_ECMA_182, Crc, Table};
 use prost::Message as _;
 
 use super::damaged;
 use crate::core::store::{Change, StoreError};
 use crate::core::{Configuration, Entry, HardState, Index, Payload, PeerId, SnapshotMeta};
+use crate::crc;
 use crate::format::{self, FORMAT, Format};
 use crate::snapshot::meta::FilesMeta;
 
-pub(super) const CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_ECMA_182);
 /// Start of an entry in the second log format of JRaft.
 const ENTRY_MAGIC: [u8; 6] = [0xbb, 0xd2, 0x01, 0, 0, 0];
 
@@ -143,7 +142,7 @@ fn record(body: &[u8], at: usize) -> Result<(Record, usize), StoreError> {
 
 /// The checksum of an entry with its index.
 fn checksum(index: Index, body: &[u8]) -> u64 {
-    let mut digest = CRC.digest();
+    let mut digest = crc::digest();
     digest.update(&index.to_be_bytes());
     digest.update(body);
     digest.finalize()

@@ -9,8 +9,8 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::record::CRC;
 use crate::core::store::StoreError;
+use crate::crc;
 use crate::private;
 
 const SUFFIX: &str = ".journal";
@@ -116,7 +116,7 @@ impl Segment {
 }
 
 fn head(number: u64, at: u64, body: &[u8]) -> [u8; HEAD] {
-    let (length, sum) = ((body.len() as u64).to_be_bytes(), CRC.checksum(body).to_be_bytes());
+    let (length, sum) = ((body.len() as u64).to_be_bytes(), crc::checksum(body).to_be_bytes());
     let mut head = [0; HEAD];
     head[..8].copy_from_slice(&length);
     head[8..16].copy_from_slice(&sum);
@@ -126,7 +126,7 @@ fn head(number: u64, at: u64, body: &[u8]) -> [u8; HEAD] {
 }
 
 fn head_sum(number: u64, at: u64, of: &[u8]) -> u64 {
-    let mut digest = CRC.digest();
+    let mut digest = crc::digest();
     digest.update(&number.to_be_bytes());
     digest.update(&at.to_be_bytes());
     digest.update(of);
@@ -148,7 +148,7 @@ fn frame(number: u64, bytes: &[u8], at: u64) -> Option<(u64, &[u8])> {
     let (length, sum) = begin(number, bytes, at)?;
     let begins = at + HEAD as u64;
     let body = bytes.get(usize::try_from(begins).ok()?..)?.get(..length.try_into().ok()?)?;
-    (CRC.checksum(body) == sum).then_some((begins, body))
+    (crc::checksum(body) == sum).then_some((begins, body))
 }
 
 /// Passes on the bodies of all frames with their positions, up to the first incomplete one. Returns where that begins.
