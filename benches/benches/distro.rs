@@ -3,6 +3,7 @@
 use std::hint::black_box;
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use tandem_benches::{fill, id, pair};
 use tandem_cluster::ring::{self, Ring};
 use tandem_common::settings::Settings;
 use tandem_distro::receive::Sender;
@@ -13,6 +14,7 @@ use tandem_naming::model::{Instance, InstanceId, ServiceId, ServiceState};
 use tandem_naming::read::listing::{self, ListQuery};
 use tandem_naming::registry::Registry;
 use tandem_server::node::Node;
+use tokio::runtime::Builder;
 
 const SIZES: [usize; 3] = [1, 10, 1000];
 
@@ -126,5 +128,30 @@ fn listing(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, lists, responsibility, store, listing);
+/// One changed instance, from its owner until the peer has it.
+#[expect(clippy::expect_used, reason = "criterion takes no errors")]
+fn delta(criterion: &mut Criterion) {
+    let mut group = criterion.benchmark_group("delta to a peer");
+    for size in SIZES {
+        let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let [owner, peer] = runtime.block_on(pair()).expect("two nodes");
+        let mut seen = peer.registry.subscribe();
+        fill(&owner.registry, &id(), size);
+        runtime.block_on(seen.next());
+        let (service, mut weight) = (owner.registry.get(&id()).expect("the service"), 1.0);
+        group.bench_function(BenchmarkId::new("one instance of", size), |bencher| {
+            bencher.iter(|| {
+                weight = 3.0 - weight;
+                owner.registry.update(&service, |state| {
+                    state.ephemeral.insert(Instance { weight, ..tandem_benches::instance(0) });
+                    ((), Change { ephemeral_local: true, ..Change::default() })
+                });
+                runtime.block_on(seen.next())
+            });
+        });
+    }
+    group.finish();
+}
+
+criterion_group!(benches, lists, responsibility, store, listing, delta);
 criterion_main!(benches);

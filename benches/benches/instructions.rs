@@ -17,8 +17,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;
-use tandem_cluster::conf_syntax::Entry;
-use tandem_cluster::member::Member;
+use tandem_benches::{fill, id, instance, pair};
 use tandem_common::clock::now_ms;
 use tandem_common::limits::Limits;
 use tandem_common::settings::Settings;
@@ -125,36 +124,6 @@ fn run(task: &str, times: &str) -> Outcome<()> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(program(times.parse()?))
 }
 
-fn id() -> ServiceId {
-    ServiceId::new("public", "DEFAULT_GROUP@@com.example.shop.order-service")
-}
-
-fn instance(number: usize) -> Instance {
-    let ip = Ipv4Addr::from(0x0a00_0000 + u32::try_from(number).unwrap_or_default());
-    let metadata = [("preserved.register.source".to_owned(), "SPRING_CLOUD".to_owned())];
-    Instance {
-        ip: ip.to_string().into(),
-        port: 8080,
-        service_name: Arc::clone(&id().name).into(),
-        metadata: Some(metadata.into()),
-        last_beat: now_ms(),
-        ..Instance::default()
-    }
-}
-
-fn fill(registry: &Registry, id: &ServiceId, size: usize) {
-    registry.upsert(
-        id,
-        || ServiceState::new("DEFAULT_GROUP"),
-        |state| {
-            state.ensure_cluster("DEFAULT");
-            (0..size).for_each(|number| state.ephemeral.insert(instance(number)));
-            state.has_datum = true;
-            ((), Change { ephemeral_local: true, ..Change::default() })
-        },
-    );
-}
-
 fn fill_services(registry: &Registry, services: usize, size: usize) {
     (0..services).for_each(|number| fill(registry, &ServiceId::new("public", format!("g@@s{number}")), size));
 }
@@ -222,25 +191,6 @@ async fn list(size: usize, times: i32, is_changed: bool) -> Outcome<()> {
         served.ask("GET", "/list?healthyOnly=false&").await?;
     }
     Ok(())
-}
-
-/// Two nodes that know each other. Returns one that owns the service, and its peer.
-async fn pair() -> Outcome<[Arc<Node>; 2]> {
-    let listeners = [TcpListener::bind("127.0.0.1:0").await?, TcpListener::bind("127.0.0.1:0").await?];
-    let ports = [listeners[0].local_addr()?.port(), listeners[1].local_addr()?.port()];
-    let entries = ports.map(|port| Entry { host: "127.0.0.1".to_owned(), port });
-    let nodes = ports.map(|port| {
-        let node = Node::new(Settings { standalone: false, ..Settings::loopback(std::env::temp_dir(), port) });
-        node.members.replace(&entries);
-        ports.iter().for_each(|port| _ = node.members.accept_report(Member::own("127.0.0.1", *port).streaming(), 1));
-        node
-    });
-    for (listener, node) in listeners.into_iter().zip(&nodes) {
-        tokio::spawn(server::serve(listener, Arc::clone(node), std::future::pending()));
-    }
-    futures::future::join_all(nodes.iter().map(|node| node.distro.start(&node.tasks, Arc::clone(&node.status)))).await;
-    let [one, other] = nodes;
-    Ok(if one.members.responsible(&id().name, true) { [one, other] } else { [other, one] })
 }
 
 async fn replicate(size: usize, times: i32) -> Outcome<()> {

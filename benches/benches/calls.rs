@@ -1,0 +1,73 @@
+//! gRPC calls at a standalone node, and pushes to its subscribers. Node and clients share one thread, so a time is
+//! that of both, without waiting for a core. `health check` has a constant answer, and is the floor of the others.
+#![expect(clippy::expect_used, reason = "criterion takes no errors")]
+
+use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use futures::future::{join, join_all};
+use serde_json::json;
+use tandem_benches::standalone::{Standalone, publication};
+use tandem_client::grpc::{GrpcClient, Message, Stream};
+
+fn registration(service: &str, version: u64) -> Message {
+    let instance = json!({"ip": "10.0.0.1", "port": 8080, "metadata": {"version": format!("v{version}.")}});
+    let request = json!({"serviceName": service, "type": "registerInstance", "instance": instance});
+    Message::new("InstanceRequest", request.to_string())
+}
+
+async fn ask(client: &GrpcClient, question: &Message) {
+    let answer = client.ask(question).await.expect("an answer");
+    assert!(!answer.is_refusal(), "{answer:?}");
+}
+
+fn calls(criterion: &mut Criterion) {
+    let node = Standalone::start().expect("a node");
+    let (client, _stream) = node.connect().expect("a client");
+    let once = |kind, request: serde_json::Value| vec![Message::new(kind, request.to_string())];
+    let mut group = criterion.benchmark_group("gRPC call");
+    for (name, questions) in [
+        ("health check", once("HealthCheckRequest", json!({}))),
+        ("register", vec![registration("web", 1), registration("web", 2)]),
+        ("query", once("ServiceQueryRequest", json!({"serviceName": "web"}))),
+        ("publish", vec![publication(0, 1), publication(0, 2)]),
+        ("read", once("ConfigQueryRequest", json!({"dataId": "0", "group": "G"}))),
+    ] {
+        // Also if a filter leaves this call out: later ones read what it writes.
+        node.runtime.block_on(ask(&client, &questions[0]));
+        let mut questions = questions.iter().cycle();
+        group.bench_function(name, |bencher| {
+            bencher.iter(|| questions.next().map(|question| node.runtime.block_on(ask(&client, question))));
+        });
+    }
+    group.finish();
+}
+
+/// From a registration until every subscriber has the push that shows it.
+fn pushes(criterion: &mut Criterion) {
+    let node = Standalone::start().expect("a node");
+    let (provider, _stream) = node.connect().expect("a client");
+    let mut group = criterion.benchmark_group("push fan-out");
+    for count in [1, 10, 300] {
+        let (service, mut version) = (format!("with-{count}"), 0);
+        let mut subscribers: Vec<_> = (0..count).map(|_| node.connect().expect("a client")).collect();
+        for (client, _) in &subscribers {
+            node.runtime.block_on(ask(client, &Message::subscribe(&service)));
+        }
+        group.throughput(Throughput::Elements(count));
+        group.bench_function(BenchmarkId::new("subscribers", count), |bencher| {
+            bencher.iter(|| {
+                version += 1;
+                let pushed = subscribers.iter_mut().map(|(_, stream)| push_of(stream, version));
+                node.runtime.block_on(join(ask(&provider, &registration(&service, version)), join_all(pushed)));
+            });
+        });
+    }
+    group.finish();
+}
+
+async fn push_of(stream: &mut Stream, version: u64) {
+    let mark = format!("v{version}.");
+    while !str::from_utf8(&stream.next().await.expect("a push").json).is_ok_and(|list| list.contains(&mark)) {}
+}
+
+criterion_group!(benches, calls, pushes);
+criterion_main!(benches);
