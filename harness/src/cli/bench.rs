@@ -2,6 +2,7 @@
 
 mod agreement;
 mod burst;
+mod calls;
 mod capacity;
 mod config;
 mod expiry;
@@ -27,6 +28,8 @@ pub(super) enum Bench {
     Burst(burst::BurstArgs),
     /// Latency at a fixed rate, then the highest rate that a cluster sustains
     Load(load::LoadArgs),
+    /// The highest rate and the CPU time of each kind of call
+    Calls(calls::CallsArgs),
     /// The highest number of live instances that a cluster serves
     Capacity(capacity::CapacityArgs),
     /// Growth of latency, CPU time and memory with instances, services and nodes
@@ -53,6 +56,7 @@ pub(super) async fn run(bench: Bench) -> Result<ExitCode> {
         Bench::Push(args) => push::run(args).await,
         Bench::Burst(args) => burst::run(args).await,
         Bench::Load(args) => load::run(args).await,
+        Bench::Calls(args) => calls::run(args).await,
         Bench::Capacity(args) => capacity::run(args).await,
         Bench::Scaling(args) => scaling::run(args).await,
         Bench::Persistent(args) => persistent::run(args).await,

@@ -71,7 +71,7 @@ enum Command {
     Up(up::Up),
     /// Measure every target with every experiment, alternating, and write a report
     Compare(compare::CompareArgs),
-    /// Measure one thing alone: latency, push, burst, load, capacity, scaling, persistent, expiry, agreement or config
+    /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, expiry, agreement or config
     #[command(subcommand)]
     Bench(bench::Bench),
     /// Compare every recorded API request with real Nacos, byte for byte

@@ -100,7 +100,7 @@ const fn seconds(value: u64) -> Duration {
 pub const WARM_UP: Duration = seconds(60);
 
 /// The same in the profile `warm`. Three JVMs on two cores compile for minutes.
-const LONG_WARM_UP: Duration = seconds(300);
+pub const LONG_WARM_UP: Duration = seconds(300);
 
 fn load_plan(rate: u32, open_loop_ms: u64, saturation_ms: u64) -> LoadPlan {
     LoadPlan {

@@ -7,7 +7,7 @@ use super::figures::{self, Group};
 use super::format;
 use super::levels;
 use super::score::{self, Score};
-use crate::experiment::load::LOST;
+use crate::experiment::load::{DURABLE, LOST};
 use crate::results::host::BUSY_SHARE_MAX;
 use crate::results::{Outcome, Results};
 
@@ -246,7 +246,18 @@ pub(super) fn protocol(results: &Results) -> Option<String> {
     let others = results.targets.iter().filter(|it| it.protocol != first.protocol);
     let others: Vec<String> = others.map(|it| format!("{} at {}", it.protocol, it.target)).collect();
     let others = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
-    Some(format::one_line(&format!("Clients speak {}{others}, {login}.", first.protocol), 400))
+    let speak = format::one_line(&format!("Clients speak {}{others}, {login}.", first.protocol), 400);
+    Some(speak + &durability(results).unwrap_or_default())
+}
+
+/// Which targets make a publish durable before they acknowledge it; `None` for a run without such load.
+fn durability(results: &Results) -> Option<String> {
+    let answers = results
+        .measurements
+        .iter()
+        .filter_map(|row| Some(format!("{}{}", row.target, row.notes.iter().find_map(|it| it.strip_prefix(DURABLE))?)));
+    let answers = Some(answers.collect::<Vec<_>>()).filter(|it| !it.is_empty())?;
+    Some(format!(" Whether {DURABLE} – {}.", format::one_line(&answers.join("; "), 800)))
 }
 
 /// The state of the load generator and the machine on one line, with or without warnings.

@@ -277,6 +277,9 @@ impl Cost {
 /// End of the note about a worker that died. Reports find the note by it.
 pub const LOST: &str = "requests count as failed";
 
+/// Beginning of the note that says whether a server's publishes are durable. Reports find the note by it.
+pub const DURABLE: &str = "a publish is on a majority's disks before it is acknowledged";
+
 /// Label of rows with the processor time per 1,000 calls: of the servers, or of the generator.
 pub const PROCESSOR_TIME_OF: &str = "processor_time_per_1000_calls_of";
 
