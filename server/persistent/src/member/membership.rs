@@ -127,9 +127,9 @@ impl GroupMember {
             {
                 self.ask_in(&listed).await;
             }
-            if let Some(why) =
-                self.stranded(&members).filter(|_| is_voter && unled >= STRANDED_AFTER && saying.is_due())
-            {
+            // A member from DNS that has left the voters only waits to be added. A listed one may have moved.
+            let is_stuck = unled >= STRANDED_AFTER && (is_voter || members.secret().is_none());
+            if let Some(why) = self.stranded(&members).filter(|_| is_stuck && saying.is_due()) {
                 tracing::error!("{why}");
             }
             let left: Vec<PeerId> = voters.into_iter().filter(|voter| !listed.contains(voter)).collect();
