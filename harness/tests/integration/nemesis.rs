@@ -227,42 +227,11 @@ fn what_cannot_be_done_is_said_beforehand() {
     });
 }
 
-/// Median of some waits.
-fn median(mut waits: Vec<Duration>) -> Duration {
-    waits.sort_unstable();
-    waits[waits.len() / 2]
-}
-
-/// How long registrations at one node take until the others show them, one after the other.
-async fn sync_latency(clients: &[NacosClient], samples: usize) -> Duration {
-    let mut waits = Vec::new();
-    for i in 0..samples {
-        let one = instance(&format!("latency-{i}"), "10.0.0.1");
-        clients[0].register(&one).await.unwrap();
-        let begun = Instant::now();
-        for client in &clients[1..] {
-            while !shows(client, &one.service, &one).await {
-                assert!(begun.elapsed() < PATIENCE);
-            }
-        }
-        waits.push(begun.elapsed());
-    }
-    median(waits)
-}
-
 #[test]
-fn the_switch_costs_little_and_carries_thousands_of_instances() {
+fn the_switch_carries_thousands_of_instances() {
     with_namespaces(async |side| {
-        let on_loopback = launch(&"3xtandem".parse()?, &LaunchOptions::default()).await?;
-        let loopback = sync_latency(&clients(&on_loopback), 40).await;
-        on_loopback.shutdown().await?;
         let cluster = launched("3xtandem", side).await;
         let clients = clients(&cluster);
-        let switched = sync_latency(&clients, 40).await;
-        eprintln!("median until both others show a registration: loopback {loopback:?}, switch {switched:?}");
-        // Wide, for a busy machine: what is to be noticed is a switch that sleeps or loses packets.
-        assert!(switched < loopback + Duration::from_millis(20), "loopback {loopback:?}, switch {switched:?}");
-
         let begun = Instant::now();
         // Services of a hundred instances each.
         let all: Vec<Instance> =

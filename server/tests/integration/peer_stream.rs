@@ -101,6 +101,7 @@ impl Pair {
         until("up", || nodes.iter().all(|node| node.status.current() == ServerStatus::Up)).await;
         let (first, second) = (Arc::clone(&nodes[0]), Arc::clone(&nodes[1]));
         until("acquainted", || first.members.is_tandem(&members[1]) && second.members.is_tandem(&members[0])).await;
+        until("both own services", || nodes.iter().all(|node| node.members.ring().addresses().len() == 2)).await;
         let responsible = |name: &String| first.members.responsible(&format!("DEFAULT_GROUP@@{name}"), true);
         let name = (0..).map(|n| format!("wide{n}")).find(responsible).unwrap();
         Pair { first, second, name, seen, client: reqwest::Client::new(), _homes: homes }
