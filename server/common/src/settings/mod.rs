@@ -111,7 +111,7 @@ pub struct Settings {
     pub has_console: bool,
     /// Whether `/actuator/prometheus` is open (`management.endpoints.web.exposure.*`); official nodes keep it shut.
     pub prometheus: bool,
-    /// Limits on everything from outside. No key changes them.
+    /// Limits on everything from outside. Keys change only the size of heads and the number of connections.
     pub limits: Limits,
     /// `tandem.shutdown-delay-secs`: how long the node still serves clients after SIGTERM.
     pub shutdown_delay: Duration,

@@ -51,7 +51,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         shutdown_delay: Duration::from_secs(number(layers, "tandem.shutdown-delay-secs", 0, 0, 600)?),
         log: log(layers)?,
         notes,
-        limits: Limits { head_bytes: head_bytes(layers)?, ..Limits::default() },
+        limits: limits(layers)?,
         home,
     })
 }
@@ -284,6 +284,13 @@ fn port(text: &str) -> Option<u16> {
 pub(super) fn number(layers: &Layers, key: &str, default: u64, min: u64, max: u64) -> Result<u64, SettingsError> {
     let right = format!("a whole number from {min} to {max}");
     layers.parsed(key, default, &right, |text| text.parse().ok().filter(|n| (min..=max).contains(n)))
+}
+
+fn limits(layers: &Layers) -> Result<Limits, SettingsError> {
+    let mut limits = Limits { head_bytes: head_bytes(layers)?, ..Limits::default() };
+    let connections = number(layers, "tandem.max-connections", limits.connections.all as u64, 1024, 1_000_000)?;
+    limits.connections.all = connections as usize;
+    Ok(limits)
 }
 
 fn count(layers: &Layers, key: &str, default: u32, min: u64, max: u32) -> Result<u32, SettingsError> {

@@ -164,6 +164,15 @@ fn a_wrong_value_stops_the_start_with_one_sentence() {
 }
 
 #[test]
+fn the_number_of_connections_can_be_raised() {
+    let home = Home::with(&[]);
+    let load = |count| home.load(&[], &[ALONE, &[format!("-Dtandem.max-connections={count}").as_str()]].concat());
+    assert_eq!(load("").unwrap().limits.connections.all, 16_384);
+    assert_eq!(load("60000").unwrap().limits.connections.all, 60_000);
+    assert!(load("256").unwrap_err().to_string().contains("from 1024 to 1000000"));
+}
+
+#[test]
 fn the_length_of_heads_is_a_size_as_spring_reads_it() {
     let home = Home::with(&[]);
     for (text, bytes) in [("", 524_288), ("100", 100), ("100B", 100), ("8KB", 8192), ("2MB", 2 * 1024 * 1024)] {
