@@ -1,20 +1,19 @@
-//! Every target over the all-real one, row by row.
+//! Every target over the all-real one, and Tandem over r-nacos, row by row.
 
 use super::rows::{RowKey, Rows};
 use crate::results::stats::{Distribution, Round, Stat, derived_seed, has_confidence, ratio};
 use crate::results::{Ratio, Target};
 
-/// Kind of a node that is the reference.
-const REFERENCE_KIND: &str = "nacos";
-
-/// Pairs of targets to compare: a reference whose nodes are all real, and each target of the same size and protocol with
-/// at least one other node.
+/// Pairs of targets to compare, of the same size and protocol: each target with another node over a reference whose nodes
+/// are all real, and Tandem over r-nacos.
 pub fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
-    let is_real = |it: &Target| !it.nodes.is_empty() && it.nodes.iter().all(|node| node.kind == REFERENCE_KIND);
+    let is_all = |it: &Target, kind: &str| !it.nodes.is_empty() && it.nodes.iter().all(|node| node.kind == kind);
     let mut pairs = Vec::new();
-    for below in targets.iter().filter(|it| is_real(it)) {
+    for below in targets {
         let is_alike = |it: &Target| it.nodes.len() == below.nodes.len() && it.protocol == below.protocol;
-        for above in targets.iter().filter(|it| !is_real(it) && is_alike(it)) {
+        let is_compared =
+            |it| is_all(below, "nacos") && !is_all(it, "nacos") || is_all(below, "rnacos") && is_all(it, "tandem");
+        for above in targets.iter().filter(|it| is_alike(it) && is_compared(it)) {
             pairs.push((above.target.as_str(), below.target.as_str()));
         }
     }
@@ -97,6 +96,12 @@ mod tests {
             Target { protocol: "gRPC".into(), ..target("3xtandem/grpc", &["tandem"; 3]) },
         ];
         assert_eq!(pairs(&targets), [("3xtandem", "3xnacos"), ("2xnacos+tandem", "3xnacos")]);
+    }
+
+    #[test]
+    fn tandem_is_also_compared_with_rnacos() {
+        let targets = ["tandem", "rnacos", "nacos"].map(|kind| target(kind, &[kind]));
+        assert_eq!(pairs(&targets), [("tandem", "rnacos"), ("tandem", "nacos"), ("rnacos", "nacos")]);
     }
 
     #[test]

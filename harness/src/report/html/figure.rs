@@ -7,7 +7,7 @@ use crate::report::catalogue::larger_is_better;
 use crate::report::figures::{self, Group, Series, Standing};
 use crate::report::format;
 use crate::report::plot::{self, Line, Size};
-use crate::results::Results;
+use crate::results::{Results, Target};
 
 /// Maximum number of key figures.
 const CARDS_MAX: usize = 15;
@@ -195,9 +195,10 @@ fn name(text: &str) -> String {
     format::one_line(text, 80)
 }
 
-/// The notes of all series. In a run with several real clusters, also each ratio with the cluster that it is to.
+/// The notes of all series. In a run with several clusters of real Nacos or r-nacos, also each ratio with the cluster that it is to.
 fn notes(results: &Results, group: &Group) -> Vec<String> {
-    let has_several = results.targets.iter().filter(|it| it.nacos_release().is_some()).count() > 1;
+    let is_base = |it: &&Target| it.nacos_release().is_some() || it.nodes.iter().any(|node| node.kind == "rnacos");
+    let has_several = results.targets.iter().filter(is_base).count() > 1;
     let of_series = |it: &Series| {
         let words = |to| Some(group.standing(results, group.stat(), &it.target, to)?.words(group, to));
         let ratios = figures::references(results, &it.target).into_iter().filter(|_| has_several).filter_map(words);

@@ -35,7 +35,8 @@ const COLUMNS: [(&str, &str, &str); 3] = [
 const SERVERS: Option<(&str, &str)> = Some((PROCESSOR_TIME_OF, "servers"));
 
 /// The rows that the page of figures has besides the headlines.
-const CPU_TIME: [Headline; 4] = [
+const CPU_TIME: [Headline; 5] = [
+    ("CPU time per 1,000 heartbeats", "load-beat", SERVERS),
     ("CPU time per 1,000 registrations", "load-register", SERVERS),
     ("CPU time per 1,000 queries", "load-query", SERVERS),
     ("CPU time per 1,000 publishes", "load-publish", SERVERS),
@@ -96,6 +97,7 @@ fn section(results: &Results) -> String {
         match results.run.profile.as_str() {
             "quick" => "The default comparison".to_owned(),
             "warm" => "After a warm-up".to_owned(),
+            "calls" => format!("Calls at {}, after a warm-up", targets[0]),
             _ => format!("Beside {}", targets[1]),
         },
         results.run.command.split(" --out").next().unwrap(),
