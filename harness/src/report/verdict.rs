@@ -67,7 +67,8 @@ pub(super) fn verdicts(results: &Results, groups: &[Group], score: Option<&Score
 fn speed(results: &Results, groups: &[Group], target: &str, reference: Option<&str>) -> Option<String> {
     let (group, value) = groups.iter().find_map(|group| Some((group, group.of(target)?.stat(group.stat())?)))?;
     let mut words = format!("{} {}", group.experiment.does, format::value(value, &group.unit));
-    if group.experiment.title.is_empty() {
+    // The words of an experiment are about its latency, which a run at full speed lacks.
+    if group.experiment.title.is_empty() || group.unit == "1/s" {
         words = format!("measures {} for {}", format::value(value, &group.unit), group.title());
     }
     if group.of(target).is_some_and(|it| it.samples > 1) {
