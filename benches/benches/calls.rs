@@ -2,11 +2,16 @@
 //! that of both, without waiting for a core. `health check` has a constant answer, and is the floor of the others.
 #![expect(clippy::expect_used, reason = "criterion takes no errors")]
 
-use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use std::time::Duration;
+
+use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use futures::future::{join, join_all};
 use serde_json::json;
 use tandem_benches::standalone::{Standalone, publication};
 use tandem_client::grpc::{GrpcClient, Message, Stream};
+
+/// Between two changes, and not measured. A node paces the pushes of a service that changes faster.
+const PAUSE: Duration = Duration::from_millis(25);
 
 fn registration(service: &str, version: u64) -> Message {
     let instance = json!({"ip": "10.0.0.1", "port": 8080, "metadata": {"version": format!("v{version}.")}});
@@ -54,11 +59,13 @@ fn pushes(criterion: &mut Criterion) {
         }
         group.throughput(Throughput::Elements(count));
         group.bench_function(BenchmarkId::new("subscribers", count), |bencher| {
-            bencher.iter(|| {
+            let pause = || node.runtime.block_on(async { tokio::time::sleep(PAUSE).await });
+            let change = |()| {
                 version += 1;
                 let pushed = subscribers.iter_mut().map(|(_, stream)| push_of(stream, version));
                 node.runtime.block_on(join(ask(&provider, &registration(&service, version)), join_all(pushed)));
-            });
+            };
+            bencher.iter_batched(pause, change, BatchSize::PerIteration);
         });
     }
     group.finish();
