@@ -15,12 +15,12 @@ use tokio::runtime::{Builder, Runtime};
 
 const START_MAX: Duration = Duration::from_secs(30);
 
-/// A node that runs while somebody waits in its runtime.
+/// A node whose tasks run only during `block_on` of its runtime.
 #[derive(Debug)]
 pub struct Standalone {
     /// The node.
     pub node: Arc<Node>,
-    /// It has one thread.
+    /// The single-threaded runtime of the node and its clients.
     pub runtime: Runtime,
     _home: TempDir,
 }
