@@ -1,4 +1,7 @@
 //! What the benches of the server's hot paths share; see `benches/`.
+//!
+//! Benches keep their nodes in a `LazyCell`, so that a bench which the filter excludes starts none. They force it before
+//! `Bencher::iter`, where the measurement begins.
 
 pub mod standalone;
 

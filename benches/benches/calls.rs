@@ -2,6 +2,7 @@
 //! that of both, without waiting for a core. `health check` has a constant answer, and is the floor of the others.
 #![expect(clippy::expect_used, reason = "criterion takes no errors")]
 
+use std::cell::LazyCell;
 use std::time::Duration;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -25,22 +26,27 @@ async fn ask(client: &GrpcClient, question: &Message) {
 }
 
 fn calls(criterion: &mut Criterion) {
-    let node = Standalone::start().expect("a node");
-    let (client, _stream) = node.connect().expect("a client");
     let once = |kind, request: serde_json::Value| vec![Message::new(kind, request.to_string())];
-    let mut group = criterion.benchmark_group("gRPC call");
-    for (name, questions) in [
+    let calls = [
         ("health check", once("HealthCheckRequest", json!({}))),
         ("register", vec![registration("web", 1), registration("web", 2)]),
         ("query", once("ServiceQueryRequest", json!({"serviceName": "web"}))),
         ("publish", vec![publication(0, 1), publication(0, 2)]),
         ("read", once("ConfigQueryRequest", json!({"dataId": "0", "group": "G"}))),
-    ] {
-        // Also if a filter leaves this call out: later ones read what it writes.
-        node.runtime.block_on(ask(&client, &questions[0]));
+    ];
+    let node = LazyCell::new(|| Standalone::start().expect("a node"));
+    let connection = LazyCell::new(|| {
+        let (client, stream) = node.connect().expect("a client");
+        // Also the calls that a filter leaves out: later ones read what they write.
+        calls.iter().for_each(|(_, questions)| node.runtime.block_on(ask(&client, &questions[0])));
+        (client, stream)
+    });
+    let mut group = criterion.benchmark_group("gRPC call");
+    for (name, questions) in &calls {
         let mut questions = questions.iter().cycle();
-        group.bench_function(name, |bencher| {
-            bencher.iter(|| questions.next().map(|question| node.runtime.block_on(ask(&client, question))));
+        group.bench_function(*name, |bencher| {
+            let (client, _) = &*connection;
+            bencher.iter(|| questions.next().map(|question| node.runtime.block_on(ask(client, question))));
         });
     }
     group.finish();
@@ -48,22 +54,26 @@ fn calls(criterion: &mut Criterion) {
 
 /// From a registration until every subscriber has the push that shows it.
 fn pushes(criterion: &mut Criterion) {
-    let node = Standalone::start().expect("a node");
-    let (provider, _stream) = node.connect().expect("a client");
+    let node = LazyCell::new(|| Standalone::start().expect("a node"));
+    let provider = LazyCell::new(|| node.connect().expect("a client"));
     let mut group = criterion.benchmark_group("push fan-out");
     for count in [1, 10, 300] {
         let (service, mut version) = (format!("with-{count}"), 0);
-        let mut subscribers: Vec<_> = (0..count).map(|_| node.connect().expect("a client")).collect();
-        for (client, _) in &subscribers {
-            node.runtime.block_on(ask(client, &Message::subscribe(&service)));
-        }
+        let mut subscribers = LazyCell::new(|| {
+            let subscribers: Vec<_> = (0..count).map(|_| node.connect().expect("a client")).collect();
+            for (client, _) in &subscribers {
+                node.runtime.block_on(ask(client, &Message::subscribe(&service)));
+            }
+            subscribers
+        });
         group.throughput(Throughput::Elements(count));
         group.bench_function(BenchmarkId::new("subscribers", count), |bencher| {
+            let ((provider, _), subscribers) = (&*provider, &mut *subscribers);
             let pause = || node.runtime.block_on(async { tokio::time::sleep(PAUSE).await });
             let change = |()| {
                 version += 1;
                 let pushed = subscribers.iter_mut().map(|(_, stream)| push_of(stream, version));
-                node.runtime.block_on(join(ask(&provider, &registration(&service, version)), join_all(pushed)));
+                node.runtime.block_on(join(ask(provider, &registration(&service, version)), join_all(pushed)));
             };
             bencher.iter_batched(pause, change, BatchSize::PerIteration);
         });

@@ -1,5 +1,6 @@
 //! The work of a node for every change and every five seconds: checksums, ownership, lists and writes.
 
+use std::cell::LazyCell;
 use std::hint::black_box;
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -134,12 +135,17 @@ fn delta(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("delta to a peer");
     for size in SIZES {
         let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
-        let [owner, peer] = runtime.block_on(pair()).expect("two nodes");
-        let mut seen = peer.registry.subscribe();
-        fill(&owner.registry, &id(), size);
-        runtime.block_on(seen.next());
-        let (service, mut weight) = (owner.registry.get(&id()).expect("the service"), 1.0);
+        let mut nodes = LazyCell::new(|| {
+            let [owner, peer] = runtime.block_on(pair()).expect("two nodes");
+            let mut seen = peer.registry.subscribe();
+            fill(&owner.registry, &id(), size);
+            runtime.block_on(seen.next());
+            (owner, peer, seen)
+        });
+        let mut weight = 1.0;
         group.bench_function(BenchmarkId::new("one instance of", size), |bencher| {
+            let (owner, _peer, seen) = &mut *nodes;
+            let service = owner.registry.get(&id()).expect("the service");
             bencher.iter(|| {
                 weight = 3.0 - weight;
                 owner.registry.update(&service, |state| {

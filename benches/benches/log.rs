@@ -2,6 +2,7 @@
 //! temporary folder, so `TMPDIR` chooses the disk.
 #![expect(clippy::expect_used, reason = "criterion takes no errors")]
 
+use std::cell::LazyCell;
 use std::time::Duration;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -60,12 +61,12 @@ fn change(number: u64) -> Transaction {
 fn apply(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("log apply");
     for count in BATCHES {
-        let node = filled(count);
-        let database = node.node.database().expect("a database");
+        let node = LazyCell::new(|| filled(count));
         let transactions: Vec<_> = (0..count).map(change).collect();
         let transactions: Vec<_> = transactions.iter().collect();
         group.throughput(Throughput::Elements(count));
         group.bench_function(BenchmarkId::new("publishes of 2 KB", count), |bencher| {
+            let database = node.node.database().expect("a database");
             bencher.iter(|| {
                 let outcomes = database.apply_all(&transactions).expect("room on the disk");
                 assert!(outcomes.iter().all(|outcome| outcome.as_deref() == Ok(&[1, 1])), "{outcomes:?}");
@@ -79,10 +80,10 @@ fn snapshot(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("snapshot");
     group.sample_size(10);
     for count in [100, 2000] {
-        let node = filled(count);
-        let member = node.node.persistent.get().expect("a member");
-        let save = |()| node.runtime.block_on(member.maintain("doSnapshot", "")).expect("a snapshot");
+        let node = LazyCell::new(|| filled(count));
         group.bench_function(BenchmarkId::new("configurations of 2 KB", count), |bencher| {
+            let member = node.node.persistent.get().expect("a member");
+            let save = |()| node.runtime.block_on(member.maintain("doSnapshot", "")).expect("a snapshot");
             // Without a new entry, no snapshot is made.
             bencher.iter_batched(|| publish(&node, 0), save, BatchSize::PerIteration);
         });
