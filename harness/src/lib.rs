@@ -24,6 +24,8 @@ pub use tandem_client as client;
 pub use self::cluster::{guard, nemesis, network, recorder};
 pub use self::compare::{expect, profile};
 pub use self::doctor::selftest;
+#[doc(hidden)]
+pub use self::released::*;
 pub use self::results::{host, stats};
 pub use self::workload::replicas as agreement;
 
@@ -39,6 +41,8 @@ pub mod conformance;
 pub mod doctor;
 pub mod experiment;
 pub mod history;
+#[doc(hidden)]
+mod released;
 pub mod report;
 pub mod results;
 pub mod scenario;

@@ -25,5 +25,10 @@ pub mod home;
 pub mod http;
 pub mod large_requests;
 pub mod node;
+#[doc(hidden)]
+mod released;
 pub mod reload;
 mod tls;
+
+#[doc(hidden)]
+pub use self::released::*;

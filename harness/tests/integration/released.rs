@@ -1,5 +1,7 @@
 //! Files of released versions still open, and their commands still run. `compat/released` has their files.
 
+mod paths;
+
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

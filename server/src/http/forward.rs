@@ -37,6 +37,9 @@ use super::response::{JSON, Response};
 use super::routes::Route;
 use crate::node::Node;
 
+#[doc(hidden)]
+pub use self::as_forwarded as as_handed_on;
+
 /// `User-Agent` of official nodes. A request with it is never forwarded again.
 const PEER_AGENT: &str = "Nacos-Server";
 

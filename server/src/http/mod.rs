@@ -47,3 +47,6 @@ pub mod rest_result;
 pub mod routes;
 pub mod server;
 pub mod streams;
+
+#[doc(hidden)]
+pub use crate::released::in_http::*;

@@ -1,5 +1,7 @@
 //! The settings, routes and metrics of released versions still exist (`compat/released/server.txt`).
 
+mod paths;
+
 use tandem_common::settings::{environment, keys};
 use tandem_server::http::forward::{self, Filtered};
 use tandem_server::http::request::Request;
