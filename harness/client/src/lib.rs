@@ -11,7 +11,7 @@
 //! - [`access`]: what all clients of a cluster share: protocol, namespace, rate limit, [`tls`] and `login`
 //! - [`connection`]: sends calls to a node, by `http` or over the gRPC connections of `holders`
 //! - [`nacos`]: a convenient client with named calls and a small connection pool
-//! - [`fleet`]: many instances that send heartbeats, at the lowest cost
+//! - [`fleet`]: many instances that send heartbeats, at the lowest cost; `load`: the open and the closed loop
 //! - [`grpc`]: a client of Nacos 2.x and 3.x, message by message
 //! - [`wire`]: raw requests and answers, exact to the byte, for conformance cases
 //! - [`raft`]: requests to the Raft port, as another member sends them
@@ -29,6 +29,8 @@ pub mod fleet;
 pub mod grpc;
 mod holders;
 mod http;
+#[doc(hidden)]
+pub mod load;
 mod login;
 pub mod nacos;
 pub mod persistent;

@@ -1,15 +1,13 @@
 //! Measures the highest rate of a target: every connection sends its next call as soon as the last is answered.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
-use tokio::task::JoinSet;
+use anyhow::{Result, ensure};
 
 use super::LoadPlan;
-use crate::client::nacos::CALL_LIMIT;
-use crate::client::{Call, Connection};
+use crate::client::Call;
+use crate::client::load::saturate;
 use crate::cluster::{NodeKind, procfs};
 use crate::experiment::{Session, bulk};
 use crate::results::stats::Round;
@@ -43,18 +41,6 @@ pub struct SaturationDone {
     pub errors: u64,
     /// Error of the first failed call.
     pub first_error: Option<String>,
-}
-
-/// The state that all connections share.
-struct Shared {
-    calls: Arc<[Call]>,
-    next: AtomicUsize,
-    start: Instant,
-    end: Instant,
-    answered: AtomicU64,
-    /// Successful answers per slice.
-    slices: Vec<AtomicU64>,
-    stop: tokio_util::sync::CancellationToken,
 }
 
 /// The result of a warm-up.
@@ -130,56 +116,10 @@ pub async fn run(
 ) -> Result<SaturationDone> {
     let connections = bulk::connect(&session.cluster.nodes, connections).await?;
     let slices = (time.as_millis() / SLICE.as_millis()).max(1) as usize;
-    let start = Instant::now();
-    let shared = Arc::new(Shared {
-        calls,
-        next: AtomicUsize::new(first),
-        start,
-        end: start + SLICE * slices as u32,
-        answered: AtomicU64::new(0),
-        slices: (0..slices).map(|_| AtomicU64::new(0)).collect(),
-        stop: session.stop.clone(),
-    });
-    let mut workers = JoinSet::new();
-    for connection in connections {
-        workers.spawn(work(connection, shared.clone()));
-    }
-    let mut done = SaturationDone::default();
-    while let Some(part) = workers.join_next().await {
-        let (errors, first_error) = part.context("a connection of the load generator ended unexpectedly")?;
-        done.errors += errors;
-        done.first_error = done.first_error.or(first_error);
-    }
-    done.answered = shared.answered.load(Ordering::Relaxed);
-    if !session.stop.is_cancelled() {
-        for slice in &shared.slices {
-            done.rates.record(slice.load(Ordering::Relaxed) as f64 / SLICE.as_secs_f64());
-        }
-    }
-    Ok(done)
-}
-
-async fn work(mut connection: Connection, shared: Arc<Shared>) -> (u64, Option<String>) {
-    let (mut errors, mut first_error) = (0, None);
-    while Instant::now() < shared.end && !shared.stop.is_cancelled() {
-        let index = shared.next.fetch_add(1, Ordering::Relaxed);
-        let Some(call) = shared.calls.get(index % shared.calls.len().max(1)) else { break };
-        match connection.send(call, CALL_LIMIT).await {
-            Ok(_) => {
-                shared.answered.fetch_add(1, Ordering::Relaxed);
-                let slice = (shared.start.elapsed().as_millis() / SLICE.as_millis()) as usize;
-                // Answers after the end belong to no slice.
-                if let Some(slice) = shared.slices.get(slice) {
-                    slice.fetch_add(1, Ordering::Relaxed);
-                }
-            }
-            Err(error) => {
-                errors += 1;
-                first_error.get_or_insert_with(|| error.to_string());
-            }
-        }
-    }
-    (errors, first_error)
+    let done = saturate(connections, calls, first, (slices, SLICE), session.stop.clone()).await?;
+    let whole = done.intervals.iter().filter(|_| !session.stop.is_cancelled());
+    let rates = Round::of(whole.map(|count| *count as f64 / SLICE.as_secs_f64()));
+    Ok(SaturationDone { rates, answered: done.answered, errors: done.errors, first_error: done.first_error })
 }
 
 #[cfg(test)]
