@@ -301,7 +301,8 @@ fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tol
     }
     let reference = figures::reference(old);
     let groups = figures::groups(new);
-    for ratio in &old.ratios {
+    // Below the resolution, a ratio moves by chance.
+    for ratio in old.ratios.iter().filter(|it| !groups.iter().any(|group| group.cannot_resolve(it))) {
         // Put the reference into the denominator. Without a reference, keep the order of the run.
         let turned = reference.as_deref() == Some(ratio.numerator.as_str());
         let (target, other) =

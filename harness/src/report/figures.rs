@@ -7,6 +7,7 @@ use indexmap::IndexSet;
 
 use super::catalogue;
 use super::format;
+use super::precision::{self, has_enough_samples, is_from_acknowledgement};
 use crate::experiment::about::{About, Shape};
 use crate::experiment::load::{MEASURE, PROCESSOR_TIME_OF};
 use crate::results::stats::{Distribution, Round, Variant};
@@ -56,6 +57,8 @@ pub(super) struct Series {
     pub(super) notes: Vec<String>,
     /// Whether the target had not reached a steady rate.
     pub(super) not_warm: bool,
+    /// Smaller figures are shown as a bound, and have no ratio.
+    resolution: f64,
 }
 
 /// The ratio of a target to the reference, with the target in the numerator.
@@ -87,6 +90,7 @@ impl Standing {
     pub(super) fn parts(&self, group: &Group) -> (String, String, Option<&'static str>) {
         let (smaller, larger) = match group.unit.as_str() {
             "1/s" => ("lower", "higher"),
+            _ if group.is_cpu_time() => ("less", "more"),
             _ => (group.experiment.smaller, group.experiment.larger),
         };
         let (word, [value, low, high]) = match (self.clear(), self.value < 1.0) {
@@ -131,12 +135,13 @@ impl Series {
             distribution,
             notes,
             not_warm: row.not_warm,
+            resolution: precision::resolution(&row.experiment, &row.variant, &row.unit),
         }
     }
 
-    /// The figure `stat`; `None` without samples.
+    /// The figure `stat`; `None` without enough samples.
     pub(super) fn stat(&self, stat: &str) -> Option<f64> {
-        if self.samples == 0 {
+        if !has_enough_samples(stat, self.samples) {
             return None;
         }
         self.stats.iter().find(|(name, _)| *name == stat).map(|(_, value)| *value)
@@ -144,7 +149,7 @@ impl Series {
 
     /// The figure `stat` with its unit.
     pub(super) fn shown(&self, stat: &str, unit: &str) -> String {
-        self.stat(stat).map_or_else(|| format::NONE.to_owned(), |it| format::value(it, unit))
+        self.stat(stat).map_or_else(|| format::NONE.to_owned(), |it| precision::shown(it, self.resolution, unit))
     }
 
     /// Merges all directions of a target. Returns `None` when a histogram cannot be read, because quantiles of the
@@ -163,7 +168,7 @@ impl Series {
             notes: vec![format!("all {} directions together", parts.len())],
         };
         let row = all.measurement(&first.target, "", &Variant::new(), "")?;
-        Some(Self { rounds: Vec::new(), ..Self::of(&row) })
+        Some(Self { rounds: Vec::new(), resolution: first.resolution, ..Self::of(&row) })
     }
 }
 
@@ -177,10 +182,33 @@ impl Group {
 
     /// [`Group::name`] with the variant.
     pub(super) fn title(&self) -> String {
-        if self.variant.is_empty() {
-            return self.name();
+        let variant = self.variant_words();
+        if variant.is_empty() { self.name() } else { format!("{} · {variant}", self.name()) }
+    }
+
+    /// The variant in words, with the start of the clock where an experiment has two.
+    fn variant_words(&self) -> String {
+        let mut variant = self.variant.clone();
+        if self.is_from_acknowledgement() {
+            variant.insert("from".to_owned(), "the acknowledgement".to_owned());
         }
-        format!("{} · {}", self.name(), variant_words(&self.variant))
+        variant_words(&variant)
+    }
+
+    fn is_from_acknowledgement(&self) -> bool {
+        is_from_acknowledgement(&self.name, &self.variant)
+    }
+
+    /// Whether a target has enough samples for the figure `stat`.
+    pub(super) fn has(&self, stat: &str) -> bool {
+        self.series.iter().any(|it| it.stat(stat).is_some())
+    }
+
+    /// Whether a ratio is of this group, and of a figure below the resolution.
+    pub(super) fn cannot_resolve(&self, ratio: &Ratio) -> bool {
+        let is_below = |it: &Series| it.stat(&ratio.stat).is_some_and(|value| value < it.resolution);
+        let mut sides = [&ratio.numerator, &ratio.denominator].into_iter().filter_map(|it| self.of(it));
+        ratio.experiment == self.name && ratio.variant == self.variant && sides.any(is_below)
     }
 
     /// Form of the drawing. Only latencies with enough values are drawn as curves.
@@ -191,7 +219,11 @@ impl Group {
 
     /// The main statistic of the group.
     pub(super) fn stat(&self) -> &'static str {
-        if self.unit == "1/s" || self.is_cpu_time() { "p50" } else { self.experiment.stat }
+        if self.unit == "1/s" || self.is_cpu_time() || !self.has(self.experiment.stat) {
+            "p50"
+        } else {
+            self.experiment.stat
+        }
     }
 
     /// Whether the figures are CPU time per 1,000 requests, of which each round has one.
@@ -218,7 +250,7 @@ impl Group {
 
     /// Variant and statistic, e.g. `rate 500/s, p99`.
     pub(super) fn detail(&self) -> String {
-        let variant = variant_words(&self.variant);
+        let variant = self.variant_words();
         if variant.is_empty() { self.stat().to_owned() } else { format!("{variant}, {}", self.stat()) }
     }
 
@@ -229,8 +261,15 @@ impl Group {
             .ratios
             .iter()
             .filter(|it| it.experiment == self.name && it.variant == self.variant && it.stat == stat)
+            .filter(|it| !self.cannot_resolve(it))
             .find_map(|it| standing(it, target, reference))
     }
+}
+
+/// The first group with a figure of `target`, and that figure with its unit.
+pub(super) fn leading<'a>(groups: &'a [Group], target: &str) -> Option<(&'a Group, String)> {
+    let group = groups.iter().find(|group| group.of(target).is_some_and(|it| it.stat(group.stat()).is_some()))?;
+    Some((group, group.shown(target, group.stat())))
 }
 
 /// What the two ends beside the ratios of a run are.
@@ -297,9 +336,10 @@ pub(super) fn groups(results: &Results) -> Vec<Group> {
         group.directed.sort_by_key(place);
     }
     groups.sort_by(|a, b| {
-        // The first group of an experiment stands for it in sentences, so latency comes before CPU time.
+        // The first group of an experiment stands for it in sentences, so the latency that a user sees comes first.
         let key = |it: &Group| {
-            (catalogue::rank(&it.name), it.name.clone(), it.is_cpu_time(), it.unit != "ms", it.variant.clone())
+            let kind = (it.is_cpu_time(), it.unit != "ms", it.is_from_acknowledgement());
+            (catalogue::rank(&it.name), it.name.clone(), kind, it.variant.clone())
         };
         key(a).cmp(&key(b))
     });
@@ -344,7 +384,7 @@ pub(super) struct Row {
 pub(super) fn table<'a>(groups: impl Iterator<Item = &'a Group>, targets: &[String]) -> Vec<Row> {
     let rows = groups.flat_map(|group| {
         // For a few values, the 99th percentile equals the maximum.
-        let stats = if group.shape() == Shape::Curve { ["p50", "p99"] } else { ["p50", "max"] };
+        let stats = if group.shape() == Shape::Curve && group.has("p99") { ["p50", "p99"] } else { ["p50", "max"] };
         stats.map(|stat| Row {
             title: group.title(),
             stat,
@@ -355,10 +395,11 @@ pub(super) fn table<'a>(groups: impl Iterator<Item = &'a Group>, targets: &[Stri
 }
 
 /// Labels of `results.json` that reports word differently, with their values.
-const LABELS: [(&str, &str, &str); 11] = [
+const LABELS: [(&str, &str, &str); 12] = [
     ("clock", "wall", "wall time"),
     ("clock", "processor, per node", "CPU time per node"),
     ("from", "first request", "from the first request"),
+    ("from", "request", "from the request"),
     ("heartbeats", "latency", "heartbeat latency"),
     ("mode", "saturation", "saturation"),
     ("processor", "of all nodes", "CPU usage of all nodes"),

@@ -46,7 +46,7 @@ pub(super) fn markdown(results: &Results, comparison: Option<&Comparison>) -> St
         out.push('\n');
     }
     figure_table(&mut out, results, &groups);
-    ratio_table(&mut out, results);
+    ratio_table(&mut out, results, &groups);
     directions(&mut out, &groups);
     agreements(&mut out, results);
     let windows = window::table(results);
@@ -120,8 +120,10 @@ fn figure_table(out: &mut String, results: &Results, groups: &[Group]) {
     }
 }
 
-fn ratio_table(out: &mut String, results: &Results) {
-    if results.ratios.is_empty() {
+fn ratio_table(out: &mut String, results: &Results, groups: &[Group]) {
+    let ratios: Vec<&Ratio> =
+        results.ratios.iter().filter(|it| !groups.iter().any(|group| group.cannot_resolve(it))).collect();
+    if ratios.is_empty() {
         return;
     }
     let interval = figures::interval_words(results);
@@ -137,7 +139,7 @@ fn ratio_table(out: &mut String, results: &Results) {
             format!("{}–{}", format::factor(ratio.low), format::factor(ratio.high)),
         ]
     };
-    table(out, columns, results.ratios.iter().map(row));
+    table(out, columns, ratios.into_iter().map(row));
 }
 
 fn directions(out: &mut String, groups: &[Group]) {

@@ -8,7 +8,7 @@
 //! - `store`: reads and writes `results.json`
 //! - [`schema`]: the published JSON Schema of `results.json`
 //! - `catalogue`: names and methods of the experiments
-//! - `figures`: measurements arranged for comparison
+//! - `figures`: measurements arranged for comparison; `precision`: their resolution, and the samples that a percentile needs
 //! - `scaling`, `growth`: how figures depend on a parameter, and the law of it in words
 //! - `score`, `difference`: conformance cases by area and endpoint, and the differing parts of two answers
 //! - `levels`: equal answers by level (meaning, text, wire), and the most frequent differences
@@ -43,6 +43,7 @@ mod junit;
 mod levels;
 mod markdown;
 mod plot;
+mod precision;
 mod random;
 mod scaling;
 mod schema;

@@ -142,7 +142,7 @@ fn number(text: &str) -> Option<f64> {
 /// The statistics that are worth a curve: the median says little about a distribution with a long tail, and the 99th
 /// percentile nothing about a few values.
 fn stats(group: &Group) -> &'static [&'static str] {
-    if group.shape() == Shape::Curve { &["p50", "p99"] } else { &["p50"] }
+    if group.shape() == Shape::Curve && group.has("p99") { &["p50", "p99"] } else { &["p50"] }
 }
 
 fn point(group: &Group, x: f64, target: &str, stat: &str) -> Option<Point> {

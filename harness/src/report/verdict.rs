@@ -65,11 +65,11 @@ pub(super) fn verdicts(results: &Results, groups: &[Group], score: Option<&Score
 
 /// The main latency in words, compared with the reference.
 fn speed(results: &Results, groups: &[Group], target: &str, reference: Option<&str>) -> Option<String> {
-    let (group, value) = groups.iter().find_map(|group| Some((group, group.of(target)?.stat(group.stat())?)))?;
-    let mut words = format!("{} {}", group.experiment.does, format::value(value, &group.unit));
+    let (group, value) = figures::leading(groups, target)?;
+    let mut words = format!("{} {value}", group.experiment.does);
     // The words of an experiment are about its latency, which a run at full speed lacks.
     if group.experiment.title.is_empty() || group.unit == "1/s" {
-        words = format!("measures {} for {}", format::value(value, &group.unit), group.title());
+        words = format!("measures {value} for {}", group.title());
     }
     if group.of(target).is_some_and(|it| it.samples > 1) {
         words.push_str(&format!(" at {}", group.stat()));

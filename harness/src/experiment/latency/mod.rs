@@ -1,4 +1,4 @@
-//! Latency of single changes: the time from the acknowledgement of a change at one node until every node shows it.
+//! Latency of single changes: the time until every node shows a change that was made at one node.
 //!
 //! | experiment | change | when a node shows it |
 //! |---|---|---|
@@ -12,7 +12,8 @@
 //! samples from falling into step with the server's timers. The row without a variant is the slowest node of each
 //! sample, the writer included. Two rows separate the written node from the others where a change reaches it in another
 //! way. A mixed cluster also gets one row per direction, from the kind of the written node to the kind of each other
-//! node (`directions`).
+//! node (`directions`). These rows count from the acknowledgement. The headline is the row `from: request`, the slowest
+//! node counted from sending the write, in which a server cannot gain by acknowledging late.
 
 mod push;
 
@@ -33,22 +34,25 @@ use super::{Done, Experiment, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Call, Instance, NacosClient, Protocol};
 use crate::results::stats::Round;
 
+/// Variant of the row that counts from sending the write.
+pub(crate) const FROM_REQUEST: (&str, &str) = ("from", "request");
+
 /// Texts of the reports, one per [`Change`].
 pub(crate) const SYNC: About = About {
     name: "sync-latency",
     title: "Sync latency",
     does: "has a sync latency of",
-    method: "An instance is registered at one node. The clock starts when that node acknowledges it and stops, for \
-        each other node, when a query there first shows it.",
+    method: "An instance is registered at one node. The clock starts when the request is sent or, in the other \
+        rows, when it is acknowledged. It stops when a query at every node has shown the instance. Queries begin at the \
+        acknowledgement and pause for 1 ms, which is the resolution.",
     ..About::TIME
 };
 pub(crate) const DEREGISTER: About = About {
     name: "deregister-latency",
     title: "Deregister latency",
     does: "has a deregister latency of",
-    method: "An instance that every node shows is deregistered at one node. The clock starts at the \
-        acknowledgement and stops, for \
-        each other node, when a query there no longer shows it.",
+    method: "An instance that every node shows is deregistered at one node. The clock starts when the request is \
+        sent or, in the other rows, when it is acknowledged. It stops when a query at every node has not shown it.",
     ..About::TIME
 };
 pub(crate) const READ_AFTER_WRITE: About = About {
@@ -65,8 +69,8 @@ pub(crate) const PUSH: About = About {
     title: "Push latency",
     does: "has a push latency of",
     method: "A subscriber of every node listens for pushes: over its connection with gRPC, by UDP with HTTP. The clock \
-        starts when a registration is acknowledged and stops when a push that lists the instance arrives, at the node \
-        written to and at the others.",
+        starts when a registration is sent or, in the other rows, when it is acknowledged. It stops when every subscriber \
+        has a push that lists the instance. A push can overtake the acknowledgement.",
     ..About::TIME
 };
 pub(crate) const PUSH_GRPC: About = About {
@@ -74,8 +78,8 @@ pub(crate) const PUSH_GRPC: About = About {
     title: "Push latency of gRPC clients",
     does: "has a gRPC push latency of",
     method: "A subscriber of every node has a gRPC connection, as Nacos 2.x clients do. The clock starts when a \
-        registration is acknowledged and stops when a message that lists the instance arrives, at the node \
-        written to and at the others.",
+        registration is sent or, in the other rows, when it is acknowledged. It stops when every subscriber has a \
+        message that lists the instance.",
     ..About::TIME
 };
 
@@ -165,8 +169,8 @@ impl Latency {
                 left.push(instance.clone());
             }
             match change.make(session, client, instance, &subscribers).await {
-                Ok(seen) => {
-                    rows.record(writer, instance, &seen);
+                Ok(sample) => {
+                    rows.record(writer, instance, &sample);
                     left.retain(|it| change != Change::Deregister || it.service != instance.service);
                 }
                 Err(error) => {
@@ -185,15 +189,15 @@ impl Change {
         if self == Self::Persist { 100 } else { 300 }
     }
 
-    /// Makes the change at a node. Returns for each node the time from the acknowledgement until it showed the change,
-    /// or `None` if it did not in time.
+    /// Makes the change at a node. Waits until every node shows it.
     async fn make(
         self,
         session: &Session<'_>,
         writer: &NacosClient,
         instance: &Instance,
         subscribers: &[Subscriber],
-    ) -> Result<Vec<Option<Duration>>> {
+    ) -> Result<Sample> {
+        let sent = Instant::now();
         match self {
             Self::Register => writer.register(instance).await?,
             Self::Deregister => writer.deregister(instance).await?,
@@ -203,14 +207,36 @@ impl Change {
             Self::Push | Self::PushGrpc => return push::register(session, subscribers, writer, instance).await,
         }
         let wanted = if self == Self::Deregister { Wanted::Absent } else { Wanted::Present };
-        Ok(seen_everywhere(session.clients, session.stop, instance, wanted, Instant::now()).await)
+        let acknowledged = sent.elapsed();
+        Ok(Sample { acknowledged, shown: seen_everywhere(session.clients, session.stop, instance, wanted, sent).await })
     }
+}
+
+/// The times of one change, from sending the write.
+struct Sample {
+    acknowledged: Duration,
+    /// When each node showed the change; `None` if it did not in time.
+    shown: Vec<Option<Duration>>,
+}
+
+impl Sample {
+    /// The time of each node from the acknowledgement; zero if the change overtook it.
+    fn after_acknowledgement(&self) -> Vec<Option<Duration>> {
+        self.shown.iter().map(|it| it.map(|it| it.saturating_sub(self.acknowledged))).collect()
+    }
+}
+
+/// The time of the slowest node; `None` if a node has none.
+fn slowest(times: &[Option<Duration>]) -> Option<Duration> {
+    times.iter().try_fold(Duration::ZERO, |slowest, it| Some(slowest.max((*it)?)))
 }
 
 /// The rows of one round.
 struct Rows {
     /// The slowest node of each sample.
     whole: Observation,
+    /// The same, from sending the write.
+    from_request: Observation,
     /// The written node.
     own: Observation,
     others: Observation,
@@ -221,12 +247,14 @@ struct Rows {
 
 impl Rows {
     fn of(session: &Session<'_>, name: &'static str) -> Self {
-        let [whole, own, others] = [(); 3].map(|()| Observation::new(name, "ms", Round::new()));
-        Self { whole, own, others, directions: Directions::of(session, name), refused: 0 }
+        let [whole, from_request, own, others] = [(); 4].map(|()| Observation::new(name, "ms", Round::new()));
+        Self { whole, from_request, own, others, directions: Directions::of(session, name), refused: 0 }
     }
 
     /// Records a sample: when each node showed a change that was made at node `writer`.
-    fn record(&mut self, writer: usize, instance: &Instance, seen: &[Option<Duration>]) {
+    fn record(&mut self, writer: usize, instance: &Instance, sample: &Sample) {
+        self.from_request.record(slowest(&sample.shown));
+        let seen = &sample.after_acknowledgement();
         for (node, seen) in seen.iter().enumerate() {
             let row = if node == writer { &mut self.own } else { &mut self.others };
             row.record(*seen);
@@ -234,14 +262,15 @@ impl Rows {
         if seen.contains(&None) && self.whole.errors == 0 {
             keep_first(&mut self.whole.notes, "a node did not show an acknowledged change in time".to_owned());
         }
-        let all = seen.iter().copied().collect::<Option<Vec<_>>>();
-        self.whole.record(all.map(|it| it.into_iter().max().unwrap_or_default()));
+        self.whole.record(slowest(seen));
         self.directions.record(writer, instance, seen);
     }
 
     /// The rows that reports have for a kind of change.
     fn observations(self, session: &Session<'_>, change: Change) -> Vec<Observation> {
-        let Self { mut whole, mut own, mut others, directions, refused } = self;
+        let Self { mut whole, mut from_request, mut own, mut others, directions, refused } = self;
+        from_request.errors += refused;
+        from_request.notes.clone_from(&whole.notes);
         let mut rows = match change {
             Change::Register | Change::Deregister => vec![whole],
             Change::Push | Change::PushGrpc => {
@@ -262,6 +291,21 @@ impl Rows {
             first.errors += refused;
         }
         rows.extend(directions.observations());
+        rows.extend((change != Change::Persist).then(|| from_request.with(FROM_REQUEST.0, FROM_REQUEST.1)));
         rows
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_acknowledgement_does_not_shorten_the_time_from_the_request() {
+        let ms = |it| Some(Duration::from_millis(it));
+        let sample = Sample { acknowledged: Duration::from_millis(50), shown: vec![ms(40), ms(52), ms(45)] };
+        assert_eq!(sample.after_acknowledgement(), [ms(0), ms(2), ms(0)]);
+        assert_eq!(slowest(&sample.shown), ms(52));
+        assert_eq!(slowest(&[ms(1), None]), None);
     }
 }

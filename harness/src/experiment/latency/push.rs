@@ -9,6 +9,7 @@ use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
+use super::Sample;
 use crate::client::grpc::Stream;
 use crate::client::nacos::{CALL_LIMIT, Listing};
 use crate::client::{Connection, Instance, NacosClient};
@@ -71,26 +72,24 @@ fn nothing() -> Listing {
     Listing { name: String::new(), hosts: Vec::new() }
 }
 
-/// Registers an instance of a service that every subscriber has just queried. Returns per node the time from the
-/// acknowledgement until its subscriber received the push, or `None` without a push.
+/// Registers an instance of a service that every subscriber has just queried, and waits for their pushes.
 pub(super) async fn register(
     session: &Session<'_>,
     subscribers: &[Subscriber],
     writer: &NacosClient,
     instance: &Instance,
-) -> Result<Vec<Option<Duration>>> {
+) -> Result<Sample> {
     let pairs = || subscribers.iter().zip(session.clients);
     try_join_all(pairs().map(|(it, client)| it.subscribe(client, &instance.service))).await?;
-    // The subscribers must listen during the write: a push may arrive before the answer, although its time counts from the
-    // answer.
+    // The subscribers must listen during the write: a push may arrive before the answer.
     let begun = Instant::now();
     let (answer, received) = tokio::join!(
-        async { (writer.register(instance).await, Instant::now()) },
+        async { (writer.register(instance).await, begun.elapsed()) },
         join_all(subscribers.iter().map(|it| held(it, instance, begun)))
     );
     let (answer, acknowledged) = answer;
     answer?;
-    Ok(received.into_iter().map(|it| it.map(|at| at.saturating_duration_since(acknowledged))).collect())
+    Ok(Sample { acknowledged, shown: received.into_iter().map(|it| it.map(|at| at - begun)).collect() })
 }
 
 /// When the subscriber received a packet that lists the instance.

@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use super::{Colours, LINES_MAX};
 use crate::report::plot::{self, Lane, Size};
+use crate::report::precision::has_enough_samples;
 use crate::report::{format, score};
 use crate::results::{Fault, FaultCheck, FaultFigure, Outcome, Results, TimelineSample, unseen_bugs};
 
@@ -184,7 +185,7 @@ fn measured(figure: &FaultFigure) -> [String; 6] {
         format::one_line(phase, 20),
         samples,
         value(figure.p50),
-        value(figure.p99),
+        if has_enough_samples("p99", figure.samples) { value(figure.p99) } else { format::NONE.to_owned() },
         value(figure.max),
     ]
 }

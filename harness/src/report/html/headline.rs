@@ -224,13 +224,13 @@ fn further<'a>(leading: &Group, standings: impl Iterator<Item = (&'a Group, figu
 
 /// The main figure without a comparison.
 fn alone(groups: &[Group], subject: &str) -> Option<Tile> {
-    let (group, value) = groups.iter().find_map(|group| Some((group, group.of(subject)?.stat(group.stat())?)))?;
+    let (group, value) = figures::leading(groups, subject)?;
     Some(Tile {
         label: "How fast",
-        figure: format::value(value, &group.unit),
+        figure: value,
         words: format!(
             "{} {} of {}; this run has no ratio for it",
-            group.name(),
+            group.title(),
             group.stat(),
             format::one_line(subject, 80)
         ),
