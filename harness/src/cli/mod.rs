@@ -69,7 +69,7 @@ struct Cli {
 enum Command {
     /// Start a cluster and keep it until Ctrl-C, printing its addresses
     Up(up::Up),
-    /// Measure every target with every experiment, alternating, and write a report
+    /// Measure every target with every experiment, and write a report
     Compare(compare::CompareArgs),
     /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, expiry, agreement or config
     #[command(subcommand)]

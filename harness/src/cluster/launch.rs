@@ -64,7 +64,7 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
         let mut options = LaunchOptions { with_mariadb: false, ..options.clone() };
         let database = Box::pin(MariaDb::start_for(&mut options)).await?;
         let mut cluster = Box::pin(launch(spec, &options)).await?;
-        cluster._database = Some(database);
+        cluster.database = Some(database);
         return Ok(cluster);
     }
     let guard = Arc::new(Guard::start(options.guard_program.as_deref())?);

@@ -30,12 +30,16 @@ const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE ut
 pub struct MariaDb {
     port: u16,
     // Dropped in this order: the process before its files.
-    _process: Running,
+    process: Running,
     _dir: TempDir,
     _guard: Guard,
 }
 
 impl MariaDb {
+    pub(super) fn pid(&self) -> u32 {
+        self.process.pid()
+    }
+
     /// Whether this machine has the server.
     pub fn is_installed() -> bool {
         program("mariadbd").is_ok()
@@ -93,7 +97,7 @@ impl MariaDb {
             ensure!(begun.elapsed() < START_LIMIT, "MariaDB did not start within {} s", START_LIMIT.as_secs());
             std::thread::sleep(Duration::from_millis(100));
         }
-        Ok(Self { port, _process: process, _dir: dir, _guard: guard })
+        Ok(Self { port, process, _dir: dir, _guard: guard })
     }
 
     /// Properties of nodes that use this server.

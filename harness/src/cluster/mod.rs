@@ -113,7 +113,7 @@ pub struct Cluster {
     upgrade: Option<tandem::Tandem>,
     access: Arc<Access>,
     /// The database of the nodes, which ends after them.
-    _database: Option<mariadb::MariaDb>,
+    database: Option<mariadb::MariaDb>,
 }
 
 /// A member of a running cluster.
@@ -232,7 +232,7 @@ impl Cluster {
             guard: None,
             fabric: None,
             upgrade: None,
-            _database: None,
+            database: None,
         })
     }
 
@@ -280,6 +280,11 @@ impl Cluster {
     /// process of this machine.
     pub fn cpu_seconds(&self) -> Vec<f64> {
         self.of_processes(procfs::cpu_seconds)
+    }
+
+    /// Process id of the database server that was started for the nodes.
+    pub(crate) fn database_pid(&self) -> Option<u32> {
+        self.database.as_ref().map(mariadb::MariaDb::pid)
     }
 
     fn of_processes<T: Default>(&self, read: impl Fn(u32) -> Option<T>) -> Vec<T> {

@@ -2,9 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-/// Clock ticks per second of `/proc/PID/stat`; the kernel shows user space 100 on every architecture Linux runs on
-/// today (`USER_HZ`).
-const TICKS_PER_SECOND: f64 = 100.0;
+use crate::results::host::TICKS_PER_SECOND;
 
 /// Name of the variable that marks every process of a run, so that none can be lost between its birth and its entry
 /// in the guard's list.

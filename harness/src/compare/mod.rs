@@ -1,11 +1,10 @@
-//! The main job: runs every experiment at every target, alternating, and records the results.
+//! The main job: runs every experiment at every target, and records the results.
 //!
-//! Conformance comes first, on nodes of its own. Then rounds visit the clusters in turn (A B C, B C A, …), so that drift
-//! of the machine affects all alike. In a long profile every visit starts its cluster and stops it afterwards
-//! ([`Profile::one_at_a_time`]). A short one has no time for that: the clusters of one protocol are started together, and
-//! the others idle while one is measured. Fault scenarios come last. `results.json` is written after every visit,
-//! so an interrupted run keeps its results. Skipped experiments are listed in `skipped` with their reason: a failing
-//! experiment costs one figure, not the run.
+//! Only the measured cluster runs, because even idle JVMs take CPU time. In a short profile each cluster is started once,
+//! for all rounds and the fault scenarios. In a long one ([`Profile::one_at_a_time`]) rounds visit the targets in turn
+//! (A B C, B C A, …), so that drift of the machine affects all alike, and every visit starts its cluster. Conformance
+//! follows, on nodes of its own. `results.json` is written after every visit, so an interrupted run keeps its results.
+//! An experiment that is skipped or fails is listed in `skipped` with the reason, and the run goes on.
 //!
 //! - [`profile`]: the amount of each experiment in a run; [`expect`]: expectations on a run, for use as a gate
 
@@ -25,7 +24,6 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use futures::future::join_all;
-use indexmap::IndexMap;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -145,32 +143,28 @@ struct Runner<'a> {
 
 impl Runner<'_> {
     async fn stages(&mut self) -> Result<()> {
-        self.conformance().await?;
         if self.plan.profile.one_at_a_time {
             self.one_at_a_time().await?
         } else {
-            self.side_by_side().await?
+            self.cluster_by_cluster().await?
         }
         let is_empty = self.record.has_no_target() && !self.stop.is_cancelled();
         ensure!(!is_empty, "no target could be started: {}", self.record.reasons());
-        Ok(())
+        self.conformance().await
     }
 
-    /// Only targets of one protocol are compared with each other, so each protocol has a turn and a budget of its own. The
-    /// clusters of the first turn also go through the fault scenarios.
-    async fn side_by_side(&mut self) -> Result<()> {
-        let mut turns: IndexMap<&str, Vec<TargetSpec>> = IndexMap::new();
-        for target in &self.plan.targets {
-            let protocol = target.protocol.unwrap_or(self.parts.options.access.protocol);
-            turns.entry(protocol.name()).or_default().push(target.clone());
-        }
-        for (turn, targets) in turns.values().enumerate() {
+    /// Each cluster is started once, and has a budget of its own. Clusters that run anyway alternate in each round. Those
+    /// of the first protocol also go through the fault scenarios.
+    async fn cluster_by_cluster(&mut self) -> Result<()> {
+        let (plan, usual) = (self.plan, self.parts.options.access.protocol);
+        let protocol = |targets: &[TargetSpec]| targets.first().and_then(|it| it.protocol).unwrap_or(usual);
+        for targets in plan.targets.chunk_by(|a, b| a.urls().is_some() && b.urls().is_some()) {
+            self.began = Instant::now();
             self.rounds(targets).await?;
-            if turn == 0 && self.plan.profile.breaks_measured_clusters() {
+            if protocol(targets) == protocol(&plan.targets) && plan.profile.breaks_measured_clusters() {
                 self.faults().await?;
             }
             self.give_back().await;
-            self.began = Instant::now();
         }
         Ok(())
     }
@@ -230,7 +224,7 @@ impl Runner<'_> {
     }
 
     async fn conformance(&mut self) -> Result<()> {
-        let Some(limit) = self.plan.profile.conformance else { return Ok(()) };
+        let Some(limit) = self.plan.profile.conformance.filter(|_| !self.stop.is_cancelled()) else { return Ok(()) };
         if self.parts.options.kubernetes.is_some() {
             self.record.skip("conformance", "its cases need nodes on this machine; tandem conform starts them");
             return Ok(());

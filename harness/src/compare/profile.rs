@@ -22,11 +22,11 @@ pub struct Profile {
     pub name: String,
     /// How often every target is visited; a ratio needs three.
     pub rounds: usize,
-    /// Wall time of the whole run, or of each protocol where clusters run side by side. Single changes are cut (and say
+    /// Wall time of the whole run, or of each cluster where it is started once. Single changes are cut (and say
     /// so) to keep it; load and bursts are not, so a slow machine takes longer.
     pub budget: Duration,
-    /// Whether each visit starts its cluster and stops it afterwards, so that no other server runs beside it and rounds
-    /// do not share a start. Otherwise all clusters are started once.
+    /// Whether each visit starts its cluster and stops it afterwards, so that targets alternate and rounds
+    /// do not share a start. Otherwise each cluster is started once.
     pub one_at_a_time: bool,
     /// Time for the byte-for-byte cases; none when the run has no conformance part.
     pub conformance: Option<Duration>,
@@ -37,7 +37,7 @@ pub struct Profile {
     /// Whether [`Self::mixed`] measures nothing that depends on the speed of real nodes, which can then
     /// [start sooner](crate::cluster::LaunchOptions::quick_java).
     pub quick_mixed: bool,
-    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. Where clusters run side by side,
+    /// Names of the fault scenarios after all rounds; their time comes on top of the budget. Where each cluster is started once,
     /// only the targets of the first protocol go through them.
     pub scenarios: &'static [&'static str],
 }

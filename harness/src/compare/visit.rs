@@ -6,6 +6,7 @@ use super::allowance::{Limits, RoundTime};
 use crate::client::Protocol;
 use crate::compare::profile::Planned;
 use crate::experiment::expiry::Seen;
+use crate::experiment::foreign_cpu::CpuClocks;
 use crate::experiment::{NEEDS_V1, Observation, Session, memory};
 use crate::results::{Agreement, Skipped};
 
@@ -45,6 +46,7 @@ pub(super) async fn run(
     let mut visit =
         Visit { left_behind: Some(0), observations: Vec::new(), agreement: None, health: None, skipped: Vec::new() };
     let skipped = |what: &str, reason: &str| Skipped { what: what.to_owned(), reason: reason.to_owned() };
+    let clocks = CpuClocks::read(session.cluster);
     for part in due(plan, is_last_round) {
         if session.stop.is_cancelled() {
             break;
@@ -76,5 +78,6 @@ pub(super) async fn run(
         }
     }
     visit.observations.extend(memory::observe(session.cluster, "at the end of a round"));
+    visit.observations.extend(clocks.and_then(|before| CpuClocks::read(session.cluster)?.since(before)));
     visit
 }

@@ -1,6 +1,6 @@
 //! Measurements: each experiment runs once per round at one cluster and returns its observations.
 //!
-//! - [`startup`], [`memory`]: resources a cluster uses before any load
+//! - [`startup`], [`memory`]: resources a cluster uses before any load; `foreign_cpu`: what else ran meanwhile
 //! - [`latency`]: time until a single change at one node shows at every node, or subscribers have received it
 //! - [`burst_convergence`]: time until thousands of changes show at every node
 //! - [`load`]: latency at a fixed rate, and the highest rate the cluster sustains; [`persistent`]: the same for
@@ -26,6 +26,7 @@ pub mod configs;
 mod directions;
 pub mod expiry;
 pub mod fixture;
+pub(crate) mod foreign_cpu;
 pub mod latency;
 pub mod load;
 pub mod memory;

@@ -7,9 +7,10 @@ use super::figures::{self, Group};
 use super::format;
 use super::levels;
 use super::score::{self, Score};
+use crate::experiment::foreign_cpu;
 use crate::experiment::load::{DURABLE, LOST};
 use crate::results::host::BUSY_SHARE_MAX;
-use crate::results::{Outcome, Results};
+use crate::results::{Measurement, Outcome, Results};
 
 /// The verdict on one target.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -168,6 +169,10 @@ fn faults(results: &Results, target: &str) -> Option<String> {
     Some(words)
 }
 
+fn foreign_rows(results: &Results) -> impl Iterator<Item = &Measurement> {
+    results.measurements.iter().filter(|it| it.experiment == foreign_cpu::NAME)
+}
+
 /// The signs that something else used the machine during a run.
 pub(super) fn disturbances(results: &Results) -> Vec<String> {
     /// Limit for stolen processor time. Above this share, latencies depend on other virtual machines.
@@ -190,6 +195,10 @@ pub(super) fn disturbances(results: &Results) -> Vec<String> {
         let lost = row.notes.iter().filter(|it| it.ends_with(LOST));
         warnings
             .extend(lost.map(|note| format::one_line(&format!("{} at {}, {note}.", row.experiment, row.target), 400)));
+    }
+    for row in foreign_rows(results).filter(|it| it.max > foreign_cpu::PERCENT_MAX) {
+        let (share, target) = (format::value(row.max, "%"), format::one_line(&row.target, 200));
+        warnings.push(format!("Other processes took {share} of the CPU time in a turn of {target}."));
     }
     if run.load.cpu_steal_share > STEAL_SHARE_MAX {
         warnings.push(format!(
@@ -272,8 +281,10 @@ pub(super) fn machine(results: &Results) -> String {
     };
     let share = |it: f64| format::percent((it.clamp(0.0, 1.0) * 1000.0) as u64, 1000);
     let protocol = protocol(results).map(|it| it + " ").unwrap_or_default();
+    let foreign = foreign_rows(results).map(|it| it.max).max_by(f64::total_cmp);
+    let foreign = foreign.map(|it| format!(" Other processes took at most {it:.1} % in a turn.")).unwrap_or_default();
     format!(
-        "{protocol}{generator} Machine {} busy, {} stolen; load average {} before, {} after.",
+        "{protocol}{generator} Machine {} busy, {} stolen; load average {} before, {} after.{foreign}",
         share(load.cpu_busy_share),
         share(load.cpu_steal_share),
         format::number(load.load_average_before),

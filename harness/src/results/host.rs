@@ -6,6 +6,10 @@ use std::time::Duration;
 
 use crate::results::{Host, MachineLoad};
 
+/// Clock ticks per second of `/proc`; the kernel shows user space 100 on every architecture Linux runs on
+/// today (`USER_HZ`).
+pub(crate) const TICKS_PER_SECOND: f64 = 100.0;
+
 /// Describes this machine; unreadable values are `unknown` or zero.
 pub fn describe() -> Host {
     let cpuinfo = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
@@ -108,6 +112,15 @@ impl Ticks {
         let busy = total.saturating_sub(idle).saturating_sub(steal);
         (busy as f64 / total as f64, steal as f64 / total as f64)
     }
+}
+
+/// The number of all cores, and their idle or stolen seconds since boot. The kernel measures these, while it only samples
+/// busy time.
+pub(crate) fn unused_cpu_seconds() -> Option<(usize, f64)> {
+    let text = std::fs::read_to_string("/proc/stat").ok()?;
+    let ticks = Ticks::parse(&text)?;
+    let cores = text.lines().filter(|it| it.starts_with("cpu") && !it.starts_with("cpu ")).count();
+    Some((cores.max(1), (ticks.idle + ticks.steal) as f64 / TICKS_PER_SECOND))
 }
 
 fn load_average() -> f64 {

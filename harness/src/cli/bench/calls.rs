@@ -27,7 +27,7 @@ pub(in crate::cli) struct CallsArgs {
     /// Longest warm-up for each kind; it ends when the rate is steady [default: 5m]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     warm_up: Option<Duration>,
-    /// Rounds, in which the targets take turns; a ratio needs three
+    /// Rounds at each target; a ratio needs three
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
     #[command(flatten)]
