@@ -25,7 +25,7 @@ use crate::compat;
 use crate::doctor::is_reference_required;
 use crate::experiment::{KEEP, NEEDS_V1};
 use crate::report;
-use crate::results::Results;
+use crate::results::{Results, Skipped};
 use crate::scenario::Scenario;
 
 /// Exit code of a run that did not show what it must.
@@ -250,8 +250,9 @@ impl Begun {
         judged.iter().for_each(|it| eprintln!("{}", sentence(it)));
         // An expectation without a verdict has not held: a gate that passes because nothing was measured is useless.
         let expected = judged.iter().all(|it| it.held == Some(true));
-        // Each failed scenario has already said how to repeat it alone.
-        if !expected || !held && self.plan.scenarios.is_empty() {
+        let held = held && !results.skipped.iter().any(Skipped::is_failure);
+        // In a run of scenarios alone, each failed one has already said how to repeat it.
+        if !expected || !held && !self.plan.profile.uniform.is_empty() {
             eprintln!("repeat it: {}", results.run.command);
         }
         Ok(if held && expected { ExitCode::SUCCESS } else { ExitCode::from(NOT_HELD) })
@@ -281,7 +282,9 @@ pub(super) fn run_id(profile: &str) -> String {
 fn summary(results: &Results) -> String {
     let mut lines = vec![report::summary(results), String::new()];
     let mut left_out: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for it in &results.skipped {
+    let (failed, skipped): (Vec<_>, Vec<_>) = results.skipped.iter().partition(|it| it.is_failure());
+    lines.extend(failed.iter().map(|it| format!("Failed: {}: {}", it.what, it.reason)));
+    for it in skipped {
         left_out.entry(&it.reason).or_default().push(&it.what);
     }
     lines.extend(left_out.iter().map(|(reason, what)| format!("not measured, {reason}: {}", what.join(", "))));

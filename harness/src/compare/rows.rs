@@ -8,7 +8,7 @@ use crate::experiment::Observation;
 use crate::experiment::keep_first;
 use crate::experiment::load::MEASURE;
 use crate::results::stats::{Distribution, Round, Variant};
-use crate::results::{Measurement, Skipped};
+use crate::results::{Measurement, NO_VALUE, Skipped};
 
 /// The subject of a row.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -79,15 +79,22 @@ impl Rows {
         self.rows.iter().filter_map(row).collect()
     }
 
-    /// Rows without a single value: they have no figures, so they are named here with their errors.
+    /// Rows without a single value: they have no figures, so they are named here with their errors. So is a rate
+    /// that is zero because every request failed.
     pub fn without_values(&self) -> Vec<Skipped> {
-        let empty = self.rows.iter().filter(|(_, row)| row.whole().is_empty());
+        let is_zero_rate =
+            |key: &RowKey, row: &Distribution| key.unit == "1/s" && row.errors > 0 && row.whole().max() == 0.0;
+        let empty = self.rows.iter().filter(|(key, row)| row.whole().is_empty() || is_zero_rate(key, row));
         empty
             .map(|(key, row)| {
                 let variant: Vec<_> = key.variant.iter().map(|(name, value)| format!(", {name} {value}")).collect();
                 let what = format!("{} at {}{}", key.experiment, key.target, variant.concat());
                 let notes = if row.notes.is_empty() { String::new() } else { format!(": {}", row.notes.join("; ")) };
-                Skipped { what, reason: format!("no value, {} errors{notes}", row.errors) }
+                let reason = match row.errors {
+                    0 => format!("no sample was taken{notes}"),
+                    errors => format!("{NO_VALUE}, {errors} errors{notes}"),
+                };
+                Skipped { what, reason }
             })
             .collect()
     }
@@ -150,6 +157,17 @@ mod tests {
         let skipped = rows.without_values().remove(0);
         assert_eq!(skipped.what, "load-query at t, rate 5");
         assert_eq!(skipped.reason, "no value, 4 errors: refused");
+    }
+
+    #[test]
+    fn a_row_is_a_failure_if_every_request_failed() {
+        let is_failure = |unit, values: &[f64], errors| {
+            let mut rows = Rows::default();
+            rows.add("t", 0, Observation { unit, errors, ..observation(values) });
+            rows.without_values().iter().any(Skipped::is_failure)
+        };
+        assert!(is_failure("ms", &[], 1) && is_failure("1/s", &[0.0, 0.0], 9));
+        assert!(!is_failure("ms", &[], 0) && !is_failure("ms", &[0.0], 9) && !is_failure("1/s", &[0.0, 4.0], 9));
     }
 
     #[test]

@@ -7,8 +7,8 @@ use crate::client::Protocol;
 use crate::compare::profile::Planned;
 use crate::experiment::expiry::Seen;
 use crate::experiment::foreign_cpu::CpuClocks;
-use crate::experiment::{NEEDS_V1, Observation, Session, memory};
-use crate::results::{Agreement, Skipped};
+use crate::experiment::{NEEDS_V1, NotMeasured, Observation, Session, memory};
+use crate::results::{Agreement, NO_VALUE, Skipped};
 
 /// The results of a visit.
 #[derive(Debug)]
@@ -73,7 +73,9 @@ pub(super) async fn run(
             }
             Err(error) => {
                 visit.left_behind = None;
-                visit.skipped.push(skipped(part.name(), &format!("{error:#}")));
+                let is_failure = !error.is::<NotMeasured>() && !session.stop.is_cancelled();
+                let reason = if is_failure { format!("{NO_VALUE}: {error:#}") } else { format!("{error:#}") };
+                visit.skipped.push(skipped(part.name(), &reason));
             }
         }
     }

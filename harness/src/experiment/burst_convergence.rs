@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 use super::about::{About, Shape};
 use super::census::{Population, counted, incomplete, settled};
-use super::{Done, Experiment, Observation, Session, bulk, keep_first};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Instance, NacosClient};
 use crate::results::stats::Round;
 
@@ -75,7 +75,7 @@ impl Experiment for Burst {
 /// error. Otherwise they stay, because the clean-up would take as long as the burst.
 async fn run(session: &Session<'_>, burst: Burst) -> Result<Done> {
     let left = session.deadline.saturating_duration_since(Instant::now());
-    ensure!(left >= TIME_MIN, "there was no time left for it");
+    ensure!(left >= TIME_MIN, NotMeasured::NoTime);
     let mut instances: Vec<Instance> = (0..burst.instances)
         .map(|it| session.instance(&format!("{}-burst-{}", session.tag, it % burst.services.max(1)), it))
         .collect();

@@ -65,6 +65,17 @@ const SAMPLES_MIN: usize = 3;
 /// Why an experiment that [needs HTTP v1](Experiment::needs_v1) takes no other protocol.
 pub const NEEDS_V1: &str = "it measures requests of HTTP v1, and takes no other --protocol";
 
+/// An error of an experiment that is not the fault of its target. Every other error fails the run.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotMeasured {
+    #[error("there was no time left for it")]
+    NoTime,
+    #[error("one node has nobody to agree with")]
+    SingleNode,
+    #[error("{0}, so its writes would be too cheap")]
+    NoFsync(String),
+}
+
 /// An experiment that runs once in each round. The value holds its size.
 pub trait Experiment: fmt::Debug + Send + Sync {
     /// Its texts in reports.

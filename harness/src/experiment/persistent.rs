@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::about::About;
 use super::load::{self, LoadPlan};
-use super::{Done, Experiment, Observation, Session, bulk, census, keep_first};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, census, keep_first};
 use crate::client::{Call, Instance};
 use crate::cluster::{Node, NodeKind};
 use crate::workload::replicas::content::{NodeContent, ServiceKey};
@@ -79,7 +79,7 @@ const TMPFS: i64 = 0x0102_1994;
 /// When a node does not sync to a disk, the instances cannot be registered, or the load cannot be run.
 async fn run(session: &Session<'_>, plan: LoadPlan) -> Result<Vec<Observation>> {
     if let Some(reason) = session.cluster.nodes.iter().find_map(unsynced) {
-        bail!("{reason}, so its writes would be too cheap");
+        bail!(NotMeasured::NoFsync(reason));
     }
     let part = format!("{}-cp-", session.tag);
     let pool: Vec<Instance> = (0..INSTANCES).map(|it| session.instance(&format!("{part}{it}"), it)).collect();

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::about::{About, Shape};
 use super::load::{self, LoadPlan, PROCESSOR_TIME_OF, SERVERS, open_loop};
-use super::{Done, Experiment, Observation, Session, bulk, census};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, census};
 use crate::client::call::Expect;
 use crate::client::{Api, Call, Instance, Protocol};
 use crate::results::stats::Round;
@@ -163,7 +163,7 @@ async fn measure(session: &Session<'_>, plan: Scaling, placed: &mut Vec<Instance
         }
         rows.extend(point(session, plan.load, size, placed).await?);
     }
-    ensure!(!rows.is_empty(), "there was no time left for it");
+    ensure!(!rows.is_empty(), NotMeasured::NoTime);
     Ok(rows)
 }
 

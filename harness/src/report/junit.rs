@@ -41,6 +41,10 @@ pub(super) fn junit(results: &Results) -> String {
     for it in &results.faults {
         add(3, &it.target, "faults", fault(it));
     }
+    for it in results.skipped.iter().filter(|it| it.is_failure()) {
+        let (name, reason) = (it.what.clone(), it.reason.clone());
+        add(4, "run", "measurements", Case { name, outcome: Outcome::Fail, reason, detail: String::new() });
+    }
     let (mut body, mut total) = (String::new(), Counts::default());
     for ((_, target, area), cases) in suites {
         let mut counts = Counts::default();

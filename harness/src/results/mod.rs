@@ -21,6 +21,8 @@ pub use fault::{
 
 /// Reason of a skip that the user chose with the profile.
 pub const NOT_PLANNED: &str = "not in this profile for such a target";
+/// Beginning of the reason of a skip for a measurement that failed.
+pub(crate) const NO_VALUE: &str = "no value";
 /// Value of [`Results::schema`] that this version writes and reads.
 pub const SCHEMA: &str = "tandem-results/1";
 
@@ -715,4 +717,11 @@ pub struct Skipped {
     pub what: String,
     /// Why, and what would make it run.
     pub reason: String,
+}
+
+impl Skipped {
+    /// Whether this is a measurement that was tried, and failed as a whole.
+    pub(crate) fn is_failure(&self) -> bool {
+        self.reason.starts_with(NO_VALUE)
+    }
 }

@@ -21,7 +21,7 @@ use futures::future::LocalBoxFuture;
 use tokio::time::{Instant, sleep};
 
 use super::about::{About, Shape};
-use super::{Done, Experiment, Observation, Session, keep_first};
+use super::{Done, Experiment, NotMeasured, Observation, Session, keep_first};
 use crate::cluster::NodeKind;
 use crate::history;
 use crate::results::stats::Round;
@@ -107,7 +107,7 @@ impl Experiment for AgreementPlan {
 /// # Errors
 /// When the cluster has a single node, a node cannot be read at all or the history cannot be written.
 async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
-    ensure!(session.clients.len() > 1, "one node has nobody to agree with");
+    ensure!(session.clients.len() > 1, NotMeasured::SingleNode);
     let readers = session.readers();
     let tag = format!("{}-agree", session.tag);
     let mut namespaces = Vec::from([session.api().naming_namespace().to_owned()]);

@@ -22,7 +22,7 @@ use futures::future::LocalBoxFuture;
 use tokio::time::Instant;
 
 use super::about::{About, Shape};
-use super::{Done, Experiment, Observation, Session, bulk, loopback};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, loopback};
 use crate::client::fleet::tally::Times;
 use crate::client::fleet::{BEAT_INTERVAL, Fleet, Look, Plan, Tally};
 use crate::client::{Call, Instance, Protocol};
@@ -210,10 +210,8 @@ async fn run(session: &Session<'_>, capacity: Capacity, per_connection: usize) -
     // If instances remain, the clean-up of the run removes them.
     let is_empty = session.outlives_the_run
         && on_thread(session, &mut fleet, |fleet, _| fleet.resize(0, &|| false)).await?.is_ok();
-    ensure!(
-        search != begun,
-        if session.stop.is_cancelled() { "the run was stopped" } else { "there was no time left for it" }
-    );
+    ensure!(search != begun || !session.stop.is_cancelled(), "the run was stopped");
+    ensure!(search != begun, NotMeasured::NoTime);
     // Without a size that held there is no value, and the report says why.
     let mut row = Observation::new(NAME, UNIT, Round::of(search.held.map(|it| it as f64)));
     row.errors = u64::from(search.held.is_none());

@@ -30,7 +30,7 @@ use super::about::About;
 use super::directions::Directions;
 use super::persistent::fsync_note;
 use super::visibility::{Wanted, seen_everywhere};
-use super::{Done, Experiment, Observation, Session, bulk, keep_first};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Call, Instance, NacosClient, Protocol};
 use crate::results::stats::Round;
 
@@ -136,7 +136,7 @@ impl Latency {
         let Self(change, samples) = *self;
         let name = self.about().name;
         let is_synced = matches!(change, Change::Register | Change::Deregister);
-        ensure!(session.clients.len() > 1 || !is_synced, "one node has nobody to agree with");
+        ensure!(session.clients.len() > 1 || !is_synced, NotMeasured::SingleNode);
         let instance = |it| session.instance(&format!("{}-{name}-{it}", session.tag), it);
         let instances: Vec<_> = (0..samples).map(instance).collect();
         let mut subscribers = Vec::new();

@@ -29,7 +29,7 @@ use futures::future::LocalBoxFuture;
 use tokio::time::Instant;
 
 use super::about::About;
-use super::{Done, Experiment, Observation, Session, bulk, keep_first};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
 use crate::client::call::Expect;
 use crate::client::{Api, Call, Instance};
 use crate::cluster::procfs;
@@ -194,7 +194,7 @@ pub async fn run(
     let deadline = session.deadline + warm_up.as_ref().map_or(Duration::ZERO, |it| it.took);
     let session = &Session { deadline, tag: session.tag.clone(), ..*session };
     let left = session.deadline.saturating_duration_since(Instant::now());
-    ensure!(left * 4 >= plan.open_loop + plan.saturation, "there was no time left for it");
+    ensure!(left * 4 >= plan.open_loop + plan.saturation, NotMeasured::NoTime);
     let (plan, shortened) = plan.fitted(left);
     if !plan.open_loop.is_zero() && plan.rate > 0 {
         let done = match has_workers {
