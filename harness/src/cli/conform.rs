@@ -16,6 +16,7 @@ use self::guest::AtUsed;
 use super::LaunchArgs;
 use super::measure::run_id;
 use super::random;
+use super::repeat::Repeat;
 use crate::cluster::spec::Kind;
 use crate::cluster::{TargetSpec, interrupted};
 use crate::compare::record::Record;
@@ -279,9 +280,8 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
     if let Some(case) = differs.filter(|_| !args.json && args.clients.is_empty() && args.topology == Shape::Standalone)
     {
         let id = case.id.split('@').next().unwrap_or_default();
-        let version = if args.version == VERSION { String::new() } else { format!(" --as {}", args.version) };
-        let flags = version + if args.recordings_only { " --recordings-only" } else { "" };
-        say!("repeat the first difference: tandem conform {} --case {id}{flags}", case.target);
+        let line = Repeat::of_this_run().without_option("--area").without_option("--case");
+        say!("repeat the first difference: {}", line.with(&["--case", id]));
     }
     Ok(ExitCode::from(u8::from(differs.is_some())))
 }

@@ -7,8 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 
-use super::measure::{self, RunArgs, default_targets};
+use super::measure::{self, Begun, RunArgs, default_targets};
+use super::repeat::Repeat;
 use super::time::duration;
+use crate::client::Protocol;
 use crate::cluster::nemesis::{Clocks, find_library};
 use crate::cluster::network;
 use crate::cluster::spec::Kind;
@@ -161,8 +163,7 @@ async fn measured(
     begun.parts.options.network = network;
     begun.plan.one_by_one = args.one_by_one;
     begun.plan.scenarios = scenarios;
-    let seed = begun.plan.seed;
-    let told = |done: &Done| begun.say(|| line(done, seed));
+    let told = |done: &Done| begun.say(|| line(done, &begun, &args.words));
     let (results, ending, done) =
         scenarios::run(&begun.plan, &begun.parts, &begun.stop, begun.progress.as_ref(), told).await?;
     for scenario in &begun.plan.scenarios {
@@ -178,15 +179,27 @@ async fn measured(
 }
 
 /// The result of a scenario in a few lines. A failure ends with the command that repeats it.
-fn line(done: &Done, seed: u64) -> String {
+fn line(done: &Done, begun: &Begun, words: &[String]) -> String {
     match done {
         Done::Ran(judged) if judged.is_shown_only() || judged.held() => judged.to_string(),
         Done::Ran(judged) => {
             let header = &judged.judgement.header;
-            format!("{judged}\n  repeat it: tandem fault {} {} --seed {seed}", header.scenario, header.target)
+            format!("{judged}\n  repeat it: {}", repeat(&header.scenario, &header.target, begun, words))
         }
         Done::Skipped { scenario, target, reason, .. } => {
             format!("skipped {scenario} at {target}: {}", reason.lines().next().unwrap_or_default())
         }
     }
+}
+
+/// The command that runs one scenario of this run at one target. `words` are the positional arguments of the run.
+fn repeat(scenario: &str, target: &str, begun: &Begun, words: &[String]) -> String {
+    let mut line = Repeat::of_this_run().without(words).without(&["--all"]).without_option("--protocol");
+    if !begun.plan.scenarios.iter().any(|it| it.name == scenario && it.is_elastic()) {
+        line = line.without_option("--duration");
+    }
+    let file = words.iter().find(|it| Path::new(it).file_stem().is_some_and(|stem| stem == scenario));
+    // The default protocol depends on the other targets.
+    let protocol = if begun.parts.options.access.protocol == Protocol::Grpc { "grpc" } else { "v1" };
+    line.with(&[file.map_or(scenario, String::as_str), target, "--protocol", protocol])
 }

@@ -20,6 +20,7 @@ mod measure;
 mod random;
 mod record;
 mod released;
+mod repeat;
 mod report;
 mod time;
 mod up;

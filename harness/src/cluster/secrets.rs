@@ -67,14 +67,20 @@ pub fn shown(words: impl IntoIterator<Item = OsString>) -> String {
             |key: &str| !key.starts_with('-') && SECRET_PROPERTIES.iter().any(|it| key.to_lowercase().contains(it));
         match property.split_once('=') {
             Some((key, _)) if is_secret(key) => format!("{flag}{key}=***"),
-            _ => word.into_owned(),
+            _ => quoted(&word),
         }
     };
     let mut words: Vec<String> = words.iter().map(masked).collect();
     if let Some((user, _)) = users.into_values().next().filter(|_| !words.iter().any(|it| it.starts_with("--user"))) {
-        words.push(format!("--user {user}"));
+        words.push(format!("--user {}", quoted(&user)));
     }
     words.join(" ")
+}
+
+/// A word as a shell needs it.
+pub(crate) fn quoted(word: &str) -> String {
+    let is_plain = !word.is_empty() && word.chars().all(|it| it.is_alphanumeric() || "@%+=:,./_-".contains(it));
+    shlex::try_quote(word).ok().filter(|_| !is_plain).map_or_else(|| word.to_owned(), Into::into)
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use anyhow::{Context, bail};
 
 use super::html::site as pages;
 use super::{badge, store, verdict};
+use crate::cluster::secrets::quoted;
 use crate::results::{Level, Results};
 
 /// Folder of the published runs.
@@ -180,7 +181,9 @@ fn portable(results: &Results) -> Results {
     for case in cases.chunk_by_mut(|a, b| a.target == b.target).flat_map(|it| it.iter_mut().skip(ANSWERS_MAX)) {
         (case.expected, case.observed) = (None, None);
     }
-    let words: Vec<String> = results.run.command.split(' ').map(last_part).collect();
+    let command = &results.run.command;
+    let words = shlex::split(command).unwrap_or_else(|| command.split(' ').map(str::to_owned).collect());
+    let words: Vec<String> = words.iter().map(|it| quoted(&last_part(it))).collect();
     results.run.command = words.join(" ");
     for node in results.targets.iter_mut().flat_map(|it| &mut it.nodes) {
         node.artifact = last_part(&node.artifact);
