@@ -149,7 +149,7 @@ impl Levels {
     }
 }
 
-fn share(tally: &Tally) -> String {
+pub(super) fn share(tally: &Tally) -> String {
     let percent = format::percent(tally.alike, tally.judged);
     format!("{} of {} ({percent})", format::count(tally.alike), format::count(tally.judged))
 }

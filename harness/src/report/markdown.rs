@@ -6,9 +6,11 @@ use std::fmt::Write;
 use super::Comparison;
 use super::agreement;
 use super::clients;
+use super::compatibility::{self, Compatibility};
 use super::coverage::coverage;
 use super::figures::{self, Group};
 use super::format;
+use super::headlines;
 use super::hostile;
 use super::levels;
 use super::random;
@@ -41,6 +43,9 @@ pub(super) fn markdown(results: &Results, comparison: Option<&Comparison>) -> St
         let _ = writeln!(out, "- {}", escape(&verdict.sentence()));
     }
     out.push('\n');
+    for it in compatibility::tables(results).iter().filter(|it| it.clients.is_some()) {
+        by_api(&mut out, it);
+    }
     if let Some(comparison) = comparison {
         let _ = writeln!(out, "## Against the baseline\n\n{}", comparison.markdown().trim_end());
         out.push('\n');
@@ -83,8 +88,7 @@ pub(super) fn markdown(results: &Results, comparison: Option<&Comparison>) -> St
 
 fn head(out: &mut String, results: &Results, score: Option<&Score<'_>>) {
     let run = &results.run;
-    let names: Vec<String> = figures::target_names(results).iter().map(|it| escape(it)).collect();
-    let _ = writeln!(out, "# Tandem: {}\n", names.join(", "));
+    let _ = writeln!(out, "# {}\n", escape(&headlines::title(results)));
     for warning in verdict::warnings(results, score) {
         let _ = writeln!(out, "> **Warning.** {}\n", escape(&warning));
     }
@@ -99,6 +103,13 @@ fn head(out: &mut String, results: &Results, score: Option<&Score<'_>>) {
         format::seconds(run.duration_s)
     );
     let _ = writeln!(out, "{}  \n{}  \n{}\n", escape(&what), escape(&host), escape(&verdict::machine(results)));
+}
+
+/// Writes the compatibility of a server below a heading.
+pub(super) fn by_api(out: &mut String, it: &Compatibility) {
+    let _ = writeln!(out, "## {}\n\n{}\n", escape(&it.title), it.clients.as_deref().unwrap_or_default());
+    let columns = it.columns.into_iter().enumerate().map(|(at, name)| (name, at > 0));
+    table(out, columns, it.rows.iter().map(|row| row.to_vec()));
 }
 
 fn figure_table(out: &mut String, results: &Results, groups: &[Group]) {
@@ -251,7 +262,8 @@ fn by_level(out: &mut String, results: &Results) {
 
 fn failures(out: &mut String, results: &Results) {
     let cases = results.conformance.iter().flat_map(|it| &it.cases);
-    let failed: Vec<_> = cases.filter(|it| matches!(it.outcome, Outcome::Fail | Outcome::Error)).collect();
+    let mut failed: Vec<_> = cases.filter(|it| matches!(it.outcome, Outcome::Fail | Outcome::Error)).collect();
+    failed.sort_by_key(|case| !results.conformance.iter().any(|it| compatibility::is_unexplained(it, case)));
     if failed.is_empty() {
         return;
     }

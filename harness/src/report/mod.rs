@@ -20,7 +20,7 @@
 //!   - `clients`: runs of official clients
 //!   - `upgrade`: what breaks between two versions of Nacos
 //!   - `hostile`: attacks and their effect on a normal client
-//! - `verdict`: the sentences at the top
+//! - `headlines`, `compatibility`: the tables at the top; `verdict`: the sentences at the top
 //! - `baseline`: comparison with an earlier run
 //! - `html`, `plot`, `markdown`, `junit`: the report formats
 //! - `brief`, `terminal`: the headline figures, or all of them, at the end of a run
@@ -32,11 +32,13 @@ mod baseline;
 mod brief;
 mod catalogue;
 mod clients;
+mod compatibility;
 mod coverage;
 mod difference;
 mod figures;
 pub(crate) mod format;
 mod growth;
+mod headlines;
 mod hostile;
 mod html;
 mod junit;
@@ -64,7 +66,9 @@ use anyhow::Context;
 
 pub use baseline::{Comparison, Move, Unaligned, against};
 pub use brief::brief;
+pub(crate) use brief::medians;
 pub use clients::clients_text;
+pub(crate) use compatibility::unexplained;
 pub use coverage::{coverage, coverage_of, coverage_text};
 pub use format::one_line;
 pub use hostile::hostile_text;

@@ -193,8 +193,9 @@ pub(super) fn disturbances(results: &Results) -> Vec<String> {
     }
     for row in &results.measurements {
         let lost = row.notes.iter().filter(|it| it.ends_with(LOST));
-        warnings
-            .extend(lost.map(|note| format::one_line(&format!("{} at {}, {note}.", row.experiment, row.target), 400)));
+        warnings.extend(
+            lost.map(|note| format::one_line(&format!("{} at {}, {note}.", row.experiment, row.target), usize::MAX)),
+        );
     }
     for row in foreign_rows(results).filter(|it| it.max > foreign_cpu::PERCENT_MAX) {
         let (share, target) = (format::value(row.max, "%"), format::one_line(&row.target, 200));
@@ -229,7 +230,7 @@ pub(super) fn warnings(results: &Results, score: Option<&Score<'_>>) -> Vec<Stri
     if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
         warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile warm.".to_owned());
     } else if !cold.is_empty() && results.targets.len() > 1 {
-        let targets = format::one_line(&Vec::from_iter(cold).join(", "), 200);
+        let targets = format::one_line(&Vec::from_iter(cold).join(", "), usize::MAX);
         warnings.push(format!("Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}."));
     }
     if let Some(conformance) = &results.conformance

@@ -208,7 +208,8 @@ fn notes(results: &Results, group: &Group) -> Vec<String> {
     group.series.iter().flat_map(of_series).collect()
 }
 
-fn standing(results: &Results, group: &Group, target: &str) -> StandingView {
+/// The ratio of a target to its reference; empty without one.
+pub(super) fn standing(results: &Results, group: &Group, target: &str) -> StandingView {
     if group.of(target).is_some_and(|it| it.not_warm) {
         return StandingView { words: "not warm".to_owned(), interval: "no ratio".to_owned(), kind: "even" };
     }

@@ -6,13 +6,15 @@ use serde::Serialize;
 
 use super::figure;
 use crate::cluster::spec::TUNED;
+use crate::conformance::difference::is_known;
+use crate::report::compatibility::unexplained;
 use crate::report::coverage::{self, coverage};
 use crate::report::figures::{self, Group};
 use crate::report::format;
 use crate::report::levels;
 use crate::report::score::{self, Score};
 use crate::report::upgrade::upgrades;
-use crate::results::{CaseResult, Fault, Outcome, Results, TimelineSample};
+use crate::results::{CaseResult, Fault, Level, Outcome, Results, TimelineSample};
 
 /// Maximum number of additional figures below the main one.
 const MORE_MAX: usize = 3;
@@ -274,13 +276,17 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
         };
     };
     let cases = results.conformance.iter().flat_map(|it| &it.cases).filter(|it| it.target == subject.1);
-    let differing = cases.filter(|it| matches!(it.outcome, Outcome::Fail | Outcome::Error | Outcome::Kept));
-    let (kept, unexplained): (Vec<_>, Vec<_>) = differing.partition(|it| it.outcome == Outcome::Kept);
+    let kept = cases.clone().filter(|it| it.outcome == Outcome::Kept).count() as u64;
+    let known = cases.filter(|it| is_known(it) && !it.is_alike(Level::Meaning)).count() as u64;
+    let mut unexplained = unexplained(results);
+    unexplained.retain(|it| it.target == subject.1);
+    if known > 0 {
+        more.insert(0, format::plural(known, "known difference", "known differences"));
+    }
     if !unexplained.is_empty() {
         more.insert(0, format!("most in {}", worst_areas(&unexplained)));
     }
     let open = unexplained.len() as u64;
-    let kept = kept.len() as u64;
     let broken = failed + tried - held;
     let calls = if open == 1 { "API request differs unexplained" } else { "API requests differ unexplained" };
     let calls = match kept {
@@ -297,6 +303,7 @@ fn breaks(results: &Results, score: Option<&Score<'_>>) -> Tile {
     // Green is for what was tried and held.
     let kind = match (open + broken, tried) {
         (0, 0) => "even",
+        (0, _) if known > 0 => "even",
         (0, _) => "better",
         _ => "worse",
     };

@@ -5,6 +5,7 @@
 mod boards;
 mod faults;
 mod figure;
+mod glance;
 pub(super) mod headline;
 mod matrix;
 mod scaling;
@@ -17,6 +18,7 @@ use super::Comparison;
 use super::agreement;
 use super::figures::{self, Group};
 use super::format;
+use super::headlines;
 use super::hostile;
 use super::levels;
 use super::random;
@@ -38,6 +40,7 @@ struct Page {
     #[serde(flatten)]
     frame: template::Frame,
     tiles: Vec<headline::Tile>,
+    glance: Option<glance::Glance>,
     title: String,
     subtitle: String,
     facts: Vec<(&'static str, String)>,
@@ -117,7 +120,8 @@ fn page(results: &Results, comparison: Option<&Comparison>, site: Option<templat
     Ok(Page {
         frame: template::Frame::new(verdicts.first().map(|it| it.sentence()).unwrap_or_default(), site),
         tiles: headline::tiles(results, &groups, score.as_ref()),
-        title: title(results, &names),
+        glance: glance::view(results, &groups, &colours)?,
+        title: headlines::title(results),
         subtitle: format!(
             "{} profile, {}, {}",
             run.profile,

@@ -12,6 +12,7 @@ use super::template::{self, Frame, Site};
 use super::{Colours, boards, figure, headline, matrix, methods};
 use crate::experiment::about::Shape;
 use crate::report::badge::Badge;
+use crate::report::compatibility::{self, Compatibility};
 use crate::report::figures;
 use crate::report::format;
 use crate::report::levels;
@@ -71,6 +72,8 @@ struct Overview {
     /// What ran in the main run, a line for each kind of node.
     servers: Vec<String>,
     tiles: Vec<headline::Tile>,
+    /// The newest result of each server, for each version of Nacos.
+    compatibility: Vec<Compatibility>,
     conformance: Option<matrix::View>,
     plots: Vec<figure::Plot>,
     plots_left: usize,
@@ -139,6 +142,7 @@ pub(in crate::report) fn overview(runs: &[Results], badges: &[Badge]) -> anyhow:
         warnings: Vec::new(),
         servers: lead.as_ref().map(servers).unwrap_or_default(),
         tiles: Vec::new(),
+        compatibility: by_version(runs),
         conformance: None,
         plots: Vec::new(),
         plots_left: 0,
@@ -160,13 +164,23 @@ pub(in crate::report) fn overview(runs: &[Results], badges: &[Badge]) -> anyhow:
         page.tiles = headline::tiles(results, &groups, score.as_ref());
         let levels: Vec<_> = results.conformance.iter().flat_map(levels::levels).collect();
         page.conformance = score.as_ref().map(|it| matrix::view(&levels, super::reference_of(results), it, &colours));
-        let curves: Vec<_> = groups.iter().filter(|it| it.shape() == Shape::Curve).collect();
+        let mut curves: Vec<_> = groups.iter().filter(|it| it.shape() == Shape::Curve).collect();
         page.plots_left = curves.len().saturating_sub(PLOTS_MAX);
+        curves.dedup_by(|a, b| a.name == b.name);
         for group in curves.into_iter().take(PLOTS_MAX) {
             page.plots.push(figure::plot(results, group, &colours)?);
         }
     }
     template::render("overview.html", page)
+}
+
+fn by_version(runs: &[Results]) -> Vec<Compatibility> {
+    // Runs of official clients have a script as their reference.
+    let has_version = |it: &&Results| version(it).is_some_and(|it| it.starts_with(|it: char| it.is_ascii_digit()));
+    let mut tables: Vec<_> = live_first(runs).filter(has_version).flat_map(compatibility::tables).collect();
+    tables.sort_by(|a, b| b.title.cmp(&a.title));
+    tables.dedup_by(|a, b| a.title == b.title);
+    tables
 }
 
 /// Each kind of node with its version, its launch (heap, build profile) and its origin.
@@ -230,11 +244,9 @@ pub(super) fn live_first(runs: &[Results]) -> impl Iterator<Item = &Results> {
     live.into_iter().chain(recorded)
 }
 
-/// The version of the reference: `1.4.1` for `nacos@1.4.1`, `3xnacos@1.4.1` or `recordings/1.4.1`.
+/// The version of the reference, as text for a page.
 pub(in crate::report) fn version(results: &Results) -> Option<String> {
-    let reference = &results.conformance.as_ref()?.reference;
-    let version = reference.rsplit(['@', '/', ':']).next().unwrap_or(reference);
-    Some(format::one_line(version, 40))
+    Some(format::one_line(compatibility::version(results.conformance.as_ref()?), 40))
 }
 
 /// Each judged target with its score: the requests of official clients that mean the same as at the reference. Old results

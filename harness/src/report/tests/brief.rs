@@ -16,15 +16,23 @@ fn a_run_reads_at_a_glance() {
 }
 
 #[test]
-fn many_failures_fit_into_25_lines_and_are_counted() {
+fn no_failure_and_no_warning_is_cut() {
     let mut results = fixture::sample();
     results.conformance.iter_mut().flat_map(|it| &mut it.cases).for_each(|it| it.outcome = Outcome::Fail);
     let skipped = |number| Skipped { what: format!("part {number}"), reason: "two\nlines \u{1b}[31m".into() };
     results.skipped = (0..100).map(skipped).collect();
+    let reason = format!("no value, 9 errors: {}", "long ".repeat(200));
+    results.skipped.push(Skipped { what: "sync-latency at t".into(), reason: reason.clone() });
+    results.run.load.cpu_steal_share = 0.5;
     let lines = lines(&results);
-    assert_eq!(lines.len(), 25, "{lines:#?}");
+    let count = |start: &str| lines.iter().filter(|it| it.starts_with(start)).count();
+    assert_eq!((count("Not measured: part "), count("Warning: ")), (100, 2), "{lines:#?}");
+    assert!(lines.contains(&format!("Failed: sync-latency at t: {reason}")), "{lines:#?}");
     assert!(lines.iter().any(|it| it.starts_with("Failed: ") && it.contains("API cases at ")), "{lines:#?}");
-    assert!(lines[23].starts_with("… and ") && lines[24].starts_with("Report: out/report.html"), "{lines:#?}");
+    assert!(
+        !lines.concat().contains('…') && lines.last().unwrap().starts_with("Report: out/report.html"),
+        "{lines:#?}"
+    );
     assert!(!lines.concat().contains('\u{1b}') && !lines.contains(&"Failed: nothing".to_owned()));
 }
 
@@ -40,5 +48,5 @@ fn a_dead_worker_is_a_warning() {
 #[test]
 fn a_run_without_api_cases_says_so() {
     let results = Results { conformance: None, ..fixture::sample() };
-    assert_eq!(lines(&results)[0], "Compatibility: not measured");
+    assert!(lines(&results).contains(&"Compatibility: not measured".to_owned()));
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::experiment::load::PROCESSOR_TIME_OF;
-use crate::report::brief::{HEADLINES, Headline, group_of};
+use crate::report::headlines::{HEADLINES, Headline, group_of};
 use crate::report::{figures, format, load, objections, reservations};
 use crate::results::Results;
 

@@ -6,6 +6,7 @@ mod browser;
 mod figures;
 pub(crate) mod fixture;
 mod page;
+mod precision;
 mod schema;
 mod site;
 mod store;
