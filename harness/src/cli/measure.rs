@@ -22,6 +22,7 @@ use crate::compare::expect::{Expectations, Judged};
 use crate::compare::profile::Profile;
 use crate::compare::{self, Ending, Parts, Plan};
 use crate::compat;
+use crate::conformance::session::VERSION;
 use crate::doctor::is_reference_required;
 use crate::experiment::{KEEP, NEEDS_V1};
 use crate::report;
@@ -63,7 +64,7 @@ pub(super) struct RunArgs {
     pub(super) compat: Option<PathBuf>,
     /// File with expectations; exits with 1 when one does not hold or was not measured
     #[arg(long, value_name = "FILE")]
-    expect: Option<PathBuf>,
+    pub(super) expect: Option<PathBuf>,
     /// Print results.json on standard output
     #[arg(long)]
     json: bool,
@@ -122,6 +123,8 @@ pub(super) struct Begun {
     pub(super) stop: CancellationToken,
     pub(super) progress: Arc<dyn Progress>,
     pub(super) output: Output,
+    /// The version of Nacos for the API cases.
+    pub(super) version: &'static str,
     expectations: Option<Expectations>,
 }
 
@@ -164,7 +167,7 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let plan = Plan { id, targets, out, profile, scenarios, seed: args.seed, require_all, one_by_one: false };
     let parts = Parts { options, compat };
     let output = if args.json { Output::Json(serde_json::to_string_pretty) } else { Output::Full };
-    Ok(Begun { plan, parts, stop, progress, output, expectations })
+    Ok(Begun { plan, parts, stop, progress, output, version: VERSION, expectations })
 }
 
 /// Measures the targets as the profile says. `held` is the command's own verdict on the results.
@@ -210,11 +213,13 @@ impl Begun {
     /// Runs the plan, and prints the results. `held` is the command's own verdict on them.
     pub(super) async fn run(self, held: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
         // Builds and downloads do not count against the time budget of the run.
+        let reference = self.plan.profile.conformance.map(|_| self.version);
         tokio::select! {
-            () = self.parts.obtain(&self.plan.targets, self.plan.profile.conformance.is_some()) => {}
+            () = self.parts.obtain_with(&self.plan.targets, reference) => {}
             () = self.stop.cancelled() => {}
         }
-        let (results, ending) = compare::run(&self.plan, &self.parts, &self.stop, self.progress.as_ref()).await?;
+        let (results, ending) =
+            compare::run_as(self.version, &self.plan, &self.parts, &self.stop, self.progress.as_ref()).await?;
         let held = held(&results);
         self.end(&results, ending, held)
     }

@@ -47,7 +47,7 @@ const COULD_NOT_RUN: u8 = 2;
 
 const EXAMPLES: &str = "\
 Examples:
-  tandem compare                          Tandem beside real Nacos, with a report
+  tandem compare                          Tandem beside Nacos 2.3.2, with a report
   tandem bench latency 3xtandem 3xnacos   one measurement
   tandem bench push URL --user me         a running cluster; the password is in NACOS_PASSWORD
   tandem conform http://127.0.0.1:8848    API compatibility of a running server
@@ -70,7 +70,7 @@ struct Cli {
 enum Command {
     /// Start a cluster and keep it until Ctrl-C, printing its addresses
     Up(up::Up),
-    /// Measure every target with every experiment, and write a report
+    /// Compare Tandem with Nacos 2.3.2, or any targets with each other, and write a report
     Compare(compare::CompareArgs),
     /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, expiry, agreement or config
     #[command(subcommand)]

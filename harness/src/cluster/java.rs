@@ -18,6 +18,10 @@ pub(crate) struct Java {
     pub(crate) major: u32,
 }
 
+/// What real Nacos needs.
+pub(super) const ADVICE: &str =
+    "install a JDK (17 to 25) and Maven, for example with `apt install default-jdk-headless maven`, or a Docker engine";
+
 /// Packages Nacos reaches into by reflection and a modular Java keeps closed (`compat/spec/reference-targets.md` §3).
 const OPENED: [&str; 9] = [
     "java.base/java.lang",
@@ -35,8 +39,7 @@ impl Java {
     /// Asks `$JAVA_HOME/bin/java`, else the `java` on the path.
     pub(crate) fn find() -> anyhow::Result<Self> {
         let program = tool("java");
-        let said = ask(&program, "-version")
-            .context("no Java runtime (`java`) found; real Nacos needs a JDK 8 to 17 with Maven, or a Docker engine")?;
+        let said = ask(&program, "-version").with_context(|| format!("no Java runtime (`java`) found; {ADVICE}"))?;
         let Some((version, major)) = parse_version(&said) else {
             bail!("{} does not say its version in a way that is understood", program.display());
         };

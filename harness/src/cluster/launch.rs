@@ -9,6 +9,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 
 use super::docker::{self, Container, Contents};
 use super::former::Source;
+use super::java;
 use super::kubernetes::{Namespace, Pod};
 use super::local::Process;
 use super::mariadb::MariaDb;
@@ -16,7 +17,7 @@ use super::nacos::{self, Nacos};
 use super::options::{LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::Ports;
 use super::process;
-use super::reference::{Artifact, DEFAULT_VERSION};
+use super::reference::{Artifact, CacheState, DEFAULT_VERSION};
 use super::rnacos::Rnacos;
 use super::runtime::Runtime;
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat, lines};
@@ -175,6 +176,24 @@ pub async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -> anyho
         }
     }
     Ok(())
+}
+
+/// What to install, if one of these kinds is real Nacos and this machine cannot start it.
+pub(crate) async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> Option<String> {
+    let artifact = |kind: &&Kind| match kind {
+        Kind::Nacos(version) => Artifact::of(version.as_deref().unwrap_or(DEFAULT_VERSION)),
+        _ => None,
+    };
+    let artifacts: Vec<_> = kinds.iter().filter_map(artifact).collect();
+    if artifacts.is_empty() || options.kubernetes.is_some() || options.reference == ReferenceChoice::Docker {
+        return None;
+    }
+    let is_absent = |it: &&Artifact| matches!(it.cache_state(), Ok(CacheState::Absent));
+    let needs_maven = options.nacos_home.is_none() && artifacts.iter().any(is_absent);
+    let has_tools = java::Java::find().is_ok() && (!needs_maven || java::ask("mvn".as_ref(), "-version").is_ok());
+    let may_use_image = options.nacos_home.is_none() && options.reference != ReferenceChoice::Maven;
+    let can_start = has_tools || may_use_image && docker::Engine::connect().await.is_ok();
+    (!can_start).then(|| format!("Real Nacos cannot start here: {}.", java::ADVICE))
 }
 
 /// Finds real Nacos: first in the given distribution, then as the official image, then as Maven artifacts.

@@ -60,6 +60,7 @@ mod wait;
 
 pub(crate) use hang::HangWatch;
 pub use interrupt::interrupted;
+pub(crate) use launch::missing_tools;
 pub use launch::{check_versions, launch, obtain};
 pub(crate) use log_mark::LogMark;
 pub use options::{LaunchOptions, Mode, Network, ReferenceChoice};

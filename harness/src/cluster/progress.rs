@@ -1,9 +1,10 @@
 //! Progress messages for the user.
 
+use std::fmt::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use parking_lot::Mutex;
 
 use crate::client::text::visible;
@@ -15,6 +16,9 @@ pub trait Progress: Send + Sync {
 
     /// Shows the current activity, in place of the previous one.
     fn status(&self, text: &str);
+
+    /// Shows an estimate of the time until the run ends.
+    fn time_left(&self, _left: Duration) {}
 }
 
 /// Discards all messages.
@@ -57,6 +61,16 @@ impl Progress for Spinner {
     fn status(&self, text: &str) {
         self.bar.reset_elapsed();
         self.bar.set_message(visible(text));
+    }
+
+    fn time_left(&self, left: Duration) {
+        let end = Instant::now() + left;
+        let minutes = move |_: &ProgressState, out: &mut dyn Write| {
+            let _ = write!(out, "{}", end.saturating_duration_since(Instant::now()).as_secs().div_ceil(60).max(1));
+        };
+        if let Ok(style) = ProgressStyle::with_template("{spinner} about {minutes} min left: {msg} ({elapsed})") {
+            self.bar.set_style(style.with_key("minutes", minutes));
+        }
     }
 }
 

@@ -9,6 +9,7 @@
 //! - [`profile`]: the amount of each experiment in a run; [`expect`]: expectations on a run, for use as a gate
 
 pub mod allowance;
+mod estimate;
 pub mod expect;
 pub mod parts;
 pub mod profile;
@@ -31,10 +32,12 @@ use crate::client::NacosClient;
 use crate::cluster::guest::sweep_runs;
 use crate::cluster::{Cluster, Progress, TargetSpec};
 use crate::compare::profile::{Planned, Profile};
+use crate::conformance::session::VERSION;
 use crate::experiment::expiry::{Seen, verdicts};
 use crate::experiment::fixture::Fixture;
 use crate::experiment::{Session, bulk, census, is_mixed, memory, startup};
-use crate::results::{Counts, Results};
+use crate::report;
+use crate::results::Results;
 use crate::scenario::Scenario;
 use allowance::{Limits, RoundTime};
 pub use parts::Parts;
@@ -81,12 +84,23 @@ pub async fn run(
     stop: &CancellationToken,
     progress: &dyn Progress,
 ) -> Result<(Results, Ending)> {
+    run_as(VERSION, plan, parts, stop, progress).await
+}
+
+/// [`run`] with the API cases of this version of Nacos.
+pub(crate) async fn run_as(
+    version: &str,
+    plan: &Plan,
+    parts: &Parts,
+    stop: &CancellationToken,
+    progress: &dyn Progress,
+) -> Result<(Results, Ending)> {
     let record = Record::begin_settled(&plan.id, &plan.profile.name, plan.seed).await;
     let began = Instant::now();
     // A 403 also stops the stages.
     let (stages_stop, clusters, health) = (&stop.child_token(), Vec::new(), Vec::new());
     let mut run = Runner { plan, parts, stop: stages_stop, progress, began, record, clusters, health, denial: None };
-    let mut outcome = run.stages().await;
+    let mut outcome = run.stages(version).await;
     run.give_back().await;
     if let Some(denial) = run.denial.take() {
         run.record.skip("the rest of the run", &denial);
@@ -142,7 +156,7 @@ struct Runner<'a> {
 }
 
 impl Runner<'_> {
-    async fn stages(&mut self) -> Result<()> {
+    async fn stages(&mut self, version: &str) -> Result<()> {
         if self.plan.profile.one_at_a_time {
             self.one_at_a_time().await?
         } else {
@@ -150,7 +164,7 @@ impl Runner<'_> {
         }
         let is_empty = self.record.has_no_target() && !self.stop.is_cancelled();
         ensure!(!is_empty, "no target could be started: {}", self.record.reasons());
-        self.conformance().await
+        self.conformance(version).await
     }
 
     /// Each cluster is started once, and has a budget of its own. Clusters that run anyway alternate in each round. Those
@@ -158,6 +172,8 @@ impl Runner<'_> {
     async fn cluster_by_cluster(&mut self) -> Result<()> {
         let (plan, usual) = (self.plan, self.parts.options.access.protocol);
         let protocol = |targets: &[TargetSpec]| targets.first().and_then(|it| it.protocol).unwrap_or(usual);
+        let mut done = 0;
+        self.show_time_left(done);
         for targets in plan.targets.chunk_by(|a, b| a.urls().is_some() && b.urls().is_some()) {
             self.began = Instant::now();
             self.rounds(targets).await?;
@@ -165,8 +181,22 @@ impl Runner<'_> {
                 self.faults().await?;
             }
             self.give_back().await;
+            done += targets.len();
+            self.show_time_left(done);
         }
         Ok(())
+    }
+
+    /// `done` is the number of targets that have been measured.
+    fn show_time_left(&self, done: usize) {
+        if let Some(left) = self.plan.targets.get(done..).and_then(|it| estimate::time_left(self.plan, it)) {
+            self.progress.time_left(left);
+        }
+    }
+
+    fn show_medians(&self) {
+        let results = self.record.results();
+        self.clusters.iter().for_each(|it| self.progress.line(&report::medians(&results, &it.cluster.target)));
     }
 
     /// Plays the scenarios at the running clusters. A running cluster of somebody else gets none, nor does a tuned one.
@@ -177,6 +207,9 @@ impl Runner<'_> {
             let (tag, seed) = (format!("t{}-{}", self.record.stamp(), scenario.name), self.plan.seed);
             for done in scenarios::at_running(clusters, self.parts, scenario, (&tag, seed), self.stop).await {
                 self.record.faulted(&done, &self.plan.out)?;
+                if let scenarios::Done::Ran(judged) = done {
+                    self.progress.line(&judged.to_string());
+                }
             }
         }
         self.save()
@@ -196,6 +229,7 @@ impl Runner<'_> {
                 self.save()?;
             }
         }
+        self.show_medians();
         Ok(())
     }
 
@@ -214,6 +248,7 @@ impl Runner<'_> {
                     self.place_fixtures().await;
                     let mut time = self.time(round, visits);
                     self.visit(round, 0, &mut time).await;
+                    self.show_medians();
                     self.give_back().await;
                     self.save()?;
                 }
@@ -223,26 +258,24 @@ impl Runner<'_> {
         Ok(())
     }
 
-    async fn conformance(&mut self) -> Result<()> {
+    async fn conformance(&mut self, version: &str) -> Result<()> {
         let Some(limit) = self.plan.profile.conformance.filter(|_| !self.stop.is_cancelled()) else { return Ok(()) };
         if self.parts.options.kubernetes.is_some() {
             self.record.skip("conformance", "its cases need nodes on this machine; tandem conform starts them");
             return Ok(());
         }
-        self.progress.line("conformance: the same requests at every kind of node");
-        let work = tokio::time::timeout(limit, self.parts.conformance(&self.plan.targets));
+        self.progress
+            .line(&format!("compatibility: the same requests at Nacos {version} and every other kind of node"));
+        let work = tokio::time::timeout(limit, self.parts.conformance_as(&self.plan.targets, version));
         let outcome = tokio::select! {
             outcome = work => outcome,
             () = self.stop.cancelled() => return Ok(()),
         };
         match outcome {
             Ok(Ok(done)) => {
-                for (target, areas) in &done.conformance.summary {
-                    let mut all = Counts::default();
-                    areas.values().for_each(|it| all.merge(it));
-                    let judged = all.pass + all.kept + all.fail + all.error;
-                    self.progress
-                        .line(&format!("{target} matches the reference in {} of {judged} responses", all.pass));
+                let subjects = done.conformance.summary.keys().filter(|it| **it != done.conformance.reference);
+                for levels in subjects.filter_map(|it| report::levels_of(it, &done.conformance)) {
+                    self.progress.line(&format!("{}:\n  {}", levels.target, levels.text().join("\n  ")));
                 }
                 self.record.conformance(done.conformance, done.skipped);
             }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 
 use crate::cluster::spec::Kind;
-use crate::cluster::{Cluster, LaunchOptions, NodeKind, TargetSpec, launch, obtain};
-use crate::conformance::case::{SEQUENCES, Topology};
+use crate::cluster::{Cluster, LaunchOptions, NodeKind, TargetSpec, launch, missing_tools, obtain};
+use crate::conformance::case::{Topology, sequences_of};
 use crate::conformance::session::{Outcome, Session, VERSION, subject_kinds};
 
 /// How the targets of a run are started, and the folder with the API cases.
@@ -19,12 +19,27 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Builds and fetches everything that the targets are started from, and real Nacos for the API cases.
+    /// Builds and fetches everything that the targets are started from, and Nacos 1.4.1 for the API cases.
     pub async fn obtain(&self, targets: &[TargetSpec], conformance: bool) {
-        let reference = conformance.then(|| TargetSpec::of(1, Kind::Nacos(Some(VERSION.to_owned()))));
-        for target in targets.iter().chain(&reference) {
-            obtain(target, &self.options).await;
+        self.obtain_with(targets, conformance.then_some(VERSION)).await;
+    }
+
+    /// Builds and fetches everything that the targets are started from, and this version of Nacos. Downloads run beside
+    /// the builds. A missing JDK is named before either.
+    pub(crate) async fn obtain_with(&self, targets: &[TargetSpec], version: Option<&str>) {
+        let reference = version.map(|it| Kind::Nacos(Some(it.to_owned())));
+        let mut kinds: Vec<&Kind> = targets.iter().flat_map(TargetSpec::node_kinds).chain(&reference).collect();
+        kinds.dedup();
+        if let Some(advice) = missing_tools(&kinds, &self.options).await {
+            self.options.progress.line(&advice);
         }
+        let (fetched, built) = kinds.into_iter().partition(|it| matches!(it, Kind::Nacos(_)));
+        let each = async |kinds: Vec<&Kind>| {
+            for kind in kinds {
+                obtain(&TargetSpec::of(1, kind.clone()), &self.options).await;
+            }
+        };
+        futures::join!(each(fetched), each(built));
     }
 
     /// Starts a target. `quick_java` is [the option](LaunchOptions::quick_java) for one at which no speed is measured.
@@ -61,13 +76,18 @@ impl Parts {
     /// # Errors
     /// When the cases cannot be read.
     pub async fn conformance(&self, targets: &[TargetSpec]) -> Result<Outcome> {
+        self.conformance_as(targets, VERSION).await
+    }
+
+    /// [`Self::conformance`] beside any recorded version.
+    pub(super) async fn conformance_as(&self, targets: &[TargetSpec], version: &str) -> Result<Outcome> {
         let session = Session {
             subjects: subject_kinds(targets),
             live_reference: true,
-            sequences: SEQUENCES.to_vec(),
+            sequences: sequences_of(version).to_vec(),
             topologies: vec![Topology::Standalone],
             shown: Vec::new(),
-            version: VERSION.to_owned(),
+            version: version.to_owned(),
             compat: self.compat.clone(),
             launch: self.options.clone(),
         };

@@ -14,11 +14,12 @@ use crate::experiment::expiry::ExpiryPlan;
 use crate::experiment::latency::{Change, Latency};
 use crate::experiment::load::{Calls, Load, LoadPlan};
 use crate::experiment::persistent::LoadPersistent;
+use crate::results::OVERVIEW;
 
 /// A plan for one run.
 #[derive(Debug, Clone)]
 pub struct Profile {
-    /// `quick`, `warm`, `standard`, `full`, or the name of a single-experiment command.
+    /// `overview`, `quick`, `warm`, `standard`, `full`, or the name of a single-experiment command.
     pub name: String,
     /// How often every target is visited; a ratio needs three.
     pub rounds: usize,
@@ -152,6 +153,16 @@ impl Profile {
         }
     }
 
+    /// Compares with one version of Nacos in minutes. It has no load at full speed, which means nothing without a warm-up.
+    pub(crate) fn overview() -> Self {
+        let plan = vec![
+            Planned::new(Latency(Change::Register, 7), seconds(20)),
+            Planned::new(Latency(Change::Push, 4), seconds(15)),
+            Planned::last(Burst { instances: 2000, ..BURST }, seconds(12)),
+        ];
+        Self { name: OVERVIEW.into(), uniform: plan.clone(), mixed: plan, quick_mixed: false, ..Self::quick() }
+    }
+
     /// Tells whether a change broke something, in as little time as that takes. Most of the time goes to the start of
     /// official nodes. A single change takes them 1 to 2 s, so they give fewer samples than Tandem and say so.
     ///
@@ -163,7 +174,7 @@ impl Profile {
             rounds: 3,
             budget: seconds(420),
             one_at_a_time: false,
-            conformance: Some(seconds(420)),
+            conformance: Some(seconds(900)),
             uniform: vec![
                 Planned::new(Latency(Change::Register, 20), seconds(16)),
                 Planned::new(Latency(Change::Push, 8), seconds(3)),

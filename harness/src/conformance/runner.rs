@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::answer::Answer;
 use super::case::{Case, CaseSet, Topology};
-use super::difference::Differences;
+use super::difference::{Differences, KNOWN};
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
 use super::recording::Recordings;
@@ -28,6 +28,9 @@ const DESTRUCTIVE: [&str; 2] = ["destroys-cluster", "destroyed-cluster"];
 
 /// Why Tandem does not get a case of an API that the reference has switched off.
 const RETIRED: &str = "this version has switched /v2 off; Tandem serves it as 2.3.2 does, which --as 2.3.2 compares";
+
+/// The row of `compat/DIFFERENCES.md` for `/v1` beside 2.x and 3.x. The recordings of 1.4.1 pin each of these responses.
+const V1_OF_LATER: &str = "N18";
 
 /// Callback after each case, with the target, the number of finished cases and the total number.
 pub type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
@@ -228,6 +231,8 @@ impl<'a> Sequence<'a> {
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
         for (index, case) in asked.iter().enumerate() {
+            let is_v1_of_later =
+                known.is_some() && is_first_generation(&case.since) && !is_first_generation(&options.version);
             // The differences of Tandem in the cases of 1.x are differences from 1.x.
             let known = known.filter(|_| is_first_generation(&case.since) == is_first_generation(&options.version));
             let verdict = Verdict { case, topology, target, known };
@@ -265,6 +270,10 @@ impl<'a> Sequence<'a> {
             if let Some(result) = result.as_mut().filter(|_| options.shown.contains(&case.id)) {
                 result.expected = expected.answer().map(Answer::to_result);
                 result.observed = observed.as_ref().ok().map(Answer::to_result);
+            }
+            if let Some(result) = result.as_mut().filter(|it| is_v1_of_later && it.outcome == Outcome::Fail) {
+                result.tags.push(KNOWN.to_owned());
+                result.difference = Some(V1_OF_LATER.to_owned());
             }
             out.extend(result);
             older.extend(observed.ok());

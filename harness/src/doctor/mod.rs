@@ -282,7 +282,7 @@ fn plain(line: &str) -> String {
 fn check_jdk() -> Row {
     let runtime = match java::Java::find() {
         Ok(runtime) => runtime,
-        Err(error) => return missing("JDK", format!("{error:#}; install for example openjdk-17-jdk-headless")),
+        Err(error) => return missing("JDK", format!("{error:#}")),
     };
     match java::ask(&java::tool("javac"), "-version") {
         Ok(said) => ok("JDK", format!("java {}, {}", runtime.version, said.trim())),

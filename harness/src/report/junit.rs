@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use super::compatibility::is_unexplained;
 use super::format;
 use super::score;
-use crate::results::{Answer, CaseResult, Counts, Fault, Outcome, Results, WindowCheck};
+use crate::results::{Answer, CaseResult, Counts, Fault, OVERVIEW, Outcome, Results, WindowCheck};
 
 /// Maximum length of an answer, in characters.
 const ANSWER_CHARS: usize = 2000;
@@ -26,6 +27,9 @@ pub(super) fn junit(results: &Results) -> String {
     for it in results.conformance.iter().flat_map(|it| &it.cases) {
         // Differences of another version of Nacos must not fail a build.
         let is_held = !results.conformance.iter().any(|all| all.informative.contains(&it.target));
+        // The overview counts known differences, and does not fail by them.
+        let is_open = results.conformance.iter().any(|all| is_unexplained(all, it));
+        let is_held = is_held && (results.run.profile != OVERVIEW || it.outcome != Outcome::Fail || is_open);
         add(0, &it.target, &it.area, case(it, told(it.outcome, is_held)));
     }
     for it in &results.windows {

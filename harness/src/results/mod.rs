@@ -23,6 +23,8 @@ pub use fault::{
 pub const NOT_PLANNED: &str = "not in this profile for such a target";
 /// Beginning of the reason of a skip for a measurement that failed.
 pub(crate) const NO_VALUE: &str = "no value";
+/// Value of [`Run::profile`] in the default comparison.
+pub(crate) const OVERVIEW: &str = "overview";
 /// Value of [`Results::schema`] that this version writes and reads.
 pub const SCHEMA: &str = "tandem-results/1";
 
@@ -79,7 +81,7 @@ pub struct Run {
     pub started_at: String,
     /// Wall time of the whole run, seconds.
     pub duration_s: f64,
-    /// `quick`, `standard` or `full`; the single-experiment commands write their own name.
+    /// `overview`, `quick`, `warm`, `standard` or `full`; the single-experiment commands write their own name.
     pub profile: String,
     /// Seed of every random choice of the run.
     pub seed: u64,
