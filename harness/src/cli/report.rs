@@ -16,7 +16,7 @@ const UNUSABLE: u8 = 2;
 /// Render recorded runs again. With a baseline, also list what changed.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Args {
-    /// Folders of runs, each with a results.json
+    /// Folders of runs, each with a results.json; or such files, plain or compressed with gzip
     #[arg(value_name = "DIR", required = true)]
     pub(super) dirs: Vec<PathBuf>,
 

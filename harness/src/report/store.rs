@@ -1,9 +1,10 @@
 //! Reads and writes `results.json`. Writes are atomic, and read errors name the file and the problem.
 
-use std::io::Write;
+use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use flate2::bufread::MultiGzDecoder;
 use serde::Deserialize;
 
 use crate::results::{Results, SCHEMA};
@@ -11,7 +12,7 @@ use crate::results::{Results, SCHEMA};
 /// Name of the file inside a run's folder.
 pub const RESULTS_FILE: &str = "results.json";
 
-/// Maximum size of a readable file, in bytes. A full run has a few megabytes.
+/// Maximum size of a readable file after decompression, in bytes. A full run has a few megabytes.
 const RESULTS_BYTES_MAX: u64 = 512 << 20;
 
 /// Writes `results.json` into `out` atomically: readers see either the old or the new file.
@@ -28,18 +29,27 @@ pub fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
     Ok(path)
 }
 
-/// Reads the results of a run. `dir` is the run's folder or the file itself.
+/// Reads the results of a run. `dir` is the run's folder or the file itself, which may be compressed with gzip.
 ///
 /// # Errors
 /// When the file is missing, is not JSON, or does not match the schema. The message names the file and the problem.
 pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let path = if dir.is_file() { dir.to_path_buf() } else { dir.join(RESULTS_FILE) };
-    let size = std::fs::metadata(&path).with_context(|| format!("no results at {}", path.display()))?.len();
-    if size > RESULTS_BYTES_MAX {
-        bail!("{} has {size} bytes; no run is larger than {RESULTS_BYTES_MAX}", path.display());
+    let file = std::fs::File::open(&path).with_context(|| format!("no results at {}", path.display()))?;
+    let text = read_text(file, RESULTS_BYTES_MAX).with_context(|| format!("cannot read {}", path.display()))?;
+    parse(text.trim_start_matches('\u{feff}')).with_context(|| format!("{} is not usable", path.display()))
+}
+
+/// Reads plain or compressed text of at most `limit` bytes.
+pub(super) fn read_text(source: impl Read, limit: u64) -> anyhow::Result<String> {
+    const GZIP: [u8; 2] = [0x1f, 0x8b];
+    let (mut source, mut bytes) = (BufReader::new(source), Vec::new());
+    let is_compressed = source.fill_buf()?.starts_with(&GZIP);
+    let source: &mut dyn Read = if is_compressed { &mut MultiGzDecoder::new(source) } else { &mut source };
+    if source.take(limit + 1).read_to_end(&mut bytes)? as u64 > limit {
+        bail!("no run is larger than {limit} bytes");
     }
-    let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    parse(&text).with_context(|| format!("{} is not usable", path.display()))
+    String::from_utf8(bytes).context("it is not UTF-8")
 }
 
 /// The field that identifies the format of the file.

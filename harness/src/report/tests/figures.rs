@@ -49,7 +49,7 @@ fn root() -> PathBuf {
 
 /// The published runs, oldest first.
 fn runs() -> Vec<Results> {
-    let folders = std::fs::read_dir(root().join("compat/reports/site/runs")).unwrap();
+    let folders = std::fs::read_dir(root().join("compat/reports/runs")).unwrap();
     let mut runs: Vec<_> = folders.map(|it| load(&it.unwrap().path()).unwrap()).collect();
     runs.sort_by_key(|it| it.run.id.clone());
     runs
@@ -93,7 +93,7 @@ fn section(results: &Results) -> String {
     let (run, commit, host) = (&results.run.id, &results.run.git_commit[..7], format::host(&results.run.host));
     format!(
         "\n## {}\n\n```sh\ncargo {}\n```\n\n| median | {} | first over second (range) |\n|---|{}---|\n{rows}\n\
-         Run: [{run}](../compat/reports/site/runs/{run}/index.html), commit {commit}. Hardware: {host}.\n",
+         Run: [{run}](../compat/reports/runs/{run}.json.gz), commit {commit}. Hardware: {host}.\n",
         match results.run.profile.as_str() {
             "quick" => "The default comparison".to_owned(),
             "warm" => "After a warm-up".to_owned(),

@@ -1,6 +1,9 @@
 //! Tests that errors for unusable results name the file and the problem.
 
+use std::io::Read as _;
+
 use super::fixture::sample;
+use crate::report::store::read_text;
 use crate::report::{RESULTS_FILE, load, write_results};
 
 fn error_for(text: &str) -> String {
@@ -43,4 +46,13 @@ fn results_survive_the_file() {
     let read = load(dir.path()).unwrap();
     assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(sample()).unwrap());
     assert_eq!(serde_json::to_value(load(&path).unwrap()).unwrap(), serde_json::to_value(read).unwrap());
+}
+
+#[test]
+fn compressed_results_are_limited_after_decompression() {
+    let (text, mut packed) = ("x".repeat(10_000), Vec::new());
+    flate2::read::GzEncoder::new(text.as_bytes(), flate2::Compression::best()).read_to_end(&mut packed).unwrap();
+    assert_eq!(read_text(&packed[..], 10_000).unwrap(), text);
+    assert_eq!(read_text(&packed[..], 9_999).unwrap_err().to_string(), "no run is larger than 9999 bytes");
+    assert!(read_text(&packed[..packed.len() - 3], 10_000).is_err());
 }
