@@ -13,9 +13,23 @@ fi
 
 # Everything a run starts lives below TMPDIR, so that leftovers can be told from other people's processes.
 out=$(mktemp -d)
-trap 'rm -rf "$out"' EXIT
 export TMPDIR="$out/tmp"
 mkdir "$TMPDIR"
+exec > >(tee --ignore-interrupts "$out/log") 2>&1
+
+# Lists what tests, scripts and the harness skipped. After a failure, keeps the log, the reports and the histories.
+finish() {
+  local status=$? skips kept
+  mapfile -t skips < <(grep -aoE '(SKIPPED: |^skipped[: ]|^[Nn]ot measured[:,] ).*' "$out/log" | sort -u)
+  printf '%s\n' "== ${#skips[@]} skipped" "${skips[@]}"
+  rm -rf "$TMPDIR"
+  if ((status)); then
+    kept=tandem-results/ci-$(date +%Y%m%d-%H%M%S)-$$
+    mkdir -p tandem-results && cp -r "$out" "$kept" && echo "== the output is in $kept"
+  fi
+  rm -rf "$out"
+}
+trap finish EXIT
 
 # Where a check needs real Nacos, a browser, network namespaces or a database, their absence is a failure and not a skip.
 export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1 TANDEM_REQUIRE_DATABASE=1
@@ -86,8 +100,15 @@ no_unlinted_language() {
   fi
 }
 
+# Fails for a tracked file above 2 MB, or a tree above 20 MB.
+light_tree() {
+  git ls-tree -r --long HEAD | awk '{ sum += $4 } $4 > 2e6 { print $5 " has " $4 " bytes"; large = 1 }
+    END { print sum " bytes are tracked"; exit large || sum > 2e7 }'
+}
+
 # What every check needs.
 tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server pg_createcluster:postgresql'
+tools+=' faketime:faketime jq:jq pgrep:procps'
 
 # Fails when a process of this run is still there.
 nothing_left() {
@@ -96,4 +117,4 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing install_built lint_scripts lint_javascript no_unlinted_language nothing_left
+export -f install_missing install_built light_tree lint_scripts lint_javascript no_unlinted_language nothing_left
