@@ -253,9 +253,10 @@ impl<'a> Sequence<'a> {
             let expected = Expected::of(case, topology, recordings, live);
             let hopeless = known.is_some_and(|known| known.known(&case.result_id(topology)).is_some());
             // Another version differs in most texts for good. Waiting for them would let its instances expire.
-            let settled = |answer: &Answer| match options.informative.contains(target) {
+            let settled = |answer: &Answer| match is_v1_of_later || options.informative.contains(target) {
+                _ if case.unjudged.is_some() => true,
                 true => Verdict::is_settled_in_meaning(&expected, answer, &place),
-                false => case.unjudged.is_some() || verdict.is_settled(&expected, answer, &place),
+                false => verdict.is_settled(&expected, answer, &place),
             };
             let observed = player.ask(case, topology, hopeless, settled).await;
             for listener in &listeners {

@@ -23,8 +23,13 @@ use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
 /// Version of the recorded real server. Targets must match it by default.
 pub const VERSION: &str = "1.4.1";
 
-/// The most sequences that run at the same time, each with servers of its own.
-const AT_ONCE: usize = 3;
+/// The most sequences that run at the same time, each with servers of its own. They mostly wait.
+fn at_once(topology: Topology) -> usize {
+    match topology {
+        Topology::Standalone => 6,
+        Topology::Cluster3 => 3,
+    }
+}
 
 /// The subjects of a session, its requests, and the source of the expected answers.
 #[derive(Debug)]
@@ -95,8 +100,8 @@ impl Session {
         // Sequences have servers of their own, unless the subject is a running one. Several versions of real Nacos would
         // be too many servers for all sequences at the same time.
         let has_versions = self.subjects.iter().filter(|kind| matches!(kind, Kind::Nacos(_))).count() > 1;
-        let at_once = if judged.destructive && !has_versions { AT_ONCE } else { 1 };
         for topology in &self.topologies {
+            let at_once = if judged.destructive && !has_versions { at_once(*topology) } else { 1 };
             let is_asked = |(name, cases): &&(&str, CaseSet)| {
                 let has_subject = self.subjects.iter().any(|kind| self.is_asked(name, kind));
                 has_subject && !cases.select(&self.version, *topology).is_empty()
