@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 mod agreement;
 mod beside_nacos;
 mod capacity;
+mod compare;
 mod containers;
 mod fault;
 mod generated;

@@ -1,0 +1,47 @@
+//! What a measuring command says, and its exit code.
+
+use std::process::Output;
+
+use tandem::cluster::launch;
+use tandem::results::Results;
+use tokio::process::Command;
+
+use crate::{options, processor, results_in};
+
+async fn run(line: &str, variables: &[(&str, &str)]) -> (Output, Results) {
+    let out = tempfile::tempdir().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
+    command.args(line.split(' ')).arg("--out").arg(out.path()).envs(variables.iter().copied());
+    (command.kill_on_drop(true).output().await.unwrap(), results_in(out.path()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_split_cluster_fails_the_run() {
+    let _processor = processor().await;
+    let single = async || launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
+    let (a, b) = (single().await, single().await);
+    let urls = [&a, &b].map(|it| it.nodes[0].base_url()).join(",");
+    let (output, results) = run(&format!("bench push {urls} --samples 1 --rounds 1 --protocol grpc"), &[]).await;
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(results.measurements.iter().any(|it| it.experiment == "push-latency"), "the written node pushes: {said}");
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    assert!(said.contains("Failed: push-latency at "), "{said}");
+    assert!(said.lines().any(|it| it.starts_with("repeat it: ") && it.contains("--protocol grpc")), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_java_the_first_line_says_what_to_install() {
+    let _processor = processor().await;
+    let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
+    let line = format!("bench push {} nacos@2.3.2 --samples 3 --reference maven", server.nodes[0].base_url());
+    let (output, results) =
+        run(&line, &[("PATH", "/none"), ("JAVA_HOME", "/none"), ("TANDEM_REQUIRE_REFERENCE", "0")]).await;
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(said.starts_with("Real Nacos cannot start here: install a JDK"), "{said}");
+    assert!(results.skipped.iter().any(|it| it.what == "nacos@2.3.2"), "{said}");
+
+    let mut pushes = results.measurements.iter().filter(|it| it.experiment == "push-latency");
+    let (released, headline) = (pushes.next().unwrap(), pushes.next_back().unwrap());
+    assert!(released.variant.is_empty() && headline.variant["from"] == "request");
+    assert!(headline.samples == 3 && headline.mean > released.mean, "{headline:?}");
+}
