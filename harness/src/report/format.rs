@@ -23,7 +23,7 @@ pub(crate) fn value(value: f64, unit: &str) -> String {
 fn milliseconds(ms: f64) -> String {
     if ms.abs() >= 120_000.0 {
         format!("{} min", number(ms / 60_000.0))
-    } else if ms.abs() >= 1_000.0 {
+    } else if ms.abs() >= 999.5 {
         format!("{} s", number(ms / 1_000.0))
     } else {
         format!("{} ms", number(ms))

@@ -13,6 +13,7 @@ use super::format;
 use super::headlines;
 use super::hostile;
 use super::levels;
+use super::precision;
 use super::random;
 use super::scaling::{is_in, scalings};
 use super::score::{self, Score};
@@ -237,7 +238,7 @@ fn areas(out: &mut String, results: &Results, score: &Score<'_>) {
 }
 
 /// Writes the counts by level, and the reasons with the greatest effect on clients first.
-fn by_level(out: &mut String, results: &Results) {
+pub(super) fn by_level(out: &mut String, results: &Results) {
     let all = results.conformance.iter().flat_map(levels::levels).collect::<Vec<_>>();
     if all.is_empty() {
         return;
@@ -291,7 +292,7 @@ fn faults(out: &mut String, results: &Results) {
     let numbers = ["Recovery", "Lost", "Resurrected"].map(|it| (it, true));
     let row = |fault: &Fault| {
         let recovery = match (fault.recovery_ms, fault.unrecovered_ms) {
-            (Some(ms), _) => format::value(ms, "ms"),
+            (Some(ms), _) => precision::polled(ms),
             (None, Some(ms)) => format!("more than {}", format::value(ms, "ms")),
             (None, None) => format::NONE.to_owned(),
         };

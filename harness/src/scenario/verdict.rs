@@ -142,8 +142,10 @@ impl fmt::Display for JudgedRun {
         if let Some(missing) = samples().filter_map(|it| it.missing).max().filter(|it| *it > 0) {
             write!(f, ", up to {missing} instances missing")?;
         }
-        if let Some(recovery) = self.judgement.recovery_us() {
-            write!(f, ", all agree {:.0} ms after the heal", recovery as f64 / 1000.0)?;
+        match self.judgement.recovery_us() {
+            Some(0) => write!(f, ", all agree at the first poll after the heal")?,
+            Some(recovery) => write!(f, ", all agree {:.0} ms after the heal", recovery as f64 / 1000.0)?,
+            None => {}
         }
         if let Some(watched) = self.judgement.unrecovered_us() {
             write!(f, ", not all agree {:.0} s after the heal", watched as f64 / 1e6)?;

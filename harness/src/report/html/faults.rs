@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::{Colours, LINES_MAX};
 use crate::report::plot::{self, Lane, Size};
-use crate::report::precision::has_enough_samples;
+use crate::report::precision::{self, has_enough_samples};
 use crate::report::{format, score};
 use crate::results::{Fault, FaultCheck, FaultFigure, Outcome, Results, TimelineSample, unseen_bugs};
 
@@ -123,7 +123,7 @@ fn scenario(results: &Results, name: &str, targets: &[&str], colours: &Colours<'
 }
 
 fn cell(fault: &Fault) -> Cell {
-    let recovery = fault.recovery_ms.map(|it| format::value(it, "ms"));
+    let recovery = fault.recovery_ms.map(precision::polled);
     let words = match fault.outcome {
         Outcome::Pass => recovery.map_or_else(|| "held".to_owned(), |it| format!("held, {it}")),
         Outcome::Fail => fault.unrecovered_ms.map_or_else(
@@ -176,6 +176,7 @@ fn measured(figure: &FaultFigure) -> [String; 6] {
     };
     let value = |it: f64| match figure.unit.as_str() {
         "1" => format::count(it.max(0.0) as u64),
+        "ms" => precision::polled(it),
         unit => format::value(it, unit),
     };
     let phase = figure.phase.as_deref().unwrap_or(format::NONE);
@@ -193,7 +194,7 @@ fn measured(figure: &FaultFigure) -> [String; 6] {
 fn run(fault: &Fault, colours: &Colours<'_>) -> Run {
     let mut figures = Vec::new();
     if let Some(ms) = fault.recovery_ms {
-        figures.push(format!("recovered after {}", format::value(ms, "ms")));
+        figures.push(format!("recovered after {}", precision::polled(ms)));
     }
     if let Some(ms) = fault.unrecovered_ms {
         figures.push(format!("no agreement within {}", format::value(ms, "ms")));

@@ -12,6 +12,7 @@ use crate::report::coverage::{self, coverage};
 use crate::report::figures::{self, Group};
 use crate::report::format;
 use crate::report::levels;
+use crate::report::precision;
 use crate::report::score::{self, Score};
 use crate::report::upgrade::upgrades;
 use crate::results::{CaseResult, Fault, Level, Outcome, Results, TimelineSample};
@@ -163,7 +164,7 @@ fn again(results: &Results) -> Option<Tile> {
     let subject = measured(results, figures::reference(results).as_deref())?;
     let reference = figures::reference_for(results, subject);
     let (times, never) = recoveries(results, subject);
-    let value = |it: &f64| format::value(*it, "ms");
+    let value = |it: &f64| precision::polled(*it);
     let never_in = |never: usize| (never > 0).then(|| format!("no agreement in {}", format::count(never as u64)));
     let beside = reference.iter().filter_map(|reference| {
         let (times, never) = recoveries(results, reference);

@@ -72,7 +72,6 @@ struct Overview {
     /// What ran in the main run, a line for each kind of node.
     servers: Vec<String>,
     tiles: Vec<headline::Tile>,
-    /// The newest result of each server, for each version of Nacos.
     compatibility: Vec<Compatibility>,
     conformance: Option<matrix::View>,
     plots: Vec<figure::Plot>,
@@ -174,7 +173,8 @@ pub(in crate::report) fn overview(runs: &[Results], badges: &[Badge]) -> anyhow:
     template::render("overview.html", page)
 }
 
-fn by_version(runs: &[Results]) -> Vec<Compatibility> {
+/// The newest result of each server, for each version of Nacos.
+pub(in crate::report) fn by_version(runs: &[Results]) -> Vec<Compatibility> {
     // Runs of official clients have a script as their reference.
     let has_version = |it: &&Results| version(it).is_some_and(|it| it.starts_with(|it: char| it.is_ascii_digit()));
     let mut tables: Vec<_> = live_first(runs).filter(has_version).flat_map(compatibility::tables).collect();
