@@ -1,7 +1,7 @@
 //! The follower: accepts entries and snapshots of a leader (compat/spec/jraft.md §5, "AppendEntries, receiver").
 
 use super::member::{Member, Part};
-use super::message::{AppendRequest, CallId, Output, RaftError, Response};
+use super::message::{AppendKind, AppendRequest, CallId, Output, RaftError, Response};
 use super::store::Change;
 use super::types::{Entry, PeerId, SnapshotMeta, Term};
 
@@ -36,7 +36,7 @@ impl Member {
     }
 
     pub(super) fn on_append(&mut self, call: CallId, append: AppendRequest) {
-        let AppendRequest { from, term, prev, entries, committed, .. } = append;
+        let AppendRequest { from, term, prev, entries, committed, kind } = append;
         if let Some(term) = self.follow(&from, term) {
             return self.reply(call, Response::Append { term, success: false, last_log_index: None });
         }
@@ -59,7 +59,10 @@ impl Member {
         self.commit = self.commit.max(committed.min(reached).min(self.log.last()));
         self.known_commit = self.known_commit.max(committed);
         self.check_caught_up();
-        self.reply(call, Response::Append { term, success: true, last_log_index });
+        // The response to a heartbeat confirms the term and no entry. If it waited for the sync of entries, a slow disk
+        // would look like a dead follower, and the leader would step down.
+        let after = if kind == AppendKind::Heartbeat { self.term_ticket } else { self.ticket };
+        self.out.push(Output::Reply(call, Response::Append { term, success: true, last_log_index }, after));
     }
 
     /// Appends new entries, and drops conflicting ones of an earlier leader. Those are never committed, see

@@ -75,6 +75,8 @@ pub struct Member {
     next_call: CallId,
     /// The number of the last batch of changes, which may still be incomplete.
     pub(super) ticket: Ticket,
+    /// The batch with the last change of term or vote.
+    pub(super) term_ticket: Ticket,
     changes: Vec<Change>,
     /// The snapshot that is being fetched, and the call to answer after that.
     pub(super) installing: Option<(CallId, SnapshotMeta)>,
@@ -131,6 +133,7 @@ impl Member {
             // Answers to calls before a restart must not count for calls after it.
             next_call: seed << 20,
             ticket: 0,
+            term_ticket: 0,
             changes: Vec::new(),
             installing: None,
             reads: Reads::default(),
@@ -362,6 +365,7 @@ impl Member {
     pub(super) fn set_term(&mut self, term: Term, voted_for: Option<PeerId>) {
         self.hard = HardState { term, voted_for, ..self.hard };
         self.persist(Change::HardState(self.hard.clone()));
+        self.term_ticket = self.ticket;
     }
 
     pub(super) fn fatal(&mut self, why: impl Into<String>) {
@@ -456,6 +460,26 @@ mod tests {
             assert!(matches!(out.first(), Some(Output::Reply(1, Response::Error(_), _))), "{out:?}");
         }
         assert_eq!((member.status().term, member.log_range()), (1, (1, 2)));
+    }
+
+    #[test]
+    fn a_heartbeat_waits_for_the_sync_of_its_term_but_not_of_entries() {
+        let (store, voters) = (MemoryStore::default(), Configuration::of([peer(1), peer(2), peer(3)]));
+        let mut member = Member::load(peer(1), Options::default(), voters, 1, 0, &store).unwrap();
+        let mut awaited_batch = |term, kind, entries| {
+            let append = AppendRequest { from: peer(2), term, prev: LogId::default(), entries, committed: 0, kind };
+            let out = member.step(1, Input::Request(1, Request::Append(append)), &store);
+            out.into_iter().find_map(|output| match output {
+                Output::Reply(_, Response::Append { success: true, .. }, after) => Some(after),
+                _ => None,
+            })
+        };
+        let entry = Entry { index: 1, term: 1, payload: Payload::NoOp };
+        assert_eq!(awaited_batch(1, AppendKind::Heartbeat, Vec::new()), Some(1));
+        assert_eq!(awaited_batch(1, AppendKind::Entries, vec![entry]), Some(2));
+        assert_eq!(awaited_batch(1, AppendKind::Heartbeat, Vec::new()), Some(1));
+        assert_eq!(awaited_batch(1, AppendKind::Probe, Vec::new()), Some(2));
+        assert_eq!(awaited_batch(2, AppendKind::Heartbeat, Vec::new()), Some(3));
     }
 
     #[test]
