@@ -12,7 +12,7 @@
 //! | | official timing | among Tandem nodes |
 //! |---|---|---|
 //! | a follower begins an election without a message of the leader for | 5 to 6 s | 0.75 to 1 s |
-//! | a leader steps down without answers of a majority for | 4.5 s | 0.9 s |
+//! | a leader steps down without answers of a majority for | 4.5 s | 2 s |
 //!
 //! The times are in [`super::options::Timing`]. A follower also begins an election when the process of its leader ends,
 //! and when the leader asks for it, to hand over. A leader also steps down when it sees a later term, and when it is
@@ -354,6 +354,35 @@ mod tests {
         assert_eq!(asked.len(), 2);
         member.step(late, Input::Answer(asked[0], refused(0)), &store);
         assert!(asked_at(&mut member, &store, late + timing.election_ms - 1).is_empty());
+    }
+
+    #[test]
+    fn a_leader_keeps_slow_followers_and_steps_down_without_any() {
+        let (mut member, store) = newcomer();
+        member.step(0, Input::Timing(Timing::FAST), &store);
+        let (mut pending, silent_from_ms) = (Vec::new(), 10_000);
+        for now_ms in (0..silent_from_ms + 2_500).step_by(10) {
+            let due: Vec<_> = pending.extract_if(.., |(at_ms, _)| *at_ms <= now_ms).map(|(_, input)| input).collect();
+            for output in due.into_iter().chain([Input::Tick]).flat_map(|input| member.step(now_ms, input, &store)) {
+                match output {
+                    Output::Persist(ticket, changes) => {
+                        store.write(&changes).unwrap();
+                        pending.push((now_ms, Input::Persisted(ticket)));
+                    }
+                    Output::Call { id, request, timeout_ms, .. } if now_ms < silent_from_ms => {
+                        let (delay_ms, response) = match request {
+                            Request::Vote(_) => (0, Response::Vote { term: 0, granted: true }),
+                            _ => (1_200, Response::Append { term: 1, success: true, last_log_index: None }),
+                        };
+                        let answer = (delay_ms < timeout_ms).then_some(response).ok_or(NoAnswer);
+                        pending.push((now_ms + delay_ms, Input::Answer(id, answer)));
+                    }
+                    Output::Abandon(_) => return assert!(now_ms > silent_from_ms, "it stepped down at {now_ms} ms"),
+                    _ => {}
+                }
+            }
+        }
+        panic!("it never stepped down");
     }
 
     #[test]

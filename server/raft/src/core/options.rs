@@ -35,8 +35,8 @@ impl Timing {
         election_ms: 750,
         election_spread_ms: 250,
         heartbeat_ms: 250,
-        lease_ms: 900,
-        heartbeat_timeout_ms: 500,
+        lease_ms: 2_000,
+        heartbeat_timeout_ms: 2_000,
         call_timeout_ms: 2_000,
     };
 }
