@@ -280,7 +280,7 @@ pub enum Output {
     Apply(Vec<Entry>),
     /// The outcome of a proposal.
     Proposed(Token, Proposed),
-    /// This member will not learn the outcome of proposals after this index.
+    /// This member stepped down. The next leader decides the outcome of proposals after this index.
     Abandon(Index),
     /// A read can be answered once this index is applied, or it failed.
     Read(Token, Result<Index, RaftError>),

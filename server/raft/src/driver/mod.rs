@@ -9,12 +9,14 @@
 //! - `write`, `apply`: the other two threads
 //! - `compaction`: when a snapshot is made and the log shortened
 //! - `install`: fetches a snapshot from the leader
+//! - `undecided`: proposals that wait for the next leader
 
 mod apply;
 mod compaction;
 mod install;
 pub mod network;
 mod run;
+mod undecided;
 mod write;
 
 #[cfg(test)]

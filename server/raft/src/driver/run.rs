@@ -13,6 +13,7 @@ use tracing::{error, info, warn};
 use super::apply::{Done, Job};
 use super::compaction::Compaction;
 use super::network::{Network, Readers};
+use super::undecided::{self, Undecided};
 use super::{Condition, NotDone, install};
 use crate::core::message::{
     CallId, Input, MembershipChange, NoAnswer, Output, Proposed, RaftError, Request, Response, Role, Status, Ticket,
@@ -108,6 +109,8 @@ pub(super) struct Core {
     offered: HashMap<Token, ProposalAnswer>,
     /// Proposals in the log.
     proposals: BTreeMap<Index, (Term, ProposalAnswer)>,
+    /// Proposals of earlier terms as the leader, the oldest first.
+    undecided: VecDeque<(Undecided, ProposalAnswer)>,
     reads: HashMap<Token, Answer<Index>>,
     changes: HashMap<Token, Answer<()>>,
     /// The last entry handed to the state machine.
@@ -134,6 +137,7 @@ impl Core {
             tokens: 0,
             offered: HashMap::new(),
             proposals: BTreeMap::new(),
+            undecided: VecDeque::new(),
             reads: HashMap::new(),
             changes: HashMap::new(),
             handed_out,
@@ -153,6 +157,9 @@ impl Core {
             if self.setup.member.next_tick_ms() <= self.now_ms() {
                 self.step(Input::Tick);
             }
+            while let Some((_, answer)) = self.undecided.pop_front_if(|(it, _)| it.deadline <= Instant::now()) {
+                let _ = answer.send(Err(NotDone::Unknown("the leader stepped down".to_owned())));
+            }
             let entries = self.handed_out.saturating_sub(self.setup.member.snapshot_index());
             if self.setup.compaction.is_due(entries) && self.saving.is_none() {
                 self.save(None);
@@ -167,7 +174,8 @@ impl Core {
     fn until_due(&self) -> Duration {
         let tick = Duration::from_millis(self.setup.member.next_tick_ms().saturating_sub(self.now_ms()).min(60_000));
         let snapshot = self.setup.compaction.due_in();
-        snapshot.map_or(tick, |snapshot| snapshot.min(tick))
+        let undecided = self.undecided.front().map(|(it, _)| it.deadline.saturating_duration_since(Instant::now()));
+        snapshot.into_iter().chain(undecided).fold(tick, Duration::min)
     }
 
     /// Handles commands together, so that simultaneous proposals share a write of the log.
@@ -304,11 +312,16 @@ impl Core {
                 self.issued = ticket;
                 let _ = self.setup.writer.send((ticket, changes));
             }
-            Output::Reply(call, response, after) => self.hold(after, Held::Reply(call, response)),
+            Output::Reply(call, response, after) => {
+                // A member that cannot write must not count as alive, so its heartbeat responses wait as well.
+                let after = if self.unwritable.is_some() { self.issued } else { after };
+                self.hold(after, Held::Reply(call, response));
+            }
             Output::Call { id, to, request, after, timeout_ms } => {
                 self.hold(after, Held::Call { id, to, request, timeout_ms });
             }
             Output::Apply(entries) => {
+                self.decide(&entries);
                 self.handed_out = entries.last().map_or(self.handed_out, |entry| entry.index);
                 self.setup.compaction.applied(entries.iter().map(Entry::data_len).sum());
                 let _ = self.setup.applier.send(Job::Apply(entries));
@@ -324,11 +337,7 @@ impl Core {
                     }
                 }
             }
-            Output::Abandon(commit) => {
-                for (_, (_, answer)) in self.proposals.split_off(&(commit + 1)) {
-                    let _ = answer.send(Err(NotDone::Unknown("the leader stepped down".to_owned())));
-                }
-            }
+            Output::Abandon(commit) => self.await_next_leader(commit),
             Output::Read(token, result) => {
                 if let Some(answer) = self.reads.remove(&token) {
                     let _ = answer.send(result);
@@ -346,6 +355,29 @@ impl Core {
                 self.setup.status_sender.send_replace(status);
             }
             Output::Fatal(why) => self.fail(Condition::Failed(why)),
+        }
+    }
+
+    fn await_next_leader(&mut self, commit: Index) {
+        // A member that was removed, or cannot write, applies no entries of the next leader.
+        let follows = self.unwritable.is_none() && self.setup.member.status().configuration.contains(&self.setup.me);
+        let deadline = Instant::now() + if follows { undecided::WAIT_MAX } else { Duration::ZERO };
+        for (index, (term, answer)) in self.proposals.split_off(&(commit + 1)) {
+            self.undecided.push_back((Undecided { index, term, deadline }, answer));
+        }
+    }
+
+    fn decide(&mut self, committed: &[Entry]) {
+        for (proposal, answer) in std::mem::take(&mut self.undecided) {
+            match proposal.is_committed(committed) {
+                Some(true) => {
+                    self.proposals.insert(proposal.index, (proposal.term, answer));
+                }
+                Some(false) => {
+                    let _ = answer.send(Err(NotDone::Refused(RaftError::new(RaftError::EPERM, "Is not leader."))));
+                }
+                None => self.undecided.push_back((proposal, answer)),
+            }
         }
     }
 
