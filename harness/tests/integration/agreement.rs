@@ -10,7 +10,7 @@ use tandem::agreement::read::{Scope, Source};
 use tandem::client::call::Instance;
 use tandem::cluster::{Cluster, LaunchOptions, TargetSpec, launch};
 
-use crate::{bench, options};
+use crate::{ALL_PROCESSORS, PROCESSORS, bench, options};
 
 async fn cluster() -> Cluster {
     let spec: TargetSpec = "3xtandem".parse().unwrap();
@@ -87,6 +87,8 @@ async fn a_planted_disagreement_is_found_at_the_node_that_has_it() {
 
 #[test]
 fn the_command_says_that_a_sound_cluster_agrees() {
+    // The experiment has heartbeat timeouts of one second, which starting JVMs can exceed.
+    let _processors = futures::executor::block_on(PROCESSORS.acquire_many(ALL_PROCESSORS)).unwrap();
     let (out, said, results) = bench(&["agreement", "3xtandem", "--ops", "150", "--seed", "7", "--all"]);
     assert!(said.contains("verdict: pass"), "{said}");
     assert_eq!(results.agreements[0].planned, 150);

@@ -2,17 +2,16 @@
 //! `compat/docker/build` makes; says so where there is none.
 
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tandem::cluster::{LaunchOptions, NodeKind, TargetSpec, launch};
+use tandem_test_support::wait::eventually;
+use tandem_test_support::{Need, skip};
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::options;
 
 const IMAGE: &str = "tandem-server:latest";
-
-/// Set to `1` where a missing engine or image must be an error and never a skip.
-const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_DOCKER";
 
 /// Containers are told apart by the process that launched them, which is one for all tests of this file.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
@@ -30,8 +29,7 @@ async fn engine() -> Option<MutexGuard<'static, ()>> {
     match docker(&["image", "inspect", IMAGE]) {
         Ok(_) => Some(turn),
         Err(why) => {
-            assert!(std::env::var(REQUIRE_VARIABLE).is_err(), "{why}; compat/docker/build makes the image");
-            println!("skipped: no Docker engine with the image {IMAGE}: {why}");
+            skip(Need::Docker, format!("no Docker engine with the image {IMAGE} of compat/docker/build: {why}"));
             None
         }
     }
@@ -51,11 +49,7 @@ fn containers_of(pid: u32) -> Vec<String> {
 }
 
 async fn wait_for_containers(pid: u32, count: usize) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while containers_of(pid).len() != count {
-        assert!(Instant::now() < deadline, "waited in vain for {count} containers");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually(format!("{count} containers"), async || containers_of(pid).len() == count).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

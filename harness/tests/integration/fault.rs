@@ -6,6 +6,7 @@
 use std::process::Command;
 
 use tandem::network;
+use tandem_test_support::{Need, skip};
 
 use crate::processor;
 
@@ -46,9 +47,7 @@ agree-within = 15
 #[test]
 fn a_scenario_is_run_recorded_and_judged() {
     if let Err(why) = network::check() {
-        assert!(std::env::var_os(network::REQUIRE_VARIABLE).is_none_or(|it| it != "1"), "{why}");
-        println!("skipped: {why}");
-        return;
+        return skip(Need::Namespaces, why);
     }
     let _processor = futures::executor::block_on(processor());
     let dir = tempfile::tempdir().unwrap();

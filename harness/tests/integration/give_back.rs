@@ -8,10 +8,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tandem::network;
+use tandem_test_support::process::{Signal, send_signal};
+use tandem_test_support::wait::{until, until_ok};
+use tandem_test_support::{Need, skip};
 use tempfile::TempDir;
 
 /// Generous, for a machine that is busy with other tests.
@@ -53,7 +55,7 @@ impl Harness {
     fn pids(&self) -> Vec<u32> {
         let file = self.place.path().join("pids");
         let mut pids = Vec::new();
-        wait_until("four processes", || {
+        until("four processes", || {
             let text = fs::read_to_string(&file).unwrap_or_default();
             pids = text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect();
             pids.len() == 4
@@ -67,17 +69,11 @@ impl Harness {
     }
 
     fn signal(&self, signal: Signal) {
-        let pid = Pid::from_raw(i32::try_from(self.child.id()).unwrap()).unwrap();
-        kill_process(pid, signal).unwrap();
+        send_signal(self.child.id(), signal);
     }
 
     fn wait(&mut self) -> ExitStatus {
-        let mut status = None;
-        wait_until("the end of the harness", || {
-            status = self.child.try_wait().unwrap();
-            status.is_some()
-        });
-        status.unwrap()
+        until_ok(PATIENCE, || self.child.try_wait().unwrap().ok_or("the end of the harness"))
     }
 
     fn errors(&self) -> String {
@@ -92,14 +88,6 @@ impl Drop for Harness {
     }
 }
 
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
 /// A zombie waits for its parent only and holds nothing.
 fn is_alive(pid: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
@@ -107,8 +95,8 @@ fn is_alive(pid: u32) -> bool {
 }
 
 fn assert_nothing_remains(harness: &Harness, pids: &[u32]) {
-    wait_until("the end of every process", || !pids.iter().any(|pid| is_alive(*pid)));
-    wait_until("the removal of the directory", || harness.run_dirs().is_empty());
+    until("the end of every process", || !pids.iter().any(|pid| is_alive(*pid)));
+    until("the removal of the directory", || harness.run_dirs().is_empty());
 }
 
 #[test]
@@ -134,9 +122,7 @@ fn namespaces() -> BTreeSet<PathBuf> {
 #[test]
 fn no_namespace_mount_or_device_remains_when_the_harness_is_killed() {
     if let Err(why) = network::check() {
-        assert!(std::env::var_os(network::REQUIRE_VARIABLE).is_none_or(|it| it != "1"), "{why}");
-        eprintln!("skipped: {why}");
-        return;
+        return skip(Need::Namespaces, why);
     }
     let mut harness = Harness::start_with(NEVER_READY, &["--own-network"]);
     let pids = harness.pids();
@@ -153,7 +139,7 @@ fn no_namespace_mount_or_device_remains_when_the_harness_is_killed() {
     harness.signal(Signal::KILL);
     harness.wait();
     assert_nothing_remains(&harness, &pids);
-    wait_until("the end of every namespace", || namespaces().is_disjoint(&theirs));
+    until("the end of every namespace", || namespaces().is_disjoint(&theirs));
     let devices = fs::read_to_string("/proc/self/net/dev").unwrap();
     assert!(!mounts().contains(&work) && !devices.contains("tandem"), "{devices}");
 }

@@ -6,28 +6,22 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tandem::cluster::LaunchOptions;
-use tandem::doctor::{doctor, is_reference_required};
+use tandem::doctor::doctor;
 use tandem::results::Results;
+use tandem_test_support::{Need, skip};
 use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 mod agreement;
 mod beside_nacos;
-mod capacity;
 mod containers;
 mod fault;
 mod generated;
 mod give_back;
 mod layers;
-#[allow(dead_code, reason = "the server's tests use the rest")]
-#[path = "../../../server/tests/integration/mariadb.rs"]
-mod mariadb;
 mod moving_in;
 mod nemesis;
 mod official_clients;
-#[allow(dead_code, reason = "the server's tests use the rest")]
-#[path = "../../../server/tests/integration/process.rs"]
-mod process;
 mod released;
 mod running;
 mod selftest;
@@ -74,8 +68,7 @@ async fn reference() -> Option<SemaphorePermit<'static>> {
     machine.require().unwrap();
     let is_real = machine.reference().is_real();
     if !is_real {
-        assert!(!is_reference_required());
-        println!("skipped: no JDK and Maven, Docker or distribution to take real Nacos from");
+        skip(Need::Reference, "no JDK and Maven, Docker or distribution to take real Nacos from");
         return None;
     }
     Some(processor().await)

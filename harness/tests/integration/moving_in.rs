@@ -4,13 +4,13 @@
 use std::io::Read as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use reqwest::{Client, Method};
 use serde_json::Value;
 use tandem::cluster::{Cluster, launch, obtain};
-
-use crate::mariadb::MariaDb;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::wait::eventually_ok;
 
 const VERSIONS: [&str; 3] = ["1.4.1", "2.3.2", "3.1.0"];
 /// 64 bytes, so that later versions sign with HS512.
@@ -87,15 +87,11 @@ impl Server {
     }
 
     async fn until(&self, line: &str, holds: impl Fn(u16, &str) -> bool) {
-        let begun = Instant::now();
-        loop {
+        eventually_ok(Duration::from_secs(60), async || {
             let (status, body) = self.ask(line, "").await;
-            if holds(status, &body) {
-                return;
-            }
-            assert!(begun.elapsed() < Duration::from_secs(60), "{line}: {status} {body}");
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+            holds(status, &body).then_some(()).ok_or_else(|| format!("{line}: {status} {body}"))
+        })
+        .await;
     }
 
     /// An empty content stands for a missing configuration.

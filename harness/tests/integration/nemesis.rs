@@ -10,6 +10,8 @@ use tandem::client::{ClientError, Instance, NacosClient};
 use tandem::cluster::{Cluster, LaunchOptions, Network, launch};
 use tandem::nemesis::{Action, Clocks, apply, capability, find_library, proof, proof_within};
 use tandem::network::{self, ClientSide, Endpoint, Rule};
+use tandem_test_support::wait::eventually_ok;
+use tandem_test_support::{Need, skip};
 
 use crate::{ALL_PROCESSORS, PROCESSORS};
 
@@ -25,9 +27,7 @@ where
     F: Future<Output = anyhow::Result<()>>,
 {
     if let Err(why) = network::check() {
-        assert!(std::env::var_os(network::REQUIRE_VARIABLE).is_none_or(|it| it != "1"), "{why}");
-        eprintln!("skipped: {why}");
-        return;
+        return skip(Need::Namespaces, why);
     }
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let _processors = runtime.block_on(PROCESSORS.acquire_many(ALL_PROCESSORS)).unwrap();
@@ -71,15 +71,11 @@ async fn shows(client: &NacosClient, service: &str, instance: &Instance) -> bool
     client.list(service).await.is_ok_and(|listing| listing.shows(instance))
 }
 
-async fn wait_until_all_show(clients: &[NacosClient], service: &str, instance: &Instance) -> Duration {
-    let begun = Instant::now();
+async fn wait_until_all_show(clients: &[NacosClient], service: &str, instance: &Instance) {
     for client in clients {
-        while !shows(client, service, instance).await {
-            assert!(begun.elapsed() < PATIENCE, "{} does not show {instance:?}", client.address());
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
+        let what = format!("{} shows {instance:?}", client.address());
+        eventually_ok(PATIENCE, async || shows(client, service, instance).await.then_some(()).ok_or(&what)).await;
     }
-    begun.elapsed()
 }
 
 #[test]
@@ -182,8 +178,7 @@ fn a_data_folder_can_be_full_read_only_and_lost() {
 #[test]
 fn the_clock_of_one_node_jumps_and_comes_back() {
     if let Err(why) = find_library() {
-        eprintln!("skipped: {why}");
-        return;
+        return skip(Need::Faketime, why);
     }
     with_namespaces(async |side| {
         let mut cluster = launched_with("3xtandem", side, Clocks::Settable).await;

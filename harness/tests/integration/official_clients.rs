@@ -6,10 +6,11 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tandem::results::Outcome;
+use tandem_test_support::process::{Signal, send_signal};
+use tandem_test_support::wait::{until, until_ok};
 
 use crate::results_in;
 
@@ -19,14 +20,6 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// Says its version, installs nothing, and as a program hangs with a child of its own.
 const HANGS: &str = "#!/bin/sh\ncase \"$1\" in\n--version | -m | -c) exit ;;\nesac\n\
                      sleep 600 &\necho \"$! $$\" > \"$PIDS/pids\"\nwait\n";
-
-fn wait_until(what: &str, mut done: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !done() {
-        assert!(begun.elapsed() < PATIENCE, "waited for {what} in vain");
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
 
 #[test]
 fn a_missing_toolchain_is_a_skip_that_names_the_tool_and_no_run_without_differences() {
@@ -67,16 +60,15 @@ fn a_program_and_its_children_end_with_the_harness() {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let mut pids = Vec::new();
-        wait_until("the program", || {
+        let pids = until_ok(PATIENCE, || {
             let text = fs::read_to_string(place.path().join("pids")).unwrap_or_default();
-            pids = text.split_whitespace().map(str::to_owned).collect();
-            pids.len() == 2
+            let pids: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
+            (pids.len() == 2).then_some(pids).ok_or("the program")
         });
-        kill_process(Pid::from_raw(i32::try_from(harness.id()).unwrap()).unwrap(), signal).unwrap();
+        send_signal(harness.id(), signal);
         harness.wait().unwrap();
-        wait_until("the end of the program and its child", || !pids.iter().any(|pid| is_running(pid)));
-        wait_until("the end of its directory", || {
+        until("the end of the program and its child", || !pids.iter().any(|pid| is_running(pid)));
+        until("the end of its directory", || {
             let mut left = fs::read_dir(place.path()).unwrap().map(|entry| entry.unwrap().file_name());
             !left.any(|name| name.to_string_lossy().starts_with("tandem-"))
         });

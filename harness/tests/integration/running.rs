@@ -5,10 +5,10 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tandem::client::grpc::address_of;
 use tandem::cluster::{Cluster, Node, launch};
 use tandem::results::Outcome;
+use tandem_test_support::process::{Signal, send_signal};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -259,7 +259,7 @@ async fn signalled(cluster: &Cluster, user: &User, line: &str, shown: &str, sign
         assert!(child.try_wait().unwrap().is_none(), "{line}: {:?}", ended(child).await);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    kill_process(Pid::from_raw(child.id().unwrap().cast_signed()).unwrap(), signal).unwrap();
+    send_signal(child.id().unwrap(), signal);
     ended(child).await
 }
 
@@ -362,7 +362,7 @@ async fn switches_come_back_after_an_interrupted_or_killed_run() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         ask(&cluster, "PUT /v1/ns/operator/switches?entry=masters&value=a,b").await;
-        kill_process(Pid::from_raw(child.id().unwrap().cast_signed()).unwrap(), signal).unwrap();
+        send_signal(child.id().unwrap(), signal);
         let (_, said) = ended(child).await;
         assert_eq!(state(&cluster).await[0] == before[0], signal == Signal::INT, "{said}");
     }

@@ -4,9 +4,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use tandem_test_support::mariadb::MariaDb;
+
 use super::moving::on_mysql;
 use super::node::{Node, cluster, files, standalone, start_cluster, text, tool};
-use crate::mariadb::MariaDb;
 
 #[test]
 fn a_backup_under_writes_seeds_a_cluster_elsewhere() {
@@ -46,7 +47,7 @@ fn a_backup_under_writes_seeds_a_cluster_elsewhere() {
 
 #[test]
 fn data_goes_to_mysql_and_back() {
-    let Ok(server) = MariaDb::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = MariaDb::start() else { return };
     let (mut embedded, folder) = (standalone(), tempfile::tempdir().unwrap());
     let [first, running, stopped] = ["first", "running", "stopped"].map(|name| folder.path().join(name));
     embedded.fill(0);

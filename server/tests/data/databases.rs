@@ -3,19 +3,16 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use tandem_test_support::mariadb::{MariaDb, key_file};
+use tandem_test_support::postgres::Postgres;
+use tandem_test_support::process::ports;
+
 use super::moving::on_mysql;
 use super::node::{Node, standalone_with};
 use super::relay::Relay;
-use crate::mariadb::{MariaDb, key_file};
-use crate::postgres::Postgres;
-use crate::process::ports;
 
 /// The promised time after which a node writes again.
 const RECOVERY_MAX: Duration = Duration::from_secs(15);
-
-pub(super) fn server() -> Option<MariaDb> {
-    MariaDb::start().inspect_err(|why| eprintln!("skipped: {why}")).ok()
-}
 
 fn url(index: usize, port: u16, parameters: &str) -> String {
     format!("-Ddb.url.{index}=jdbc:mysql://127.0.0.1:{port}/nacos?{parameters}")
@@ -35,7 +32,7 @@ fn assert_writes_again(node: &Node, content: &str) {
 
 #[test]
 fn writes_work_again_after_a_stall_and_after_a_restart() {
-    let Some(mut server) = server() else { return };
+    let Some(mut server) = MariaDb::start() else { return };
     let ([port], flags) = (ports(), on_mysql(&server, "nacos"));
     let relay = Relay::open(port, server.port);
     let node = standalone_with([flags, vec![url(0, port, "connectTimeout=1000&socketTimeout=3000")]].concat());
@@ -71,7 +68,7 @@ fn writes_work_again_after_a_stall_and_after_a_restart() {
 
 #[test]
 fn a_database_that_comes_late_gets_no_user() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     let ([port], flags) = (ports(), on_mysql(&server, "nacos"));
     let mut node = standalone_with(flags);
     node.kill();
@@ -93,7 +90,8 @@ fn a_database_that_comes_late_gets_no_user() {
 
 #[test]
 fn the_second_server_takes_over_with_the_first_user_and_a_named_zone() {
-    let Some((first, second)) = server().zip(server()) else { return };
+    let Some(first) = MariaDb::start() else { return };
+    let second = MariaDb::start().unwrap();
     drop(standalone_with(on_mysql(&second, "nacos")));
     first.sql("SELECT 1");
     let [one, two] = [(0, &first), (1, &second)].map(|(at, it)| url(at, it.port, "serverTimezone=Asia/Tokyo"));
@@ -112,7 +110,7 @@ fn the_second_server_takes_over_with_the_first_user_and_a_named_zone() {
 
 #[test]
 fn changes_by_others_are_found() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     let [node, other] = [(); 2].map(|()| standalone_with(on_mysql(&server, "nacos")));
     node.publish("app", "old");
     server.sql("UPDATE nacos.config_info SET content = 'edited'");
@@ -134,7 +132,7 @@ fn changes_by_others_are_found() {
 
 #[test]
 fn a_table_that_ignores_case_keeps_configurations_apart() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     let node = standalone_with(on_mysql(&server, "nacos"));
     server.sql("ALTER TABLE nacos.config_info CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci");
     node.publish("app", "1");
@@ -165,9 +163,8 @@ fn check(url: &str) -> (bool, String) {
 
 #[test]
 fn tls_to_mysql_follows_the_url() {
-    let Some((secure, plain)) = MariaDb::start_with_tls().ok().zip(server()) else {
-        return eprintln!("skipped: no MariaDB");
-    };
+    let Some(secure) = MariaDb::start_with_tls() else { return };
+    let plain = MariaDb::start().unwrap();
     let store =
         |name| format!("trustCertificateKeyStoreUrl=file:{}&trustCertificateKeyStorePassword=changeit", key_file(name));
     let (trusted, stranger) = (store("trusted.p12"), store("client-certificate.pem"));
@@ -194,7 +191,7 @@ fn tls_to_mysql_follows_the_url() {
 
 #[test]
 fn tls_to_postgresql_follows_the_url() {
-    let Ok(server) = Postgres::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = Postgres::start() else { return };
     let root = |name| format!("sslmode=verify-full&sslrootcert={}", key_file(name));
     for (parameters, is_used) in [
         ("sslmode=require".to_owned(), true),

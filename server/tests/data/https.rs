@@ -4,12 +4,12 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::sync::Arc;
 
+use tandem_test_support::mariadb::key_file;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use super::node::{FORM, Node, list_members, text, tool};
-use crate::mariadb::key_file;
 
 /// The body of a response with status 200. `identity` is the beginning of the names of the client's files.
 fn ask(node: &Node, line: &str, form: &str, identity: Option<&str>) -> Option<String> {

@@ -1,9 +1,10 @@
 //! Stored data of the later APIs: the two spellings of the default namespace, and an operator's changes to instances.
 
-use super::databases::server;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::postgres::Postgres;
+
 use super::moving::on_mysql;
 use super::node::{Node, standalone, standalone_with, text};
-use crate::postgres::Postgres;
 
 /// What a reader gets under each spelling and by each API.
 fn contents(node: &Node, name: &str) -> Vec<String> {
@@ -17,7 +18,7 @@ fn contents(node: &Node, name: &str) -> Vec<String> {
 
 #[test]
 fn the_default_namespace_is_one_however_it_is_spelled() {
-    let postgres = Postgres::start().inspect_err(|why| eprintln!("skipped on PostgreSQL: {why}"));
+    let postgres = Postgres::start();
     for flags in [Vec::new()].into_iter().chain(postgres.iter().map(Postgres::flags)) {
         let node = standalone_with(flags);
         for (tenant, content) in [("public", "one"), ("", "two")] {
@@ -31,7 +32,7 @@ fn the_default_namespace_is_one_however_it_is_spelled() {
 
 #[test]
 fn rows_that_nacos_2_stored_under_public_stay_readable() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     let mut node = standalone_with(on_mysql(&server, "twins"));
     server.sql(
         "INSERT INTO twins.config_info (data_id, group_id, tenant_id, content) \

@@ -1,10 +1,10 @@
 //! The schemas of later versions of Nacos, keys of encrypted contents, and backups between all layouts.
 
-use super::databases::server;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::postgres::Postgres;
+
 use super::moving::on_mysql;
 use super::node::{FORM, KEY, Node, standalone, standalone_with, text};
-use crate::mariadb::MariaDb;
-use crate::postgres::Postgres;
 
 /// Changes the tables that a node creates into those of a version.
 fn database_of(version: &str, server: &MariaDb) -> Vec<String> {
@@ -67,9 +67,8 @@ fn answers(node: &Node) -> Vec<String> {
 
 #[test]
 fn every_layout_serves_the_same_and_takes_the_backups_of_the_others() {
-    let Some((server, postgres)) = server().zip(Postgres::start().ok()) else {
-        return eprintln!("skipped: no database");
-    };
+    let Some(server) = MariaDb::start() else { return };
+    let Some(postgres) = Postgres::start() else { return };
     let shape = || {
         server.sql("SELECT table_schema, table_name, column_name, column_type FROM information_schema.columns WHERE table_schema LIKE 'v%' ORDER BY 1, 2, 3")
     };
@@ -106,7 +105,7 @@ fn every_layout_serves_the_same_and_takes_the_backups_of_the_others() {
 
 #[test]
 fn a_key_without_a_column_is_refused() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     let older = standalone_with(database_of("1.4", &server));
     for (node, more) in [(&older, ""), (&standalone(), "&tag=blue")] {
         let (status, said) = node.try_publish("cipher", &format!("x&encryptedDataKey=k{more}"));
@@ -117,7 +116,7 @@ fn a_key_without_a_column_is_refused() {
 
 #[test]
 fn the_default_namespace_of_3_x_has_twins() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     let mut flags = database_of("3.1", &server);
     server.sql(
         "USE v31; DELETE FROM users; DELETE FROM roles; INSERT INTO config_info (data_id, group_id, tenant_id, content, gmt_modified) \

@@ -13,18 +13,10 @@ mod https;
 mod later;
 mod layouts;
 mod long_lists;
-#[allow(dead_code, reason = "the other test program uses the rest")]
-#[path = "../integration/mariadb.rs"]
-mod mariadb;
 mod mending;
 mod migrate;
 mod moving;
 mod node;
-#[path = "../integration/postgres.rs"]
-mod postgres;
-#[allow(dead_code, reason = "the other test program uses the rest")]
-#[path = "../integration/process.rs"]
-mod process;
 mod relay;
 mod settings;
 mod size;

@@ -1,8 +1,9 @@
 //! Data gets out of a cluster that has moved, lost its majority, or changed its kind of storage.
 
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::process::ports;
+
 use super::node::{Node, cluster, list_members, standalone, start_cluster};
-use crate::mariadb::MariaDb;
-use crate::process::ports;
 
 /// The flags for a MySQL database of its own on this server.
 pub(super) fn on_mysql(server: &MariaDb, database: &str) -> Vec<String> {
@@ -61,7 +62,7 @@ fn the_survivor_of_three_gives_its_data_back() {
 
 #[test]
 fn a_time_on_mysql_leaves_the_embedded_database_alone() {
-    let Ok(server) = MariaDb::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = MariaDb::start() else { return };
     let mut node = standalone();
     node.publish("before", "a snapshot");
     node.snapshot();

@@ -1,21 +1,18 @@
 //! A node with a home of its own, and a set of data to put into it.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::{fmt, fs};
 
 use tandem_persistent::disk::folder::Folder;
+use tandem_test_support::process::{Process, ports};
+use tandem_test_support::wait::{PATIENCE, until, until_ok};
 use tempfile::TempDir;
 
-use crate::process::{Process, ports};
-
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
-/// Timeout of any step, long enough for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 
 pub(super) struct Node {
@@ -133,17 +130,15 @@ impl Node {
 
     /// Starts it. Returns its log if it refuses, and nothing if it gets ready.
     pub(super) fn refusal(&mut self) -> Option<String> {
-        let begun = Instant::now();
         self.start();
-        while !self.is_ready() {
-            if let Some(code) = self.exit_code() {
+        until_ok(PATIENCE, || match self.exit_code() {
+            Some(code) => {
                 assert_eq!(code, 2, "{}", self.log());
-                return Some(self.log());
+                Ok(Some(self.log()))
             }
-            assert!(begun.elapsed() < PATIENCE, "neither ready nor refused:\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        None
+            None if self.is_ready() => Ok(None),
+            None => Err(format!("it is ready or refuses\n{}", self.log())),
+        })
     }
 
     /// Runs a command on its home.
@@ -186,11 +181,7 @@ impl Node {
 
     #[track_caller]
     pub(super) fn until(&self, what: &str, mut holds: impl FnMut(&Node) -> bool) {
-        let begun = Instant::now();
-        while !holds(self) {
-            assert!(begun.elapsed() < PATIENCE, "not in time: {what}\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        until(fmt::from_fn(|out| write!(out, "{what}\n{}", self.log())), || holds(self));
     }
 
     pub(super) fn is_ready(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Settings that change while a node runs, and homes that hold data from earlier runs.
 
-use super::databases::server;
+use tandem_test_support::mariadb::MariaDb;
+
 use super::moving::on_mysql;
 use super::node::{KEY, Node, list_members, standalone, standalone_with, start_cluster, text};
 
@@ -57,7 +58,7 @@ fn the_default_of_3_x_closes_all_but_the_api_of_clients() {
 
 #[test]
 fn a_cluster_uses_its_url_unless_it_has_embedded_data() {
-    let Some(server) = server() else { return };
+    let Some(server) = MariaDb::start() else { return };
     // Without the platform, as in the official examples for clusters.
     let flags = on_mysql(&server, "nacos")[1..].to_vec();
     let mut alone = Node { flags: flags.clone(), ..Node::new() };

@@ -3,10 +3,10 @@
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tandem_common::limits::CONTENT_BYTES_MAX;
+use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
 use super::node::{Node, cluster, standalone};
-use crate::mariadb::MariaDb;
 
 fn takes_10_mib_and_no_more(writer: &Node, readers: &[Node]) {
     // A form and JSON both make more of a quotation mark.
@@ -29,7 +29,7 @@ fn an_embedded_cluster_takes_10_mib_and_no_more() {
 
 #[test]
 fn mysql_takes_10_mib_and_no_more() {
-    let Ok(server) = MariaDb::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = MariaDb::start() else { return };
     let mut node = Node { flags: on_mysql(&server, "nacos"), ..Node::new() };
     node.start().until_ready();
     takes_10_mib_and_no_more(&node, std::slice::from_ref(&node));

@@ -15,12 +15,12 @@ use tandem_common::settings::auth::SigningKey;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_server::http::guard::{Guard, Resource};
 use tandem_server::http::routes;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::process::{self, Process};
+use tandem_test_support::wait::until;
 use url::form_urlencoded;
 
 use crate::config::{Cluster, mysql_flags};
-use crate::growth;
-use crate::mariadb::MariaDb;
-use crate::process::{self, Process};
 use crate::wire::{Raw, Server};
 
 /// 32 bytes in Base64.
@@ -421,11 +421,11 @@ fn members_share_users(more: &[String]) {
         let line = format!("POST /nacos/v1/auth/{path}?{asked}{}", token(second, "nacos", "nacos").unwrap());
         assert_eq!(ask(first, &line).0, 200, "{line}");
     }
-    growth::until("the other member knows the user", || token(third, "u", "p").is_some());
+    until("the other member knows the user", || token(third, "u", "p").is_some());
     let token = token(third, "u", "p").unwrap();
     for port in cluster.ports {
         let line = format!("GET /nacos/v1/ns/service/list?pageNo=1&pageSize=1&accessToken={token}");
-        growth::until("every member knows the permission", || ask(port, &line).0 == 200);
+        until("every member knows the permission", || ask(port, &line).0 == 200);
     }
     // Some of the services have another owner, to which the member hands the request.
     for number in 0..10 {
@@ -445,10 +445,7 @@ fn members_share_users_through_their_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_share_users_in_one_database() {
-    let database = match MariaDb::start() {
-        Ok(database) => database,
-        Err(reason) => return eprintln!("skipped: {reason}"),
-    };
+    let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     let flags = mysql_flags(database.port);
     tokio::task::spawn_blocking(move || members_share_users(&flags)).await.unwrap();
@@ -524,9 +521,7 @@ fn no_log_has_a_password_or_a_token() {
         log
     });
     let ask = |line: &str| process::ask(port, line).unwrap_or_default();
-    while ask("GET /nacos/v1/console/health/readiness").0 != 200 {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+    until("the node is ready", || ask("GET /nacos/v1/console/health/readiness").0 == 200);
     let token = token(port, "nacos", "nacos").unwrap();
     for line in [
         format!("PUT /nacos/v1/auth/users?username=nacos&newPassword=changed-word&accessToken={token}"),
@@ -540,9 +535,7 @@ fn no_log_has_a_password_or_a_token() {
     node.stop();
     let log = log.join().unwrap();
     let _again = Process(start(port, home.path(), &defines).stdout(Stdio::null()).spawn().unwrap());
-    while ask("GET /nacos/v1/console/health/readiness").0 != 200 {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+    until("the node is ready", || ask("GET /nacos/v1/console/health/readiness").0 == 200);
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=nacos").0, 403, "users outlast a restart");
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=changed-word").0, 200);
     assert!(log.contains("serving"), "{log}");

@@ -5,8 +5,7 @@ use std::process::{Command, Stdio};
 
 use rustix::fs::{Mode, OFlags};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
-
-use crate::process::{Process, ports};
+use tandem_test_support::process::{Process, ports};
 
 fn program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_tandem-server"))
@@ -20,8 +19,8 @@ fn output(arguments: &[&str]) -> String {
 
 #[test]
 fn the_version_names_the_commit() {
-    let commit = &tandem_cli::COMMIT[..7];
-    assert_eq!(output(&["--version"]), format!("tandem-server {} ({commit})\n", env!("CARGO_PKG_VERSION")));
+    let commit = tandem_cli::COMMIT;
+    assert_eq!(output(&["--version"]), format!("tandem-server {} ({commit:.7})\n", env!("CARGO_PKG_VERSION")));
 }
 
 #[test]

@@ -13,13 +13,15 @@ use serde_json::Value;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_database::sql;
 use tandem_server::node::Node;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::process::{Process, ask, ports};
+use tandem_test_support::sweep;
+use tandem_test_support::wait::{eventually, eventually_ok, until};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
 use crate::growth::{self, Logs, write_list};
-use crate::mariadb::MariaDb;
-use crate::process::{Process, ask, ports};
 use crate::wire::Server;
 
 /// Calls that are not made, and why.
@@ -303,16 +305,6 @@ impl Configs {
     }
 }
 
-async fn until(what: &str, is: impl Fn() -> bool) {
-    for _ in 0..6000 {
-        if is() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("{what} did not happen");
-}
-
 #[tokio::test]
 async fn listeners_are_answered_as_soon_as_something_changes() {
     let server = Server::start(true).await;
@@ -322,7 +314,7 @@ async fn listeners_are_answered_as_soon_as_something_changes() {
     let waiting: Vec<_> =
         (0..50).map(|_| configs.listen("a", "c4ca4238a0b923820dcc509a6f75849b", "10.0.0.1")).collect();
     let absent = configs.listen("b", "", "10.0.0.1");
-    until("waiting", || polls.len() == 51).await;
+    eventually("waiting", async || polls.len() == 51).await;
     configs.publish("a", "1").await;
     assert_eq!(polls.len(), 51, "the same content wakes nobody");
     let published = Instant::now();
@@ -342,7 +334,7 @@ async fn a_node_that_stops_lets_its_listeners_go() {
     let mut server = Server::start(true).await;
     let listener = Configs::of(server.port).listen("a", "", "10.0.0.1");
     let node = Arc::clone(&server.node);
-    until("waiting", || node.configs().unwrap().polls.len() == 1).await;
+    eventually("waiting", async || node.configs().unwrap().polls.len() == 1).await;
     let stopped = Instant::now();
     server.stop();
     let (answer, at) = listener.await.unwrap();
@@ -354,9 +346,9 @@ async fn a_listener_that_leaves_is_forgotten() {
     let server = Server::start(true).await;
     let listener = Configs::of(server.port).listen("a", "", "10.0.0.1");
     let polls = &server.node.configs().unwrap().polls;
-    until("waiting", || polls.len() == 1).await;
+    eventually("waiting", async || polls.len() == 1).await;
     listener.abort();
-    until("leaving", || polls.is_empty()).await;
+    eventually("leaving", async || polls.is_empty()).await;
 }
 
 /// alibaba/nacos#7059: nginx without further settings asks in HTTP/1.0.
@@ -372,7 +364,7 @@ async fn a_proxy_with_http_1_0_gets_its_answer_at_once() {
     );
     let mut stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();
-    until("waiting", || polls.len() == 1).await;
+    eventually("waiting", async || polls.len() == 1).await;
     Configs::of(server.port).publish("a", "1").await;
     let mut answer = String::new();
     tokio::time::timeout(Duration::from_secs(1), stream.read_to_string(&mut answer)).await.unwrap().unwrap();
@@ -399,7 +391,7 @@ async fn who_listens_is_known() {
     configs.publish("a", "1").await;
     let listener = configs.listen("a", md5, "10.1.1.1");
     let node = Arc::clone(&server.node);
-    until("waiting", || node.configs().unwrap().polls.len() == 1).await;
+    eventually("waiting", async || node.configs().unwrap().polls.len() == 1).await;
     // listeners-by-config, listeners-by-ip, comm-configWatchers, comm-watcherConfigs, comm-watcherConfigs-none
     for (path, expected) in [
         (
@@ -479,7 +471,7 @@ impl Cluster {
     /// Until every node serves.
     fn wait(&self) {
         for port in self.ports {
-            growth::until("the node is ready", || {
+            until("the node is ready", || {
                 ask(port, "GET /nacos/v1/console/health/readiness").is_some_and(|(status, _)| status == 200)
             });
         }
@@ -490,20 +482,20 @@ impl Cluster {
     }
 }
 
+/// Time in which a change must reach every node.
+const SPREAD_MAX: Duration = Duration::from_secs(10);
+
 /// A change at any node reaches the listeners of every other; writes from all nodes at once leave the same on all.
 pub(crate) async fn changes_reach_every_node(configs: &[Configs; 3]) {
     for (at, publisher) in configs.iter().enumerate() {
         let name = format!("at{at}");
         publisher.publish(&name, "1").await;
         for reader in configs {
-            let mut answer = reader.get(&format!("/configs?dataId={name}&group=G")).await;
-            for _ in 0..500 {
-                if answer.0 == 200 {
-                    break;
-                }
-                tokio::time::sleep(Duration::from_millis(10)).await;
-                answer = reader.get(&format!("/configs?dataId={name}&group=G")).await;
-            }
+            let answer = eventually_ok(SPREAD_MAX, async || {
+                let answer = reader.get(&format!("/configs?dataId={name}&group=G")).await;
+                if answer.0 == 200 { Ok(answer) } else { Err(format!("{name}: {answer:?}")) }
+            })
+            .await;
             assert_eq!(answer, (200, "1".to_owned()), "{name}");
         }
         let waiting: Vec<_> =
@@ -525,15 +517,12 @@ pub(crate) async fn changes_reach_every_node(configs: &[Configs; 3]) {
     futures::future::join_all(writes).await;
     for number in 0..20 {
         let path = format!("/configs?dataId=many{number}&group=G");
-        let mut found = Vec::new();
-        for _ in 0..500 {
-            found = futures::future::join_all(configs.iter().map(|reader| reader.get(&path))).await;
-            if found.iter().all(|answer| *answer == found[0]) {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        assert!(found.iter().all(|answer| answer.0 == 200 && *answer == found[0]), "{path}: {found:?}");
+        eventually_ok(SPREAD_MAX, async || {
+            let found = futures::future::join_all(configs.iter().map(|reader| reader.get(&path))).await;
+            let agree = found.iter().all(|answer| answer.0 == 200 && *answer == found[0]);
+            agree.then_some(()).ok_or_else(|| format!("{path}: {found:?}"))
+        })
+        .await;
         for reader in configs {
             let history = reader.get(&format!("/history?search=accurate&dataId=many{number}&group=G")).await.1;
             assert!(history.starts_with(r#"{"totalCount":15,"#), "{history:.100}");
@@ -548,10 +537,7 @@ pub(crate) fn mysql_flags(port: u16) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_with_one_database_serve_the_same() {
-    let database = match MariaDb::start() {
-        Ok(database) => database,
-        Err(reason) => return eprintln!("skipped: {reason}"),
-    };
+    let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     let mut cluster = Cluster::start(&mysql_flags(database.port));
     let configs = cluster.configs();
@@ -569,7 +555,7 @@ async fn nodes_with_one_database_serve_the_same() {
     database.command(text).await;
     for port in cluster.ports {
         let line = "GET /nacos/v1/cs/configs?dataId=sql&group=G";
-        growth::until("the row is found", || ask(port, line).is_some_and(|(status, _)| status == 200));
+        until("the row is found", || ask(port, line).is_some_and(|(status, _)| status == 200));
     }
     cluster.nodes[2] = None;
     configs[0].publish("at1", "3").await;
@@ -584,6 +570,12 @@ async fn nodes_without_a_database_server_keep_configurations_in_their_log() {
     let configs = cluster.configs();
     changes_reach_every_node(&configs).await;
     cluster.nodes[2] = None;
+    // A write that is forwarded to a dead leader has an unknown outcome.
+    let leaders = [0, 1].map(|index| format!(r#""leader":"127.0.0.1:{}""#, cluster.ports[index] - 1000));
+    until("a running node leads", || {
+        let (_, report) = ask(cluster.ports[0], "GET /nacos/v1/core/cluster/self").unwrap();
+        leaders.iter().any(|leader| report.contains(leader))
+    });
     configs[0].publish("at1", "3").await;
     cluster.nodes[2] = Some(cluster.run(2));
     cluster.wait();
@@ -594,7 +586,7 @@ async fn nodes_without_a_database_server_keep_configurations_in_their_log() {
 const PUBLICATIONS: usize = 1000;
 const WRITERS: usize = 4;
 
-/// Kills a node five times during 1,000 publications, and reads all that were acknowledged from the next one.
+/// Kills a node several times during 1,000 publications, and reads all that were acknowledged from the next one.
 async fn acknowledged_publications_survive_kills(more: &[String]) {
     let folder = tempfile::tempdir().unwrap();
     let _logs = Logs(vec![folder.path().to_path_buf()]);
@@ -604,11 +596,11 @@ async fn acknowledged_publications_survive_kills(more: &[String]) {
     let start = || {
         let node = growth::start(folder.path(), port, &flags);
         let line = "GET /nacos/v1/console/health/readiness";
-        growth::until("the node is ready", || ask(port, line).is_some_and(|(status, _)| status == 200));
+        until("the node is ready", || ask(port, line).is_some_and(|(status, _)| status == 200));
         node
     };
     let (mut node, configs) = (start(), Configs::of(port));
-    for round in 0..5 {
+    for round in 0..sweep::size(2, 5) {
         let count = Arc::new(AtomicUsize::new(0));
         let writers = (0..WRITERS).map(|first| {
             let (writer, count) = (configs.clone(), Arc::clone(&count));
@@ -627,7 +619,7 @@ async fn acknowledged_publications_survive_kills(more: &[String]) {
         });
         let writers: Vec<_> = writers.collect();
         // Each round ends at another place.
-        until("the publications", || count.load(Ordering::Relaxed) > 20 + 180 * round).await;
+        eventually("the publications", async || count.load(Ordering::Relaxed) > 20 + 180 * round).await;
         drop(node);
         let acknowledged: Vec<_> =
             futures::future::join_all(writers).await.into_iter().flat_map(Result::unwrap).collect();
@@ -648,11 +640,7 @@ async fn no_acknowledged_publication_is_lost_by_a_kill() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_acknowledged_publication_is_lost_by_a_kill_with_mysql() {
-    match MariaDb::start() {
-        Ok(database) => {
-            database.command("select 1").await;
-            acknowledged_publications_survive_kills(&mysql_flags(database.port)).await;
-        }
-        Err(reason) => eprintln!("skipped: {reason}"),
-    }
+    let Some(database) = MariaDb::start() else { return };
+    database.command("select 1").await;
+    acknowledged_publications_survive_kills(&mysql_flags(database.port)).await;
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
-use crate::process::{Process, ask, ports};
+use tandem_test_support::process::{Process, ask, ports};
+use tandem_test_support::wait::until;
 
 /// Kills; more of them with this variable.
 const ROUNDS: u32 = 8;
 const ROUNDS_VARIABLE: &str = "TANDEM_KILL_ROUNDS";
-const READY_MAX: Duration = Duration::from_secs(30);
 
 fn start(home: &Path, port: u16) -> Process {
     let port = port.to_string();
@@ -27,20 +27,14 @@ fn start(home: &Path, port: u16) -> Process {
 }
 
 fn wait_ready(port: u16) {
-    let begun = Instant::now();
-    while ask(port, "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=1").is_none_or(|(status, _)| status != 200) {
-        assert!(begun.elapsed() < READY_MAX, "the node does not serve");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let line = "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=1";
+    until("the node serves", || ask(port, line).is_some_and(|(status, _)| status == 200));
 }
 
 /// Writes one instance after the other until the node is gone; those that were acknowledged.
-fn write_on(port: u16, writer: u32, round: u32, stop: &AtomicBool) -> Vec<String> {
+fn write_on(port: u16, writer: u32, round: u32, count: &AtomicUsize) -> Vec<String> {
     let mut acknowledged = Vec::new();
     for n in 0.. {
-        if stop.load(Ordering::Relaxed) {
-            break;
-        }
         let ip = format!("10.{writer}.{round}.{n}");
         let line = format!("POST /nacos/v1/ns/instance?serviceName=s{writer}&ip={ip}&port=80&ephemeral=false");
         match ask(port, &line) {
@@ -48,6 +42,7 @@ fn write_on(port: u16, writer: u32, round: u32, stop: &AtomicBool) -> Vec<String
             Some(refused) => panic!("{ip}: {refused:?}"),
             None => break,
         }
+        count.fetch_add(1, Ordering::Relaxed);
     }
     acknowledged
 }
@@ -67,14 +62,14 @@ fn acknowledged_writes_survive_being_killed() {
             let missing: Vec<&String> = known.iter().filter(|ip| !list.contains(&format!("\"ip\":\"{ip}\""))).collect();
             assert!(missing.is_empty(), "round {round}: acknowledged and gone: {missing:?}");
         }
-        let stop = AtomicBool::new(false);
+        let count = &AtomicUsize::new(0);
         let written = std::thread::scope(|scope| {
-            let stop = &stop;
             let writers: Vec<_> =
-                (0..3).map(|writer| scope.spawn(move || write_on(port, writer, round, stop))).collect();
+                (0..3).map(|writer| scope.spawn(move || write_on(port, writer, round, count))).collect();
+            until("ten writes are acknowledged", || count.load(Ordering::Relaxed) >= 10);
+            // Each kill falls at another moment.
             std::thread::sleep(Duration::from_millis(100 + u64::from(round * 67 % 300)));
             drop(node);
-            stop.store(true, Ordering::Relaxed);
             writers.into_iter().map(|writer| writer.join().unwrap()).collect::<Vec<_>>()
         });
         for (known, written) in acknowledged.iter_mut().zip(written) {

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::process::{Process, ask, ports};
+use tandem_test_support::process::{Process, ask, ports};
+use tandem_test_support::wait::until;
 
 /// What a busy machine may take for anything.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -25,14 +26,6 @@ pub(crate) fn start(home: &Path, port: u16, more: &[&str]) -> Process {
     let log = std::fs::File::options().create(true).append(true).open(home.join("log")).unwrap();
     let errors = log.try_clone().unwrap();
     Process(command(home, port, more).stdout(log).stderr(errors).spawn().unwrap())
-}
-
-pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 pub(crate) fn write_list(home: &Path, text: &str) -> PathBuf {

@@ -5,12 +5,13 @@ use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::wait::{eventually_ok, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::mariadb::MariaDb;
 use crate::wire::Server;
 
 const NS: &str = "/nacos/v1/ns";
@@ -58,10 +59,8 @@ async fn healthy(server: &Server, service: &str, port: u16) -> bool {
 /// Waits until the flag is what it is expected to be; tells how long that took.
 async fn becomes(server: &Server, service: &str, port: u16, to: bool) -> Duration {
     let started = Instant::now();
-    while healthy(server, service, port).await != to {
-        assert!(started.elapsed() < CHANGE_MAX, "{service} is not healthy={to} after {CHANGE_MAX:?}");
-        sleep(Duration::from_millis(20)).await;
-    }
+    let what = format!("{service} is healthy={to}");
+    eventually_ok(CHANGE_MAX, async || (healthy(server, service, port).await == to).then_some(()).ok_or(&what)).await;
     started.elapsed()
 }
 
@@ -97,11 +96,7 @@ async fn a_closed_port_flips_at_once_and_an_open_one_after_three_connects() {
     let port = port_of(&listener);
     let (accepting_task, count) = accepting(listener);
     register(&server, "tcp", port, true).await;
-    let started = Instant::now();
-    while count.load(Ordering::SeqCst) < 4 {
-        assert!(started.elapsed() < CHANGE_MAX, "nobody connects");
-        sleep(Duration::from_millis(20)).await;
-    }
+    within("four checks connect", CHANGE_MAX, || count.load(Ordering::SeqCst) >= 4).await;
     assert!(healthy(&server, "tcp", port).await);
     accepting_task.abort();
     let _ = accepting_task.await;
@@ -234,13 +229,7 @@ async fn http_takes_200_alone_for_life() {
 
 #[tokio::test]
 async fn mysql_takes_a_read_only_server_for_a_replica() {
-    let database = match MariaDb::start() {
-        Ok(database) => database,
-        Err(reason) => {
-            eprintln!("skipped: {reason}");
-            return;
-        }
-    };
+    let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     let server = server().await;
     let port = database.port;

@@ -3,6 +3,7 @@ use std::time::{Duration, Instant};
 
 use tandem_common::budget::Shares;
 use tandem_common::limits::{Limits, Pace};
+use tandem_test_support::wait::eventually_ok;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -102,8 +103,8 @@ async fn slow_large_bodies_take_bounded_memory_and_hold_up_no_beats() {
     }
     assert_eq!(refused, 3);
     drop(slow);
-    tokio::time::sleep(Duration::from_millis(100)).await;
-    assert_eq!(send(&server, 4, &register, 20_000).await, 200, "the memory was given back");
+    let is_taken = async || (send(&server, 4, &register, 20_000).await == 200).then_some(());
+    eventually_ok(Duration::from_secs(5), async || is_taken().await.ok_or("the memory is given back")).await;
 }
 
 #[tokio::test]

@@ -14,14 +14,10 @@ mod grpc;
 mod health_check;
 mod http;
 mod limits;
-#[allow(dead_code, reason = "the other test program uses the rest")]
-mod mariadb;
 mod membership;
 mod naming_differences;
 mod peer_stream;
 mod permissions;
-mod postgres;
-mod process;
 mod released;
 mod scaling;
 mod simulation;

@@ -8,13 +8,12 @@ use serde_json::{Value, json};
 use tandem_common::settings::Settings;
 use tandem_server::http::server;
 use tandem_server::node::Node;
+use tandem_test_support::process::async_listener;
+use tandem_test_support::wait::within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
-
-use crate::process::async_listener;
 
 /// A member of a cluster whose listeners are bound already, so that no port can be taken meanwhile.
 struct Member {
@@ -69,15 +68,6 @@ async fn cluster(count: usize) -> Vec<Member> {
     members
 }
 
-async fn until(what: &str, bound: Duration, mut holds: impl FnMut() -> bool) -> Duration {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < bound, "not within {bound:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    start.elapsed()
-}
-
 /// One request, written and read as bytes: status and body.
 async fn call(address: &str, method: &str, path: &str, body: Option<&str>) -> (u16, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
@@ -113,7 +103,7 @@ async fn three_nodes_know_each_other_within_a_second() {
         })
     };
     // A second is the aim; the bound leaves room for a machine that is busy with other tests.
-    until("every node heard of every other", Duration::from_secs(5), all_known).await;
+    within("every node heard of every other", Duration::from_secs(5), all_known).await;
     let rings: Vec<_> = members.iter().map(|member| member.node.members.ring()).collect();
     assert!(rings.iter().all(|ring| ring.addresses().len() == 3 && ring == &rings[0]));
     for service in ["a", "b", "c", "d"].map(|name| format!("DEFAULT_GROUP@@{name}")) {
@@ -132,12 +122,12 @@ async fn a_stopped_node_leaves_the_ring_and_comes_back() {
     let first = Member::start(bound.pop().unwrap(), &addresses).await;
     let address = second.node.members.self_address().to_owned();
     let ring = || first.node.members.ring();
-    until("greeted", Duration::from_secs(5), || first.node.members.is_tandem(&address)).await;
+    within("greeted", Duration::from_secs(5), || first.node.members.is_tandem(&address)).await;
     second.stop().await;
-    until("out of the ring", Duration::from_secs(10), || !ring().contains(&address)).await;
+    within("out of the ring", Duration::from_secs(10), || !ring().contains(&address)).await;
     let again = TcpListener::bind(&address).await.unwrap();
     let second = Member::start(again, &addresses).await;
-    until("back in the ring", Duration::from_secs(5), || ring().contains(&address)).await;
+    within("back in the ring", Duration::from_secs(5), || ring().contains(&address)).await;
     first.stop().await;
     second.stop().await;
 }
@@ -156,11 +146,11 @@ async fn cluster_conf_is_followed_and_written_back() {
     };
     let bound_s = Duration::from_secs(8);
     replace(&format!("# two\n{} # here\n{}\n", addresses[1], addresses[0]));
-    until("M13: taken over", bound_s, || known() == 2).await;
+    within("M13: taken over", bound_s, || known() == 2).await;
     let mut sorted = addresses.clone();
     sorted.sort();
     let written = || lines(&member.conf()).get(1..).map(<[String]>::to_vec).unwrap_or_default();
-    until("M13: written back sorted", bound_s, || written() == sorted).await;
+    within("M13: written back sorted", bound_s, || written() == sorted).await;
     assert!(lines(&member.conf())[0].starts_with("#2"));
     for bad in ["", "127.0.0.1:1\nnot an address\n"] {
         replace(bad);
@@ -171,7 +161,7 @@ async fn cluster_conf_is_followed_and_written_back() {
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert!(member.node.members.is_member(&addresses[0]), "M17: this node stays");
     replace(&format!("{}\n", addresses[0]));
-    until("M15: removed", bound_s, || known() == 1).await;
+    within("M15: removed", bound_s, || known() == 1).await;
     member.stop().await;
 }
 
@@ -192,7 +182,7 @@ async fn the_core_api_answers_like_the_official_one() {
     let report = async |body: &str| call(&address, "POST", &format!("{base}/report"), Some(body)).await;
 
     let down = || member.node.members.get(&addresses[1]).is_some_and(|member| !member.state.is_healthy());
-    until("M09: nobody listens", Duration::from_secs(8), down).await;
+    within("M09: nobody listens", Duration::from_secs(8), down).await;
     let known = json!({"ip": "127.0.0.1", "port": absent.port(), "state": "DOWN", "address": addresses[1],
         "extendInfo": {"version": "1.4.1", "raftPort": "1"}, "abilities": {}});
     let accepted = (200, r#"{"code":200,"message":null,"data":"true"}"#.to_owned());
@@ -238,12 +228,12 @@ async fn the_core_api_answers_like_the_official_one() {
 async fn a_departure_reaches_the_others_and_echoes_no_further() {
     let members = cluster(3).await;
     let known = |index: usize| members[index].node.members.all().len();
-    until("together", Duration::from_secs(5), || (0..3).all(|index| known(index) == 3)).await;
+    within("together", Duration::from_secs(5), || (0..3).all(|index| known(index) == 3)).await;
     let gone = members[2].node.members.self_address().to_owned();
     let body = json!([gone]).to_string();
     let asked = members[0].node.members.self_address();
     call(asked, "POST", "/v1/core/cluster/server/leave", Some(&body)).await;
-    until("both let it go", Duration::from_secs(5), || known(0) == 2 && known(1) == 2).await;
+    within("both let it go", Duration::from_secs(5), || known(0) == 2 && known(1) == 2).await;
     assert_eq!(known(2), 3, "the one that left was not told");
     for member in members {
         member.stop().await;

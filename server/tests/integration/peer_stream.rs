@@ -11,12 +11,12 @@ use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, InstanceId, ServiceId, ServiceState};
 use tandem_server::http::server;
 use tandem_server::node::Node;
+use tandem_test_support::process::async_listener;
+use tandem_test_support::wait::within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::Instant;
 
-use crate::process::async_listener;
-
+const SYNC_MAX: Duration = Duration::from_secs(20);
 const CHANGES: &str = "POST /nacos/v1/ns/distro/tandem/changes";
 const DATUM: &str = "PUT /nacos/v1/ns/distro/datum";
 
@@ -98,10 +98,14 @@ impl Pair {
         for node in &nodes {
             node.start().await.unwrap();
         }
-        until("up", || nodes.iter().all(|node| node.status.current() == ServerStatus::Up)).await;
+        within("up", SYNC_MAX, || nodes.iter().all(|node| node.status.current() == ServerStatus::Up)).await;
         let (first, second) = (Arc::clone(&nodes[0]), Arc::clone(&nodes[1]));
-        until("acquainted", || first.members.is_tandem(&members[1]) && second.members.is_tandem(&members[0])).await;
-        until("both own services", || nodes.iter().all(|node| node.members.ring().addresses().len() == 2)).await;
+        within("acquainted", SYNC_MAX, || {
+            first.members.is_tandem(&members[1]) && second.members.is_tandem(&members[0])
+        })
+        .await;
+        within("both own services", SYNC_MAX, || nodes.iter().all(|node| node.members.ring().addresses().len() == 2))
+            .await;
         let responsible = |name: &String| first.members.responsible(&format!("DEFAULT_GROUP@@{name}"), true);
         let name = (0..).map(|n| format!("wide{n}")).find(responsible).unwrap();
         Pair { first, second, name, seen, client: reqwest::Client::new(), _homes: homes }
@@ -154,7 +158,7 @@ impl Pair {
                 ((), Change { ephemeral_local: true, ..Change::default() })
             },
         );
-        until("a thousand there", || self.at_second().len() == 1000).await;
+        within("a thousand there", SYNC_MAX, || self.at_second().len() == 1000).await;
         // What is still under way is acknowledged.
         tokio::time::sleep(Duration::from_millis(100)).await;
         self.seen.lock().clear();
@@ -166,24 +170,16 @@ impl Pair {
     }
 }
 
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < Duration::from_secs(20), "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_among_a_thousand_instances_costs_one() {
     let pair = Pair::start([true, true]).await;
     pair.fill().await;
     pair.call(reqwest::Method::POST, "instance", "ip=10.1.2.3&port=1001").await;
-    until("one more", || pair.at_second().len() == 1001).await;
+    within("one more", SYNC_MAX, || pair.at_second().len() == 1001).await;
     pair.call(reqwest::Method::PUT, "instance", "ip=10.1.2.3&port=7&weight=2.5").await;
-    until("changed", || pair.at_second().contains(&(7, 2.5))).await;
+    within("changed", SYNC_MAX, || pair.at_second().contains(&(7, 2.5))).await;
     pair.call(reqwest::Method::DELETE, "instance", "ip=10.1.2.3&port=500").await;
-    until("one less", || pair.at_second().len() == 1000).await;
+    within("one less", SYNC_MAX, || pair.at_second().len() == 1000).await;
     let (requests, bytes) = pair.passed(CHANGES);
     println!("three changes among 1000 instances: {requests} requests, {bytes} bytes");
     assert_eq!((requests, pair.passed(DATUM)), (3, (0, 0)));
@@ -198,7 +194,7 @@ async fn without_the_stream_the_official_datum_goes_out() {
         let pair = Pair::start(stream).await;
         pair.fill().await;
         pair.call(reqwest::Method::POST, "instance", "ip=10.1.2.3&port=1001").await;
-        until("one more", || pair.at_second().len() == 1001).await;
+        within("one more", SYNC_MAX, || pair.at_second().len() == 1001).await;
         let (requests, bytes) = pair.passed(DATUM);
         println!("one change among 1000 instances in plain Distro: {requests} requests, {bytes} bytes");
         assert_eq!((requests, pair.passed(CHANGES)), (1, (0, 0)));
@@ -217,11 +213,11 @@ async fn after_a_refusal_changes_go_out_again() {
     let pair = Pair::start([true, true]).await;
     pair.second.members.replace(&[entry(&pair.second)]);
     pair.call(reqwest::Method::POST, "instance", "ip=10.1.2.3&port=1").await;
-    until("the change is refused and the list sent", || pair.passed(DATUM).0 == 1).await;
+    within("the change is refused and the list sent", SYNC_MAX, || pair.passed(DATUM).0 == 1).await;
     pair.second.members.replace(&[entry(&pair.first), entry(&pair.second)]);
     pair.seen.lock().clear();
     pair.call(reqwest::Method::POST, "instance", "ip=10.1.2.3&port=2").await;
-    until("both there", || pair.at_second().len() == 2).await;
+    within("both there", SYNC_MAX, || pair.at_second().len() == 2).await;
     assert_eq!(pair.passed(DATUM), (0, 0));
     pair.stop().await;
 }

@@ -4,9 +4,10 @@ use tandem_common::settings::{environment, keys};
 use tandem_server::http::forward::{self, Filtered};
 use tandem_server::http::request::Request;
 use tandem_server::http::{pipeline, routes};
+use tandem_test_support::process::{ask, ports};
+use tandem_test_support::wait::until;
 
-use crate::growth::{start, until, write_list};
-use crate::process::{ask, ports};
+use crate::growth::{start, write_list};
 use crate::wire::Server;
 
 /// The released names of a kind.

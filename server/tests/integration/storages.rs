@@ -6,10 +6,10 @@ use tandem_common::settings::flags::Flags;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_database::tables::NAMES;
 use tandem_database::{Database, sql};
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::postgres::Postgres;
 
 use crate::config::mysql_flags;
-use crate::mariadb::MariaDb;
-use crate::postgres::Postgres;
 use crate::{auth, config};
 
 fn storage(flags: &[String]) -> StorageSettings {
@@ -26,14 +26,14 @@ pub(crate) async fn empty(database: &Database) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recordings_hold_on_postgresql() {
-    let Ok(server) = Postgres::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = Postgres::start() else { return };
     config::replay(storage(&server.flags())).await;
     auth::replay(storage(&server.flags())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recordings_hold_on_mysql_with_tls() {
-    let Ok(server) = MariaDb::start_with_tls().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = MariaDb::start_with_tls() else { return };
     server.command("select 1").await;
     config::replay(storage(&mysql_flags(server.port))).await;
     auth::replay(storage(&mysql_flags(server.port))).await;
@@ -41,7 +41,7 @@ async fn the_recordings_hold_on_mysql_with_tls() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_on_one_postgresql_serve_the_same() {
-    let Ok(server) = Postgres::start().inspect_err(|why| eprintln!("skipped: {why}")) else { return };
+    let Some(server) = Postgres::start() else { return };
     let cluster = config::Cluster::start(&server.flags());
     config::changes_reach_every_node(&cluster.configs()).await;
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tandem::cluster::spec::Kind;
 use tandem::cluster::{Cluster, LaunchOptions, Mode, Silent, launch};
+use tandem_test_support::wait::eventually_ok;
 
 use crate::{options, reference};
 
@@ -32,18 +33,14 @@ async fn register(cluster: &Cluster, node: usize, ip: &str) {
 
 async fn wait_until_shown(cluster: &Cluster, nodes: impl IntoIterator<Item = usize>, known: &BTreeSet<String>) {
     for node in nodes {
-        let begun = Instant::now();
-        loop {
+        eventually_ok(PATIENCE, async || {
             let list = ask(cluster, node, "GET", "/instance/list?serviceName=db").await;
             let hosts = serde_json::from_str::<Value>(&list).unwrap_or_default();
             let hosts = hosts["hosts"].as_array().cloned().unwrap_or_default();
             let shown: BTreeSet<String> = hosts.iter().filter_map(|it| Some(it["ip"].as_str()?.to_owned())).collect();
-            if shown == *known {
-                break;
-            }
-            assert!(begun.elapsed() < PATIENCE, "node {node} shows {shown:?}, not {known:?}: {list}");
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
+            (shown == *known).then_some(()).ok_or_else(|| format!("node {node} shows {shown:?}, not {known:?}: {list}"))
+        })
+        .await;
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tandem::agreement::ring::responsible;
 use tandem::cluster::{Cluster, LaunchOptions, NodeKind, Silent, TargetSpec, launch};
+use tandem_test_support::wait::eventually_ok;
 
 use crate::{options, reference};
 
@@ -65,15 +66,12 @@ impl Nodes {
     }
 
     async fn eventually(&self, node: usize, call: &str, holds: impl Fn(&Value) -> bool) {
-        let begun = Instant::now();
-        loop {
+        eventually_ok(SHOWN_LIMIT, async || {
             let reply = self.ask(node, call).await;
-            if serde_json::from_str(&reply.body).is_ok_and(|value| holds(&value)) {
-                return;
-            }
-            assert!(begun.elapsed() < SHOWN_LIMIT, "node {node}, {call}: {} {}", reply.status, reply.body);
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            let is_shown = serde_json::from_str(&reply.body).is_ok_and(|value| holds(&value));
+            is_shown.then_some(()).ok_or_else(|| format!("node {node}, {call}: {} {}", reply.status, reply.body))
+        })
+        .await;
     }
 
     /// The instances of a service in full, disabled ones included, become the same at every node. An official owner and the

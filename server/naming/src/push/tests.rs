@@ -1,3 +1,4 @@
+use tandem_test_support::wait::{eventually, on_paused_clock};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
@@ -88,23 +89,21 @@ impl Fixture {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_change_is_pushed_at_once_and_acknowledged() {
     // Linux has IPv6 unless it is disabled.
     let families = ["127.0.0.1:0", "[::1]:0"];
     for address in families.into_iter().filter(|address| std::net::UdpSocket::bind(address).is_ok()) {
         let fixture = fixture_at(address).await;
         fixture.subscribe("", 0);
-        let started = std::time::Instant::now();
         fixture.register(80, "DEFAULT");
-        let (packet, ports, from) = fixture.receive().await.unwrap();
-        assert!(started.elapsed() < Duration::from_millis(200), "{:?}", started.elapsed());
+        let (received, took) = on_paused_clock(fixture.receive()).await;
+        assert!(took < Duration::from_millis(20), "{took:?}");
+        let (packet, ports, from) = received.unwrap();
         assert_eq!((packet["type"].as_str(), ports), (Some("dom"), vec![80]));
         let ack = format!(r#"{{"type":"push-ack","lastRefTime":"{}","data":""}}"#, packet["lastRefTime"]);
         fixture.consumer.send_to(ack.as_bytes(), from).await.unwrap();
-        while fixture.count.costs().is_none() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        eventually("the push is acknowledged", async || fixture.count.costs().is_some()).await;
         assert_eq!(fixture.count.get(), (1, 0));
     }
 }

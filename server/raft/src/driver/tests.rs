@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tandem_test_support::wait::{PATIENCE, eventually, eventually_ok, within};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -15,10 +16,12 @@ use super::compaction;
 use super::network::{Network, Readers};
 use super::{GroupOptions, NotDone, Parts, RaftGroup};
 use crate::core::memory::MemoryStore;
-use crate::core::message::{MembershipChange, NoAnswer, RaftError, Request, Response as Answer, Role};
+use crate::core::message::{
+    AppendKind, AppendRequest, LogId, MembershipChange, NoAnswer, RaftError, Request, Response as Answer, Role,
+};
 use crate::core::options::{Options, Timing};
-use crate::core::store::{Applied, ApplyError, Chunk, Incoming, Snapshots, StateMachine, StoreError};
-use crate::core::{Configuration, Index, PeerId, SnapshotMeta};
+use crate::core::store::{Applied, ApplyError, Chunk, Incoming, Snapshots, StateMachine, Store as _, StoreError};
+use crate::core::{Configuration, Entry, Index, Payload, PeerId, SnapshotMeta};
 use crate::snapshot::meta::FilesMeta;
 use crate::transport::client::RaftClient;
 use crate::transport::peers::Peers;
@@ -219,14 +222,7 @@ impl TestNode {
 }
 
 async fn bind(at: &str) -> TcpListener {
-    let deadline = Instant::now() + Duration::from_secs(10);
-    loop {
-        match TcpListener::bind(at).await {
-            Ok(listener) => return listener,
-            Err(error) if Instant::now() > deadline => panic!("{at}: {error}"),
-            Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
-        }
-    }
+    eventually_ok(PATIENCE, async || TcpListener::bind(at).await).await
 }
 
 pub(crate) async fn cluster(count: usize) -> (Vec<TestNode>, Configuration) {
@@ -240,17 +236,9 @@ pub(crate) async fn cluster(count: usize) -> (Vec<TestNode>, Configuration) {
     (nodes.collect(), initial)
 }
 
-async fn until(what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while !holds() {
-        assert!(Instant::now() < deadline, "not in 30 s: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-}
-
 /// Waits for a leader that can write, and returns its position.
 pub(crate) async fn leader(nodes: &[TestNode]) -> usize {
-    until("one leads", || nodes.iter().any(TestNode::leads)).await;
+    eventually("one leads", async || nodes.iter().any(TestNode::leads)).await;
     nodes.iter().position(TestNode::leads).unwrap_or_default()
 }
 
@@ -283,7 +271,7 @@ async fn three_members_commit_elect_transfer_and_restart() {
     write(&nodes.iter().collect::<Vec<_>>(), "a").await;
     // A read at a follower waits until the write is applied there.
     let follower = (first + 1) % 3;
-    until("the follower knows the leader", || nodes[follower].group.status().leader.is_some()).await;
+    eventually("the follower knows the leader", async || nodes[follower].group.status().leader.is_some()).await;
     nodes[follower].group.read().await.unwrap();
     assert!(has(&nodes[follower], "a") || leader(&nodes).await == follower);
     let refused = nodes[follower].group.propose(Bytes::from_static(b"b")).await;
@@ -292,18 +280,18 @@ async fn three_members_commit_elect_transfer_and_restart() {
     let to = nodes[follower].group.me().clone();
     let from = leader(&nodes).await;
     nodes[from].group.transfer(Some(to)).await.unwrap();
-    until("the follower leads", || nodes[follower].leads()).await;
+    eventually("the follower leads", async || nodes[follower].leads()).await;
     write(&nodes.iter().collect::<Vec<_>>(), "c").await;
 
     // The member is stopped and the others continue. After its return it receives the missing entries.
     let gone = nodes.remove(leader(&nodes).await);
     let at = gone.group.me().clone();
     gone.group.stop().await;
-    until("another leads", || nodes.iter().any(TestNode::leads)).await;
+    eventually("another leads", async || nodes.iter().any(TestNode::leads)).await;
     write(&nodes.iter().collect::<Vec<_>>(), "d").await;
     let back = gone.restart(&initial, false).await;
     assert_eq!(*back.group.me(), at);
-    until("it has all", || has(&back, "a") && has(&back, "c") && has(&back, "d")).await;
+    eventually("it has all", async || has(&back, "a") && has(&back, "c") && has(&back, "d")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -311,10 +299,16 @@ async fn the_end_of_a_leader_is_noticed_before_its_heartbeats_are_missed() {
     let (mut nodes, _) = cluster(3).await;
     let gone = nodes.remove(leader(&nodes).await);
     let (was, slow) = (gone.group.me().clone(), Timing { election_ms: 60_000, ..PATIENT });
-    until("the others follow", || nodes.iter().all(|node| node.group.status().leader.as_ref() == Some(&was))).await;
+    eventually("the others follow", async || {
+        nodes.iter().all(|node| node.group.status().leader.as_ref() == Some(&was))
+    })
+    .await;
     nodes.iter().for_each(|node| node.group.set_timing(slow));
     drop(gone);
-    until("the others notice", || nodes.iter().all(|node| node.group.status().leader.as_ref() != Some(&was))).await;
+    within("the others notice", Duration::from_secs(30), || {
+        nodes.iter().all(|node| node.group.status().leader.as_ref() != Some(&was))
+    })
+    .await;
 }
 
 /// Leaves votes for one peer without an answer, as before its connection is ready, and counts them.
@@ -369,7 +363,7 @@ async fn vote_requests_end_with_the_election() {
     leader(&nodes).await;
     write(&nodes.iter().collect::<Vec<_>>(), "a").await;
     assert!(network.asked.load(Ordering::Relaxed) >= 2, "for a pre-vote and a vote");
-    until("nothing waits any more", || Arc::strong_count(&waiting) == 2).await;
+    eventually("nothing waits any more", async || Arc::strong_count(&waiting) == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -388,7 +382,7 @@ async fn a_wiped_member_is_restored_by_a_snapshot() {
     let follower = (leader(&nodes).await + 1) % 3;
     let wiped = nodes.remove(follower);
     let wiped = wiped.restart(&initial, true).await;
-    until("it has all", || (0..50).all(|line| has(&wiped, &format!("line {line}")))).await;
+    eventually("it has all", async || (0..50).all(|line| has(&wiped, &format!("line {line}")))).await;
     assert!(wiped.disk.snapshots.all.lock().len() == 1, "it got a snapshot");
     assert_eq!(wiped.lines.lock().len(), 50);
 }
@@ -400,7 +394,7 @@ async fn the_log_names_a_snapshot_when_it_is_acknowledged() {
     for _ in 0..200 {
         write(&[node], "line").await;
         node.group.snapshot().await.unwrap();
-        let stored = crate::core::store::Store::load(&*node.disk.store).unwrap();
+        let stored = node.disk.store.load().unwrap();
         assert_eq!(stored.snapshot.last_included_index, stored.last_index);
     }
 }
@@ -413,7 +407,7 @@ async fn a_log_of_few_large_entries_is_compacted() {
     for _ in 0..compaction::BYTES / line.len() {
         write(&[&nodes[0]], &line).await;
     }
-    until("a snapshot was made", || !nodes[0].disk.snapshots.all.lock().is_empty()).await;
+    eventually("a snapshot was made", async || !nodes[0].disk.snapshots.all.lock().is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -425,9 +419,10 @@ async fn members_come_and_go() {
     let peer = PeerId::parse(&listener.local_addr().unwrap().to_string()).unwrap();
     let new = start(listener, &initial, Disk::default());
     nodes[0].group.change_peers(MembershipChange::Add(peer.clone())).await.unwrap();
-    until("it has the log and votes", || has(&new, "a") && new.group.status().configuration.contains(&peer)).await;
+    eventually("it has the log and votes", async || has(&new, "a") && new.group.status().configuration.contains(&peer))
+        .await;
     nodes[0].group.change_peers(MembershipChange::Remove(nodes[0].group.me().clone())).await.unwrap();
-    until("the new one leads alone", || new.leads()).await;
+    eventually("the new one leads alone", async || new.leads()).await;
     write(&[&new], "b").await;
     assert!(has(&new, "b"));
 }
@@ -443,10 +438,49 @@ async fn a_write_without_majority_is_never_acknowledged() {
         node.group.stop().await;
     }
     let outcome = tokio::time::timeout(Duration::from_secs(20), leading.group.propose(Bytes::from_static(b"b"))).await;
-    let outcome = outcome.expect("an answer, as soon as it steps down");
+    let outcome = outcome.expect("an answer soon after it steps down");
     assert!(matches!(outcome, Err(NotDone::Unknown(_) | NotDone::Refused(_))), "{outcome:?}");
     assert!(leading.group.read().await.is_err());
     assert!(!has(&leading, "b"));
+}
+
+/// Peers that grant every vote and acknowledge no entry.
+struct OnlyVoting;
+
+impl Network for OnlyVoting {
+    fn call(&self, _: &str, _: &PeerId, request: Request, _: Duration) -> BoxFuture<'static, Result<Answer, NoAnswer>> {
+        Box::pin(std::future::ready(match request {
+            Request::Vote(vote) => Ok(Answer::Vote { term: vote.term - u64::from(vote.pre_vote), granted: true }),
+            _ => Err(NoAnswer),
+        }))
+    }
+
+    fn read_file(&self, _: &str, _: &str, _: u64, _: usize) -> BoxFuture<'static, Result<Chunk, RaftError>> {
+        unreachable!("no peer offers a snapshot")
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_leader_decides_the_proposals_of_a_leader_that_stepped_down() {
+    let listeners = [bind("127.0.0.1:0").await, bind("127.0.0.1:0").await];
+    let [me, next] = listeners.each_ref().map(|it| PeerId::parse(&it.local_addr().unwrap().to_string()).unwrap());
+    let [listener, _of_next] = listeners;
+    let node = start_over(Arc::new(OnlyVoting), listener, &Configuration::of([me, next.clone()]), Disk::default());
+    node.group.set_timing(Timing { lease_ms: u64::MAX, ..PATIENT });
+    eventually("it leads", async || node.leads()).await;
+    // Entry 1 is the configuration. The next leader has only the first proposal after it.
+    let take_over = async {
+        eventually("the proposals are in the log", async || node.disk.store.load().unwrap().last_index == 4).await;
+        let prev = LogId { term: node.group.status().term, index: 2 };
+        let term = prev.term + 1;
+        let entries = vec![Entry { index: 3, term, payload: Payload::NoOp }];
+        let append = AppendRequest { from: next, term, prev, entries, committed: 3, kind: AppendKind::Entries };
+        node.group.request(Request::Append(append)).await
+    };
+    let proposals = ["kept", "replaced", "cut off"].map(|line| node.group.propose(line.into()));
+    let (outcomes, _) = tokio::join!(futures::future::join_all(proposals), take_over);
+    assert!(matches!(outcomes[..], [Ok((2, _)), Err(NotDone::Refused(_)), Err(NotDone::Refused(_))]), "{outcomes:?}");
+    assert_eq!(*node.lines.lock(), ["kept"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -455,7 +489,7 @@ async fn an_unknown_command_stops_the_member() {
     leader(&nodes).await;
     let outcome = nodes[0].group.propose(Bytes::from_static(b"poison")).await;
     assert!(matches!(outcome, Err(NotDone::Unknown(_))), "{outcome:?}");
-    until("it says why", || nodes[0].group.failure().is_some_and(|why| why.contains("it is poison"))).await;
+    eventually("it says why", async || nodes[0].group.failure().is_some_and(|why| why.contains("it is poison"))).await;
     assert!(!nodes[0].leads());
     let panicked = tokio::time::timeout(Duration::from_millis(100), nodes[0].group.panicked()).await;
     assert!(panicked.is_err(), "the node goes on without it");
@@ -483,16 +517,16 @@ async fn a_member_whose_disk_is_full_for_a_while_acknowledges_nothing_and_comes_
     assert!(!matches!(early, Ok(Ok(_))) && !has(&nodes[full], "b"), "{early:?}");
     // The others continue under another leader.
     let others: Vec<&TestNode> = nodes.iter().filter(|node| node.group.me() != nodes[full].group.me()).collect();
-    until("another leads", || others.iter().any(|node| node.leads())).await;
+    eventually("another leads", async || others.iter().any(|node| node.leads())).await;
     write(&others, "c").await;
     assert!(!has(&nodes[full], "c") && nodes[full].group.failure().is_none());
     nodes[full].disk.store.full.store(false, Ordering::Relaxed);
-    until("it has all", || has(&nodes[full], "c")).await;
+    eventually("it has all", async || has(&nodes[full], "c")).await;
     // The copies of the member count again.
     let (gone, left) = others.split_first().unwrap();
     gone.group.stop().await;
     write(&[left[0], &nodes[full]], "d").await;
-    until("both have it", || has(left[0], "d") && has(&nodes[full], "d")).await;
+    eventually("both have it", async || has(left[0], "d") && has(&nodes[full], "d")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

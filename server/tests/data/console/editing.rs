@@ -12,7 +12,8 @@ fn editor(data_id: &str) -> String {
 #[test]
 fn the_second_of_two_editors_sees_the_conflict_and_contents_keep_their_bytes() {
     let node = closed_node(&["-Dtandem.auth.password=secret"]);
-    let (Some(mut first), Some(mut second)) = (Tab::open(&node), Tab::open(&node)) else { return };
+    let Some(mut first) = Tab::open(&node) else { return };
+    let mut second = Tab::open(&node).unwrap();
     let api = Api::log_in(&node, "nacos", "secret");
     api.publish("", "shared", "a=0\n");
     for (tab, content) in [(&mut first, "a=1\n"), (&mut second, "a=0\nb=2\n")] {

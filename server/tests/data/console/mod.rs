@@ -2,9 +2,6 @@
 //! dark, English and Chinese.
 
 mod administrator;
-#[allow(dead_code, reason = "the harness uses the rest")]
-#[path = "../../../../harness/src/report/tests/browser/devtools.rs"]
-mod devtools;
 mod editing;
 #[allow(dead_code, reason = "the other test program uses the rest")]
 #[path = "../../integration/grpc/client.rs"]

@@ -1,12 +1,12 @@
 //! A browser at the console of a node. It acts by clicks and keys, as a person does.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
 use serde_json::json;
+use tandem_test_support::browser::Browser;
+use tandem_test_support::wait::{PATIENCE, until_ok};
 use tempfile::TempDir;
 
-use super::devtools::Browser;
 use crate::node::Node;
 
 pub(super) const DESKTOP: (u32, u32) = (1200, 760);
@@ -54,11 +54,11 @@ impl Tab {
     /// Presses the first link or button with this text, in the row that contains `row`.
     pub(super) fn follow(&mut self, row: &str, text: &str) -> &mut Self {
         let (row, text) = (json!(row), json!(text));
-        self.browser.eval(&format!(
+        let element = format!(
             "[...document.querySelectorAll('a, button')].find(it => it.textContent === {text} && \
-             (it.closest('tr')?.textContent ?? '').includes({row})).setAttribute('data-wanted', '')"
-        ));
-        self.press("[data-wanted]")
+             (it.closest('tr')?.textContent ?? '').includes({row}))"
+        );
+        self.leave_by(|browser| browser.click_element(&element))
     }
 
     pub(super) fn confirm(&mut self) -> &mut Self {
@@ -135,30 +135,18 @@ impl Tab {
     }
 
     pub(super) fn wait(&mut self, condition: &str) -> &mut Self {
-        let begun = Instant::now();
-        while self.browser.eval(condition) != true {
-            assert!(
-                begun.elapsed().as_secs() < 60,
-                "never {condition}:\n{}",
-                self.browser.eval("document.body.innerText")
-            );
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        self.browser.until(condition);
         self
     }
 
     /// Presses the button of an action, and returns the file that it downloads.
     pub(super) fn download(&mut self, action: &str, ending: &str) -> PathBuf {
         self.browser.click(&format!("button[value='{action}']"));
-        let begun = Instant::now();
-        loop {
+        until_ok(PATIENCE, || {
             let mut files = std::fs::read_dir(self.downloads.path()).unwrap().map(|entry| entry.unwrap().path());
-            if let Some(file) = files.find(|file| file.extension().is_some_and(|it| it == ending)) {
-                return file;
-            }
-            assert!(begun.elapsed().as_secs() < 60, "no download:\n{}", self.text("main"));
-            std::thread::sleep(Duration::from_millis(20));
-        }
+            let file = files.find(|file| file.extension().is_some_and(|it| it == ending));
+            file.ok_or_else(|| format!("a download:\n{}", self.text("main")))
+        })
     }
 
     pub(super) fn upload(&mut self, file: &std::path::Path) -> &mut Self {

@@ -25,10 +25,10 @@ async fn a_write_at_any_node_is_taken_by_the_owner_and_seen_by_all() {
         let answer = call(cluster.addresses[node], "POST", &query(&id, port), &[], "").await;
         assert_eq!(answer, (200, content_type.to_owned(), "ok".to_owned()));
     }
-    eventually("both everywhere", SOON, || (0..3).all(|node| sees(&cluster, node, &id, &[10, 12]))).await;
+    within("both everywhere", SOON, || (0..3).all(|node| sees(&cluster, node, &id, &[10, 12]))).await;
     let answer = call(cluster.addresses[1], "DELETE", &query(&id, 12), &[], "").await;
     assert_eq!((answer.0, answer.2.as_str()), (200, "ok"));
-    eventually("one gone everywhere", SOON, || (0..3).all(|node| sees(&cluster, node, &id, &[10]))).await;
+    within("one gone everywhere", SOON, || (0..3).all(|node| sees(&cluster, node, &id, &[10]))).await;
 }
 
 /// The official owner replicates a removal seconds later, or never if it dies. A new owner would otherwise restore the
@@ -65,7 +65,7 @@ async fn d22_forms_and_beats_are_forwarded_unchanged() {
     let beat = format!(r#"beat=%7B%22ip%22%3A%2210.0.0.1%22%2C%22port%22%3A3%7D&serviceName={name}"#);
     let (status, _, body) = call(at, "PUT", "/nacos/v1/ns/instance/beat", &form, &beat).await;
     assert_eq!((status, body.as_str()), (200, r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#));
-    eventually("all three everywhere", SOON, || (0..2).all(|node| sees(&cluster, node, &id, &[1, 2, 3]))).await;
+    within("all three everywhere", SOON, || (0..2).all(|node| sees(&cluster, node, &id, &[1, 2, 3]))).await;
     let service = cluster.node(0).registry.get(&id).unwrap();
     let state = service.read();
     let of = |port| state.ephemeral.values().find(|one| one.port == port).and_then(|one| one.meta("k"));
@@ -122,9 +122,9 @@ async fn silent_instances_expire_everywhere_and_beating_ones_stay() {
         }
     });
     let both = |expected: &[(i32, bool)]| (0..2).all(|node| seen(cluster.node(node), &id).as_deref() == Some(expected));
-    eventually("registered", SOON, || both(&[(1, true), (2, true)])).await;
-    eventually("unhealthy everywhere", Duration::from_secs(8), || both(&[(1, false), (2, true)])).await;
-    eventually("gone everywhere", Duration::from_secs(8), || both(&[(2, true)])).await;
+    within("registered", SOON, || both(&[(1, true), (2, true)])).await;
+    within("unhealthy everywhere", Duration::from_secs(8), || both(&[(1, false), (2, true)])).await;
+    within("gone everywhere", Duration::from_secs(8), || both(&[(2, true)])).await;
     beats.abort();
 }
 

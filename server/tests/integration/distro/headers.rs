@@ -136,7 +136,7 @@ async fn only_members_are_called() {
     let (at, node) = (cluster.addresses[0], cluster.node(0));
     let id = cluster.service_of(1, "theirs");
     register(cluster.node(1), &id, 1);
-    eventually("pushed", SOON, || seen(node, &id).is_some()).await;
+    within("pushed", SOON, || seen(node, &id).is_some()).await;
 
     let checksums = format!(r#"{{"com.alibaba.nacos.naming.iplist.ephemeral.public##{}":"other"}}"#, id.name);
     let statuses = format!(r#"{{"namespaceId":"public","serviceName2Checksum":{{"{}":"other"}}}}"#, id.name);
@@ -200,7 +200,7 @@ async fn an_official_member_sees_official_messages_only() {
         register(cluster.node(0), &id, port);
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    eventually("at the Tandem peer", SOON, || seen(cluster.node(1), &id).is_some_and(|list| list.len() == 3)).await;
+    within("at the Tandem peer", SOON, || seen(cluster.node(1), &id).is_some_and(|list| list.len() == 3)).await;
     let mut first_lines = Vec::new();
     while let Ok(head) = tokio::time::timeout(Duration::from_millis(300), heads.recv()).await {
         let head = head.unwrap();

@@ -12,6 +12,8 @@ use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, ServiceId, ServiceState};
 use tandem_server::http::server;
 use tandem_server::node::Node;
+use tandem_test_support::process::async_listener;
+use tandem_test_support::wait::{eventually, on_paused_clock, within};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -52,11 +54,8 @@ impl Cluster {
     }
 
     async fn start_with(stream: Vec<bool>) -> Cluster {
-        let size = stream.len();
-        let mut listeners = Vec::new();
-        for _ in 0..size {
-            listeners.push(TcpListener::bind("127.0.0.1:0").await.unwrap());
-        }
+        // Not port 0: the kernel could give the port of a killed node to another test.
+        let mut listeners: Vec<_> = stream.iter().map(|_| async_listener()).collect();
         let mut addresses: Vec<SocketAddr> = listeners.iter().map(|one| one.local_addr().unwrap()).collect();
         listeners.sort_by_key(|one| one.local_addr().unwrap().to_string());
         addresses.sort_by_key(SocketAddr::to_string);
@@ -94,9 +93,7 @@ impl Cluster {
         let killed = self.nodes[index].take().unwrap();
         killed.node.stop().await;
         drop(killed);
-        while TcpStream::connect(self.addresses[index]).await.is_ok() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        eventually("the port is closed", async || TcpStream::connect(self.addresses[index]).await.is_err()).await;
     }
 
     async fn restart(&mut self, index: usize) {
@@ -160,14 +157,4 @@ fn seen(node: &Node, id: &ServiceId) -> Option<Vec<(i32, bool)>> {
     let mut list: Vec<(i32, bool)> = state.ephemeral.values().map(|one| (one.port, one.healthy)).collect();
     list.sort_unstable();
     state.has_datum.then_some(list)
-}
-
-/// Waits until the condition holds. Returns how long that took.
-async fn eventually(what: &str, within: Duration, mut holds: impl FnMut() -> bool) -> Duration {
-    let started = Instant::now();
-    while !holds() {
-        assert!(started.elapsed() < within, "not within {within:?}: {what}");
-        tokio::time::sleep(Duration::from_micros(200)).await;
-    }
-    started.elapsed()
 }

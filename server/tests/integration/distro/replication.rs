@@ -17,9 +17,7 @@ async fn a_registration_at_any_node_is_at_the_others_within_milliseconds() {
         let id = cluster.service_of(owner, "sync");
         register(cluster.node(owner), &id, 1000 + round as i32);
         let all = seen(cluster.node(owner), &id);
-        delays.push(
-            eventually("seen everywhere", SOON, || (0..3).all(|node| seen(cluster.node(node), &id) == all)).await,
-        );
+        delays.push(within("seen everywhere", SOON, || (0..3).all(|node| seen(cluster.node(node), &id) == all)).await);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     delays.sort_unstable();
@@ -39,7 +37,7 @@ async fn a_burst_of_5000_registrations_over_500_services() {
     }
     let everywhere =
         || (0..3).all(|node| ids.iter().all(|id| seen(cluster.node(node), id).is_some_and(|l| l.len() == 10)));
-    let took = eventually("5000 seen everywhere", Duration::from_secs(10), everywhere).await;
+    let took = within("5000 seen everywhere", Duration::from_secs(10), everywhere).await;
     println!("burst of 5000: {took:?} after the last");
 }
 
@@ -50,15 +48,15 @@ async fn updates_removals_and_health_follow() {
     let peer_sees = |expected: &[(i32, bool)]| seen(cluster.node(0), &id).as_deref() == Some(expected);
     register(cluster.node(1), &id, 1);
     register(cluster.node(1), &id, 2);
-    eventually("both registered", SOON, || peer_sees(&[(1, true), (2, true)])).await;
+    within("both registered", SOON, || peer_sees(&[(1, true), (2, true)])).await;
     let service = cluster.node(1).registry.get(&id).unwrap();
     cluster.node(1).registry.update(&service, |state| {
         state.ephemeral.change(&instance(1).key(), |one| one.healthy = false);
         ((), Change { health: true, ..Change::default() })
     });
-    eventually("health flag", SOON, || peer_sees(&[(1, false), (2, true)])).await;
+    within("health flag", SOON, || peer_sees(&[(1, false), (2, true)])).await;
     write(cluster.node(1), &id, |state| state.ephemeral.clear());
-    eventually("removed", SOON, || peer_sees(&[])).await;
+    within("removed", SOON, || peer_sees(&[])).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -85,11 +83,11 @@ async fn health_of_persistent_instances_follows_at_once() {
     let peer_sees = || cluster.node(0).registry.get(&id).unwrap().read().persistent[0].healthy;
     for healthy in [false, true] {
         set_health(1, healthy);
-        eventually("flag of a persistent instance", SOON, || peer_sees() == healthy).await;
+        within("flag of a persistent instance", SOON, || peer_sees() == healthy).await;
     }
     // Flags of a node that does not own the service are ignored, and the next round corrects that node.
     set_health(0, false);
-    eventually("put right", Duration::from_secs(15), peer_sees).await;
+    within("put right", Duration::from_secs(15), peer_sees).await;
     assert!(cluster.node(1).registry.get(&id).unwrap().read().persistent[0].healthy);
 }
 
@@ -99,14 +97,14 @@ async fn a_dead_or_silent_peer_delays_nobody() {
     cluster.kill(2).await;
     let id = cluster.service_of(0, "dead");
     register(cluster.node(0), &id, 1);
-    let dead = eventually("with a dead peer", SOON, || seen(cluster.node(1), &id).is_some()).await;
+    let dead = within("with a dead peer", SOON, || seen(cluster.node(1), &id).is_some()).await;
     // This listener never accepts or answers. The kernel accepts the connection.
     let _silent = TcpListener::bind(cluster.addresses[2]).await.unwrap();
     tokio::time::sleep(Duration::from_millis(300)).await;
     for port in 2..10 {
         register(cluster.node(0), &id, port);
         let all = seen(cluster.node(0), &id);
-        let silent = eventually("with a silent peer", SOON, || seen(cluster.node(1), &id) == all).await;
+        let silent = within("with a silent peer", SOON, || seen(cluster.node(1), &id) == all).await;
         assert!(silent < Duration::from_millis(250), "{silent:?}");
     }
     println!("with a dead peer: {dead:?}");
@@ -118,7 +116,7 @@ async fn a_returning_peer_gets_the_changes_that_it_missed() {
     let (mine, its) = (cluster.service_of(0, "mine"), cluster.service_of(1, "its"));
     register(cluster.node(0), &mine, 1);
     register(cluster.node(1), &its, 1);
-    eventually("replicated", SOON, || seen(cluster.node(0), &its).is_some()).await;
+    within("replicated", SOON, || seen(cluster.node(0), &its).is_some()).await;
     cluster.kill(1).await;
     register(cluster.node(0), &mine, 2);
     cluster.restart(1).await;
@@ -126,8 +124,7 @@ async fn a_returning_peer_gets_the_changes_that_it_missed() {
     assert_eq!(seen(cluster.node(1), &mine), Some(vec![(1, true), (2, true)]));
     assert_eq!(seen(cluster.node(1), &its), Some(vec![(1, true)]));
     register(cluster.node(0), &mine, 3);
-    eventually("pushed again", Duration::from_secs(7), || seen(cluster.node(1), &mine).is_some_and(|l| l.len() == 3))
-        .await;
+    within("pushed again", Duration::from_secs(7), || seen(cluster.node(1), &mine).is_some_and(|l| l.len() == 3)).await;
 }
 
 /// The first call after an outage fails when it uses a connection that the peer has closed meanwhile.
@@ -148,14 +145,13 @@ async fn a_peer_that_is_back_gets_changes_soon_though_the_first_call_fails() {
     drop(closing);
     cluster.restart(1).await;
     register(cluster.node(0), &id, 2);
-    eventually("sent again", SOON, || seen(cluster.node(1), &id).is_some_and(|list| list.len() == 2)).await;
+    within("sent again", SOON, || seen(cluster.node(1), &id).is_some_and(|list| list.len() == 2)).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_cold_start_does_not_wait() {
-    let started = Instant::now();
-    let _cluster = Cluster::start(3).await;
-    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
+    let (_cluster, took) = on_paused_clock(Cluster::start(3)).await;
+    assert!(took < Duration::from_secs(1), "{took:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -163,7 +159,7 @@ async fn responsibility_that_moves_takes_the_beats_along() {
     let cluster = Cluster::start(3).await;
     let id = cluster.service_of(2, "moves");
     register(cluster.node(2), &id, 1);
-    eventually("replicated", SOON, || seen(cluster.node(0), &id).is_some()).await;
+    within("replicated", SOON, || seen(cluster.node(0), &id).is_some()).await;
     // The owner receives a beat, which is not replicated.
     let service = cluster.node(2).registry.get(&id).unwrap();
     let beat = now_ms() + 1000;
@@ -185,7 +181,7 @@ async fn responsibility_that_moves_takes_the_beats_along() {
     assert_eq!(seen(cluster.node(new_owner), &id), Some(vec![(1, true)]));
     if cluster.node(2).members.owner(&id.name) != Some(leaving) {
         let service = cluster.node(new_owner).registry.get(&id).unwrap();
-        assert_eq!(service.read().ephemeral[0].last_beat, beat);
+        within("the new owner has the heartbeat", SOON, || service.read().ephemeral[0].last_beat == beat).await;
     }
 }
 
@@ -194,7 +190,7 @@ async fn writes_during_a_partition_survive_the_return_of_the_owner() {
     let cluster = Cluster::start(3).await;
     let id = cluster.service_of(2, "cut");
     register(cluster.node(2), &id, 1);
-    eventually("replicated", SOON, || (0..2).all(|node| seen(cluster.node(node), &id).is_some())).await;
+    within("replicated", SOON, || (0..2).all(|node| seen(cluster.node(node), &id).is_some())).await;
     let address = |node: usize| format!("127.0.0.1:{}", cluster.addresses[node].port());
     // One node loses sight of the two others, and they of it. Both sides accept a write that does not reach the other
     // side.
@@ -215,7 +211,7 @@ async fn writes_during_a_partition_survive_the_return_of_the_owner() {
         cluster.node(node).members.accept_report(cluster.report(found), 2);
     }
     let both = Some(vec![(1, true), (2, true)]);
-    eventually("both writes everywhere", SOON, || (0..3).all(|node| seen(cluster.node(node), &id) == both)).await;
+    within("both writes everywhere", SOON, || (0..3).all(|node| seen(cluster.node(node), &id) == both)).await;
     // The checksums of the owner do not remove it again.
     tokio::time::sleep(Duration::from_secs(6)).await;
     assert!((0..3).all(|node| seen(cluster.node(node), &id) == both));

@@ -18,13 +18,13 @@ async fn a_snapshot_completes_local_writes_and_keeps_pushed_lists() {
     write(cluster.node(0), &id, |state| state.ephemeral.clear());
     register(cluster.node(0), &id, 9);
     let alone = Some(vec![(9, true)]);
-    eventually("the other has the list as it is", SOON, || seen(cluster.node(1), &id) == alone).await;
+    within("the other has the list as it is", SOON, || seen(cluster.node(1), &id) == alone).await;
     assert_eq!(load::apply(&cluster.node(1).distro, &snapshot).unwrap(), 1);
     assert_eq!(seen(cluster.node(1), &id), alone, "a pushed list is newer than the snapshot");
     assert_eq!(load::apply(&cluster.node(0).distro, &snapshot).unwrap(), 1);
     let whole = Some(vec![(1, true), (2, true), (9, true)]);
     assert_eq!(seen(cluster.node(0), &id), whole);
-    eventually("the other is told of the rest", SOON, || seen(cluster.node(1), &id) == whole).await;
+    within("the other is told of the rest", SOON, || seen(cluster.node(1), &id) == whole).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

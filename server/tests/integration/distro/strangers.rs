@@ -176,7 +176,7 @@ async fn a_stranger_changes_no_list() {
         register(cluster.node(index), id, 1);
     }
     let node = cluster.node(0);
-    eventually("pushed", SOON, || seen(node, &theirs).is_some() && seen(cluster.node(1), &own).is_some()).await;
+    within("pushed", SOON, || seen(node, &theirs).is_some() && seen(cluster.node(1), &own).is_some()).await;
     let key = |id: &ServiceId| format!("com.alibaba.nacos.naming.iplist.ephemeral.public##{}", id.name);
     let emptied =
         |id: &ServiceId| format!(r#""{0}":{{"key":"{0}","value":{{"instanceList":[]}},"timestamp":1}}"#, key(id));
@@ -222,7 +222,7 @@ async fn claims_of_strangers_about_a_member_are_checked_with_the_member() {
     assert!(told.get("version").is_none_or(|it| it != "9.9.9"), "a stranger's word counts for nothing");
     asked("GET /nacos/v1/core/cluster/self ").await;
     let member = || node.members.get(&official).unwrap();
-    eventually("the member's own word", SOON, || member().state == MemberState::Up).await;
+    within("the member's own word", SOON, || member().state == MemberState::Up).await;
     assert_eq!(member().extend_info["version"], "1.4.1");
     assert_eq!(raw::call(cluster.addresses[0], "GET", "/nacos/v1/ns/distro/datums", &[], "").await.0, 200);
 }

@@ -37,7 +37,7 @@ async fn a_peer_that_accepts_and_never_answers_delays_nobody() {
     for port in 1..=40 {
         register(cluster.node(0), &id, port);
         let all = seen(cluster.node(0), &id);
-        delays.push(eventually("at the living peer", SOON, || seen(cluster.node(1), &id) == all).await);
+        delays.push(within("at the living peer", SOON, || seen(cluster.node(1), &id) == all).await);
     }
     delays.sort_unstable();
     println!("beside a silent peer: p50 {:?}, p90 {:?}, max {:?}", delays[20], delays[36], delays[39]);
@@ -63,7 +63,7 @@ async fn a_silent_peer_gets_all_changes_when_it_returns() {
     cluster.restart(1).await;
     cluster.node(0).members.accept_report(cluster.report(1), 3);
     let all = || ids.iter().all(|id| seen(cluster.node(1), id) == seen(cluster.node(0), id));
-    eventually("all told", Duration::from_secs(8), all).await;
+    within("all told", Duration::from_secs(8), all).await;
 }
 
 /// If one side does not speak the stream, whole lists are sent, and nothing is lost.
@@ -78,7 +78,7 @@ async fn a_peer_without_the_stream_gets_plain_distro() {
             for port in 1..=3 {
                 register(cluster.node(node), &id, port);
                 let all = seen(cluster.node(node), &id);
-                eventually("replicated", SOON, || seen(cluster.node(1 - node), &id) == all).await;
+                within("replicated", SOON, || seen(cluster.node(1 - node), &id) == all).await;
             }
         }
         // Beats at the other node still reach the owner.
@@ -95,7 +95,7 @@ async fn a_peer_that_refuses_changes_gets_whole_lists() {
     cluster.node(0).members.accept_report(cluster.report(1).streaming(), 2);
     let id = cluster.service_of(0, "refused");
     register(cluster.node(0), &id, 1);
-    eventually("replicated", Duration::from_secs(1), || seen(cluster.node(1), &id).is_some()).await;
+    within("replicated", Duration::from_secs(1), || seen(cluster.node(1), &id).is_some()).await;
     let other = cluster.service_of(1, "beat");
     register(cluster.node(1), &other, 1);
     let (status, _, body) = call(cluster.addresses[0], "PUT", &light(&other, 1), &[], "").await;
@@ -247,13 +247,13 @@ async fn beats_are_answered_for_the_owner_that_hears_of_them() {
     for port in [1, 2] {
         register(owner, &id, port);
     }
-    eventually("a copy", SOON, || seen(cluster.node(0), &id).is_some_and(|list| list.len() == 2)).await;
+    within("a copy", SOON, || seen(cluster.node(0), &id).is_some_and(|list| list.len() == 2)).await;
     let last_beat = || owner.registry.get(&id).unwrap().read().ephemeral.get(&instance(1).key()).unwrap().last_beat;
     let before = last_beat();
     tokio::time::sleep(Duration::from_millis(5)).await;
     assert_eq!(code(1).await, "10200");
     assert_eq!(last_beat(), before, "the client did not wait for the owner");
-    eventually("the owner has the beat", SOON, || last_beat() > before).await;
+    within("the owner has the beat", SOON, || last_beat() > before).await;
 
     let path = light(&id, 1).replace("/beat", "");
     assert_eq!(call(other, "DELETE", &path, &[], "").await.2, "ok");
@@ -290,7 +290,7 @@ async fn the_owner_refuses_answered_beats_of_instances_that_it_does_not_own() {
     for (node, id) in [(1, &own), (1, &escaped), (0, &copied)] {
         register(cluster.node(node), id, 1);
     }
-    eventually("a copy", SOON, || seen(cluster.node(1), &copied).is_some()).await;
+    within("a copy", SOON, || seen(cluster.node(1), &copied).is_some()).await;
     let ip = "10.0.0.1";
     let beats = [(&own, ip), (&own, "10.0.0.2"), (&escaped, ip), (&unknown, ip), (&copied, ip)];
     assert_eq!(refused_beats(&cluster, &beats.map(|(id, ip)| (id, ip, now_ms()))).await, [1, 3, 4]);

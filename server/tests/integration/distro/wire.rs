@@ -82,7 +82,7 @@ async fn a_late_push_brings_nothing_back() {
     let push = |beat: i64| datum(&own, &[1, 2]).replace(r#""port":"#, &format!(r#""lastBeat":{beat},"port":"#));
     call(at, "PUT", DATUM, &[JSON], &push(before)).await;
     assert_eq!(seen(node, &own), Some(vec![(1, true)]));
-    eventually("the other too", SOON, || seen(cluster.node(1), &own) == Some(vec![(1, true)])).await;
+    within("the other too", SOON, || seen(cluster.node(1), &own) == Some(vec![(1, true)])).await;
     // The instance was registered again at the node that the sender considers the owner.
     call(at, "PUT", DATUM, &[JSON], &push(now_ms() + 1)).await;
     assert_eq!(seen(node, &own), Some(vec![(1, true), (2, true)]));
@@ -96,7 +96,7 @@ async fn of_a_push_that_was_overtaken_the_owner_is_asked() {
     let (at, node, source) = (cluster.addresses[0], Arc::clone(cluster.node(0)), cluster.addresses[1]);
     let theirs = cluster.service_of(1, "late");
     register(cluster.node(1), &theirs, 9);
-    eventually("pushed", SOON, || seen(&node, &theirs).is_some()).await;
+    within("pushed", SOON, || seen(&node, &theirs).is_some()).await;
     // The owner must answer pulls, but must not push. The pushes of this test stand for those of an official owner.
     cluster.node(1).tasks.stop(SOON).await;
     assert!(node.members.accept_report(Member::listed("127.0.0.1", source.port()), 1));
@@ -112,27 +112,27 @@ async fn of_a_push_that_was_overtaken_the_owner_is_asked() {
     }
     // The list has no instance 3 yet, and still has 2.
     push(&[1, 2], before).await;
-    eventually("what the owner has", SOON, || shows(&[9])).await;
+    within("what the owner has", SOON, || shows(&[9])).await;
     // Registered again.
     push(&[1, 2], now_ms() + 1).await;
     assert!(shows(&[1, 2]));
     // The owner had received a later beat of instance 1, so this push is older.
     push(&[1], before).await;
-    eventually("what the owner has", SOON, || shows(&[9])).await;
+    within("what the owner has", SOON, || shows(&[9])).await;
     // No instance in the list has sent a beat for two intervals.
     push(&[4], now_ms() - 8_000).await;
     assert!(shows(&[4]));
     push(&[5], now_ms() - 11_000).await;
-    eventually("what the owner has", SOON, || shows(&[9])).await;
+    within("what the owner has", SOON, || shows(&[9])).await;
     // An owner would not show an instance as healthy after 26 s without a beat, even if other instances send beats.
     let body = datum(&theirs, &[5, 6]).replace(r#""port":5"#, &format!(r#""lastBeat":{},"port":5"#, now_ms() - 26_000));
     assert!(body.matches("lastBeat").count() == 1, "{body}");
     push(&[4], now_ms() + 1).await;
     assert_eq!(call(at, "PUT", DATUM, &[JSON], &body).await.0, 200);
-    eventually("what the owner has", SOON, || shows(&[9])).await;
+    within("what the owner has", SOON, || shows(&[9])).await;
     cluster.kill(1).await;
     push(&[5], now_ms() - 26_000).await;
-    eventually("nobody knows better", SOON, || shows(&[5])).await;
+    within("nobody knows better", SOON, || shows(&[5])).await;
 }
 
 /// While this node was unreachable, another node owned its services. A push of that node may arrive after the
@@ -144,7 +144,7 @@ async fn of_a_push_into_a_hole_its_sender_is_asked() {
     let (at, node, sender) = (cluster.addresses[0], Arc::clone(cluster.node(0)), Arc::clone(cluster.node(1)));
     let own = cluster.service_of(0, "hole");
     register(&node, &own, 1);
-    eventually("pushed", SOON, || seen(&sender, &own).is_some()).await;
+    within("pushed", SOON, || seen(&sender, &own).is_some()).await;
     sender.tasks.stop(SOON).await;
     assert!(node.members.accept_report(Member::listed("127.0.0.1", cluster.addresses[1].port()), 1));
     let push = async |beat: i64| {
@@ -154,14 +154,14 @@ async fn of_a_push_into_a_hole_its_sender_is_asked() {
     register(&sender, &own, 3);
     push(now_ms() - 11_000).await;
     assert_eq!(seen(&node, &own), Some(vec![(1, true)]), "what it never knew is not shown for a moment");
-    eventually("what the sender has", SOON, || seen(&node, &own) == Some(vec![(1, true), (3, true)])).await;
+    within("what the sender has", SOON, || seen(&node, &own) == Some(vec![(1, true), (3, true)])).await;
     // A push that arrives in time is applied, and so is a push when there is no node to ask.
     push(now_ms()).await;
     assert_eq!(seen(&node, &own), Some(vec![(1, true), (2, true)]));
     register(&node, &own, 4);
     cluster.kill(1).await;
     push(now_ms() - 11_000).await;
-    eventually("nobody knows better", SOON, || seen(&node, &own) == Some(vec![(1, true), (2, true)])).await;
+    within("nobody knows better", SOON, || seen(&node, &own) == Some(vec![(1, true), (2, true)])).await;
 }
 
 #[tokio::test]
@@ -193,7 +193,7 @@ async fn d11_to_d15_put_checksum() {
         register(cluster.node(1), &stale, port);
     }
     // The owner must answer pulls, but must not push while the lists are made to differ.
-    eventually("pushed", SOON, || seen(cluster.node(0), &stale).is_some_and(|list| list.len() == 2)).await;
+    within("pushed", SOON, || seen(cluster.node(0), &stale).is_some_and(|list| list.len() == 2)).await;
     cluster.node(1).tasks.stop(SOON).await;
     let (at, node) = (cluster.addresses[0], Arc::clone(cluster.node(0)));
     // From here on, the node treats pushes as those of an official node.
@@ -231,7 +231,7 @@ async fn checksums_of_a_tandem_node_that_does_not_know_our_kind_yet_drop_nothing
     let cluster = Cluster::start(2).await;
     let (id, at) = (cluster.service_of(1, "kept"), cluster.addresses[0]);
     register(cluster.node(1), &id, 1);
-    eventually("pushed", SOON, || seen(cluster.node(0), &id).is_some()).await;
+    within("pushed", SOON, || seen(cluster.node(0), &id).is_some()).await;
     let uri = format!("/nacos/v1/ns/distro/checksum?source={}", cluster.addresses[1]);
     assert_eq!(call(at, "PUT", &uri, &[JSON], "{}").await.0, 200);
     assert_eq!(seen(cluster.node(0), &id), Some(vec![(1, true)]));

@@ -9,13 +9,13 @@ use tandem_common::settings::Settings;
 use tandem_naming::model::Instance;
 use tandem_server::node::Node;
 use tandem_server::{grpc, http};
+use tandem_test_support::process::async_listener;
+use tandem_test_support::wait::eventually;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::client::Client;
-use super::life::until;
-use super::{registration, subscription, with};
-use crate::process::async_listener;
+use super::{registration, soon, subscription, with};
 
 /// A member's folder, a sender whose end closes its HTTP port, and the task that serves the port.
 type Place = (tempfile::TempDir, oneshot::Sender<()>, JoinHandle<()>);
@@ -41,7 +41,7 @@ async fn cluster() -> (Vec<Arc<Node>>, Vec<Place>) {
     for started in futures::future::join_all(nodes.iter().map(|node| node.start())).await {
         started.unwrap();
     }
-    until("ready", async || nodes.iter().all(|node| node.is_ready())).await;
+    eventually("ready", async || nodes.iter().all(|node| node.is_ready())).await;
     (nodes, homes)
 }
 
@@ -61,7 +61,7 @@ async fn instances_are_kept_at_the_responsible_member() {
     let provider = Client::start(first.settings.grpc_port().unwrap()).await;
     provider.done("InstanceRequest", registration(&name, 1)).await;
     subscriber.told_ports(&[1]).await;
-    until("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
+    soon("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
     // An operator removes it at the responsible member, and the client is still there.
     let url =
         format!("http://{}/nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.9&port=1", second.settings.address());
@@ -72,11 +72,11 @@ async fn instances_are_kept_at_the_responsible_member() {
     moved.done("InstanceRequest", registration(&name, 1)).await;
     drop(provider);
     tokio::time::sleep(Duration::from_millis(300)).await;
-    until("kept", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
+    soon("kept", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
     moved.done("HealthCheckRequest", json!({})).await;
     drop(moved);
     subscriber.told_ports(&[]).await;
-    until("gone", async || nodes.iter().all(|node| ports(node, &name).is_empty())).await;
+    soon("gone", async || nodes.iter().all(|node| ports(node, &name).is_empty())).await;
     for node in &nodes {
         node.stop().await;
     }
@@ -98,8 +98,13 @@ async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
             provider.done(kind, with(registration(name, 1), json!({"instance": instance}))).await;
             let grouped = format!("DEFAULT_GROUP@@{name}");
             let owner = nodes.iter().find(|node| node.naming.owns(&grouped)).unwrap();
-            let service = owner.registry.find("public", &grouped).unwrap();
-            let record = service.read().instances(ephemeral).values().next().cloned().unwrap();
+            let stored =
+                || owner.registry.find("public", &grouped)?.read().instances(ephemeral).values().next().cloned();
+            if !ephemeral {
+                // The owner may be a Raft follower, which applies the write after its acknowledgement.
+                eventually("the owner has applied the write", async || stored().is_some()).await;
+            }
+            let record = stored().unwrap();
             assert_eq!((record.id().unwrap().as_ref(), record.weight), ("mine", 0.001));
             assert_eq!(record.metadata.iter().flat_map(|it| it.keys()).collect::<Vec<_>>(), ["z", "a"]);
             // Health checks may have judged a persistent instance already.
@@ -121,13 +126,13 @@ async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
     let provider = Client::start(first.settings.grpc_port().unwrap()).await;
     let mut request = registration(&name, 1);
     provider.done("InstanceRequest", request.clone()).await;
-    until("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
+    soon("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
     let (_home, open, served) = places.pop().unwrap();
     drop(open);
     served.await.unwrap();
     request["type"] = json!("deregisterInstance");
     provider.done("InstanceRequest", request).await;
     second.stop().await;
-    until("gone", async || ports(first, &name).is_empty()).await;
+    soon("gone", async || ports(first, &name).is_empty()).await;
     first.stop().await;
 }

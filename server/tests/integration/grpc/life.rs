@@ -7,16 +7,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::client::{Client, ports};
-use super::{http_ports, port, registration, server, service, subscription, with};
+use super::{http_ports, port, registration, server, service, soon, subscription, with};
 use crate::wire::Server;
-
-pub(super) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let began = Instant::now();
-    while !holds().await {
-        assert!(began.elapsed() < Duration::from_secs(10), "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-}
 
 async fn register_over_http(server: &Server, name: &str, port: u16) {
     let answer = server.ask(&format!("POST /nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.1&port={port}")).await;
@@ -42,7 +34,7 @@ async fn both_generations_find_each_other() {
     consumer.told_ports(&[2]).await;
     consumer.done("SubscribeServiceRequest", with(subscription("shop"), json!({"subscribe": false}))).await;
     assert!(server.node.subscribers.search("DEFAULT_GROUP@@shop", "public").is_empty());
-    until("all pushes acknowledged", async || server.node.pushes.costs().is_some()).await;
+    soon("all pushes acknowledged", async || server.node.pushes.costs().is_some()).await;
     assert_eq!(server.node.pushes.get().1, 0);
 }
 
@@ -74,7 +66,7 @@ async fn the_node_beats_for_its_clients() {
     // One without beats, with the same times, is gone by then.
     let query = "serviceName=dead&ip=10.0.0.9&port=1&metadata=preserved.heart.beat.timeout%3D3000%2Cpreserved.ip.delete.timeout%3D4000";
     assert_eq!(server.ask(&format!("POST /nacos/v1/ns/instance?{query}")).await.status(), 200);
-    until("the other one expired", async || http_ports(&server, "dead").await.is_empty()).await;
+    soon("the other one expired", async || http_ports(&server, "dead").await.is_empty()).await;
     let list = provider.done("ServiceQueryRequest", with(service("alive"), json!({"healthyOnly": true}))).await;
     assert_eq!(ports(&list["serviceInfo"]), [1]);
 }
@@ -93,9 +85,9 @@ async fn an_instance_stays_as_long_as_one_connection_holds_it() {
     // Nobody else can take it away for long.
     let removal = "DELETE /nacos/v1/ns/instance?serviceName=moved&ip=10.0.0.9&port=1";
     assert_eq!(server.ask(removal).await.status(), 200);
-    until("registered again", async || http_ports(&server, "moved").await == [1]).await;
+    soon("registered again", async || http_ports(&server, "moved").await == [1]).await;
     drop(after);
-    until("gone", async || http_ports(&server, "moved").await.is_empty()).await;
+    soon("gone", async || http_ports(&server, "moved").await.is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -129,7 +121,7 @@ async fn silent_clients_are_asked_and_dropped() {
     silent.told("SetupAckRequest").await;
     silent.done("InstanceRequest", registration("silent", 1)).await;
     silent.dropped().await;
-    until("gone", async || http_ports(&server, "silent").await.is_empty()).await;
+    soon("gone", async || http_ports(&server, "silent").await.is_empty()).await;
     // A client that only greets and never sets up its connection. Not a `Client`, which would connect again.
     let mut greeting = TcpStream::connect(("127.0.0.1", port(&server))).await.unwrap();
     greeting.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.unwrap();

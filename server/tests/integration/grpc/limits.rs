@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tandem_common::budget::Shares;
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::client::Client;
@@ -54,10 +54,12 @@ async fn connections_share_the_limit_of_the_http_port() {
     for _ in 0..3 {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
-        open.push(socket.connect(([127, 0, 0, 1], port(&server)).into()).await.unwrap());
+        let mut stream = socket.connect(([127, 0, 0, 1], port(&server)).into()).await.unwrap();
+        // The node responds to the HTTP/2 preface only after it has counted the connection.
+        stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();
+        stream.read_u8().await.unwrap();
+        open.push(stream);
     }
-    // The node may not have counted all of them yet.
-    tokio::time::sleep(Duration::from_millis(500)).await;
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
     let refused = socket.connect(([127, 0, 0, 1], server.port).into()).await.unwrap();

@@ -15,6 +15,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tandem_common::settings::Settings;
 use tandem_server::grpc;
+use tandem_test_support::wait::eventually_ok;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
@@ -32,6 +33,11 @@ async fn server(change: impl FnOnce(&mut Settings)) -> Server {
 
 fn port(server: &Server) -> u16 {
     server.node.settings.grpc_port().unwrap()
+}
+
+/// Waits for less than the expiry of instances, which would otherwise hide a lost deregistration.
+async fn soon(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    eventually_ok(Duration::from_secs(10), async || holds().await.then_some(()).ok_or(what)).await;
 }
 
 /// Reads until the server closes the connection.

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tandem_test_support::process::ask;
 
 use super::client::{Client, ports};
-use super::life::until;
-use super::{http_ports, port, registration, server, service, with};
+use super::{http_ports, port, registration, server, service, soon, with};
 use crate::config::Cluster;
-use crate::process::ask;
 
 async fn listed(client: &Client, name: &str) -> Value {
     client.done("ServiceQueryRequest", service(name)).await["serviceInfo"].take()
@@ -32,7 +31,7 @@ async fn an_instance_stays_offline_at_another_node_and_through_a_rolling_restart
     let all_list = async |wanted: &[i64], never: i64| {
         for reader in futures::future::join_all(http.map(|port| Client::start(port + 1000))).await {
             for name in &names {
-                until(&format!("{name} has {wanted:?}"), async || {
+                soon(&format!("{name} has {wanted:?}"), async || {
                     let found = ports(&listed(&reader, name).await);
                     assert!(!found.contains(&never), "{name} has {found:?}");
                     found == wanted
@@ -76,7 +75,7 @@ async fn changes_end_some_time_after_their_instance() {
     );
     assert_eq!(http_ports(&server, "shop").await, [0; 0]);
     drop(client);
-    until("the change has ended", async || server.node.registry.all_overrides().is_empty()).await;
+    soon("the change has ended", async || server.node.registry.all_overrides().is_empty()).await;
     let client = Client::start(port(&server)).await;
     client.done("InstanceRequest", registration("shop", 1)).await;
     assert_eq!(http_ports(&server, "shop").await, [1]);

@@ -12,8 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::client::{Client, framed};
-use super::life::until;
-use super::{port, registration, server, subscription};
+use super::{port, registration, server, soon, subscription};
 use crate::wire::Server;
 
 const REQUEST: &str = "/Request/request";
@@ -123,7 +122,7 @@ async fn subscriptions_end_with_a_connection_that_was_set_up_twice() {
     client.set_up(json!({"clientVersion": "another", "abilityTable": {}}), true).await;
     client.told("SetupAckRequest").await;
     drop(client);
-    until("no subscriber", async || server.node.subscribers.search("DEFAULT_GROUP@@shop", "public").is_empty()).await;
+    soon("no subscriber", async || server.node.subscribers.search("DEFAULT_GROUP@@shop", "public").is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -140,10 +139,10 @@ async fn an_instance_that_a_cancelled_call_replaced_does_not_stay() {
     let batch = json!({"type": "batchRegisterInstance", "serviceName": "shop", "instances": instances});
     tokio::select! {
         _ = client.done("BatchInstanceRequest", batch) => {}
-        () = until("the batch has begun", async || service.read().ephemeral.len() > 1) => {}
+        () = soon("the batch has begun", async || service.read().ephemeral.len() > 1) => {}
     }
     drop(client);
-    until("no instance", async || service.read().ephemeral.is_empty()).await;
+    soon("no instance", async || service.read().ephemeral.is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

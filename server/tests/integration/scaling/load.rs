@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use reqwest::Method;
 use serde_json::{Value, json};
+use tandem_test_support::wait::eventually_ok;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -82,6 +83,7 @@ impl Load {
         let mut clients = Vec::new();
         for (number, client) in connected.into_iter().enumerate() {
             clients.push(tokio::spawn(Arc::clone(&shared).over_http(number)));
+            clients.push(tokio::spawn(Arc::clone(&shared).beat(number)));
             clients.push(tokio::spawn(Arc::clone(&shared).over_grpc(CLIENTS + number, client)));
         }
         Load { shared, clients: clients.into_iter().map(AbortOnDropHandle::new).collect() }
@@ -110,17 +112,31 @@ impl Written {
             client.get(url).send().await.unwrap().text().await.unwrap()
         };
         let configs = shared.configs.lock().clone();
+        // Followers apply the last write a moment after its acknowledgement.
         for name in configs {
-            assert_eq!(get(format!("/cs/configs?dataId={name}&group=G")).await, name, "at {node}");
+            eventually_ok(PATIENCE, async || {
+                let content = get(format!("/cs/configs?dataId={name}&group=G")).await;
+                (content == name).then_some(()).ok_or_else(|| format!("{name} is {content:?} at {node}"))
+            })
+            .await;
         }
         let list = async |service: String| {
             let list = get(format!("/ns/instance/list?serviceName={}-{service}", shared.name)).await;
             ports(&serde_json::from_str(&list).unwrap(), false)
         };
-        let kept = list("persistent".to_owned()).await;
-        assert!(shared.persistent.lock().iter().all(|port| kept.contains(port)), "{node} has {kept:?}");
+        eventually_ok(PATIENCE, async || {
+            let kept = list("persistent".to_owned()).await;
+            let has_all = shared.persistent.lock().iter().all(|port| kept.contains(port));
+            has_all.then_some(()).ok_or_else(|| format!("{node} has {kept:?}"))
+        })
+        .await;
         for service in 0..SERVICES {
-            assert_eq!(list(format!("brief{service}")).await, [0; 0], "deregistered, but listed at {node}");
+            // Sooner than the checksums would repair a lost deregistration.
+            eventually_ok(Duration::from_secs(1), async || {
+                let left = list(format!("brief{service}")).await;
+                left.is_empty().then_some(()).ok_or_else(|| format!("{left:?} are deregistered, but listed at {node}"))
+            })
+            .await;
         }
     }
 }
@@ -162,12 +178,20 @@ impl Shared {
         None
     }
 
+    /// Sends heartbeats in a task of their own, as real clients do. Slow writes would otherwise let instances expire.
+    async fn beat(self: Arc<Self>, number: usize) {
+        let client = http(number > 0);
+        for service in (0..SERVICES).cycle().take_while(|_| !self.stop.is_cancelled()) {
+            self.http(&client, Method::PUT, &self.instance("/beat", service, number)).await;
+            sleep(PAUSE).await;
+        }
+    }
+
     /// The first client opens a connection for every request, and the other keeps its connections.
     async fn over_http(self: Arc<Self>, number: usize) {
         let client = http(number > 0);
         for round in (0..).take_while(|_| !self.stop.is_cancelled()) {
             let service = round % SERVICES;
-            self.http(&client, Method::PUT, &self.instance("/beat", service, number)).await;
             if let Some(list) = self.http(&client, Method::GET, &self.instance("/list", service, number)).await {
                 self.judge_list(&serde_json::from_str(&list).unwrap());
             }

@@ -4,17 +4,16 @@ use std::fs::File;
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rand::seq::IndexedRandom as _;
 use serde_json::Value;
+use tandem_test_support::process::{Process, Signal, ask, ports, send_signal};
+use tandem_test_support::wait::until;
 use tempfile::TempDir;
 
 use super::load::{Load, Written};
-use crate::process::{Process, ask, ports};
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const SECRET: &str = "-Dnacos.core.auth.server.identity.value=a-secret-of-these-nodes";
 
 struct Cluster {
@@ -77,7 +76,7 @@ impl Cluster {
     fn start(&mut self, nodes: std::ops::Range<usize>) {
         nodes.clone().for_each(|node| self.launch(node, SECRET));
         for node in nodes {
-            until(&format!("node {node} is ready"), || self.is_ready(node));
+            until(format!("node {node} is ready"), || self.is_ready(node));
             self.routed.lock().push(self.ports[node]);
         }
     }
@@ -85,7 +84,7 @@ impl Cluster {
     /// Stops the nodes at once, by SIGTERM. They get connections until they are unready.
     fn stop(&mut self, nodes: std::ops::Range<usize>) {
         let mut stopping: Vec<_> = self.running[nodes.clone()].iter_mut().filter_map(Option::take).collect();
-        Command::new("kill").args(stopping.iter().map(|process| process.0.id().to_string())).status().unwrap();
+        stopping.iter().for_each(|process| send_signal(process.0.id(), Signal::TERM));
         for node in nodes {
             until("it is unready", || !self.is_ready(node));
             self.routed.lock().retain(|port| *port != self.ports[node]);
@@ -103,7 +102,7 @@ impl Cluster {
 
     /// Waits until the first node counts this many voters.
     fn until_voters(&self, count: usize) {
-        until(&format!("{count} voters"), || {
+        until(format!("{count} voters"), || {
             let (_, body) = ask(self.ports[0], "GET /nacos/v1/core/cluster/self").unwrap();
             let own: Value = serde_json::from_str(body.lines().find(|line| line.starts_with('{')).unwrap()).unwrap();
             let group = &own["data"]["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
@@ -117,8 +116,6 @@ impl Cluster {
     }
 
     async fn has(&self, written: &Written) {
-        // Followers apply the last write a moment after its acknowledgement.
-        tokio::time::sleep(Duration::from_millis(500)).await;
         let ports = self.routed.lock().clone();
         for port in ports {
             written.is_at(address(port)).await;
@@ -128,15 +125,6 @@ impl Cluster {
 
 fn address(port: u16) -> SocketAddr {
     ([127, 0, 0, 1], port).into()
-}
-
-#[track_caller]
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < PATIENCE, "not in time: {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

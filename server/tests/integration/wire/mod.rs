@@ -2,18 +2,17 @@
 #![allow(dead_code, unreachable_pub, reason = "a test helper panics where a test fails")]
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tandem_common::limits::Limits;
 use tandem_common::settings::Settings;
 use tandem_server::http::server;
 use tandem_server::node::Node;
+use tandem_test_support::process::async_listener;
+use tandem_test_support::wait::eventually;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-
-use crate::process::async_listener;
 
 /// A node that serves until dropped.
 pub struct Server {
@@ -65,9 +64,7 @@ impl Server {
         let node = Node::new(settings);
         if standalone {
             node.start().await.unwrap();
-            while !node.is_ready() {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
+            eventually("the node is ready", async || node.is_ready()).await;
         } else {
             node.status.consensus_is_ready();
             node.status.started();

@@ -5,12 +5,9 @@
 //! failure. `TANDEM_SCREENSHOTS=DIR` keeps the screenshots, and `TANDEM_SCREENSHOTS_OF=SITE` also takes screenshots of
 //! another site.
 
-#[allow(dead_code, reason = "the integration tests use the rest")]
-mod devtools;
-
 use std::path::{Path, PathBuf};
 
-use devtools::Browser;
+use tandem_test_support::browser::Browser;
 
 use super::fixture;
 

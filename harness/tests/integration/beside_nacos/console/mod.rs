@@ -7,15 +7,12 @@ use std::time::{Duration, Instant};
 
 use tandem::cluster::{Cluster, LaunchOptions, Node, ReferenceChoice, launch};
 use tandem::conformance::logins;
+use tandem_test_support::browser::Browser;
 
 use crate::reference;
-use devtools::Browser;
 use page::{Page, WAIT};
 use steps::{STEPS, Step};
 
-#[allow(dead_code, reason = "the tests of reports use the rest")]
-#[path = "../../../../src/report/tests/browser/devtools.rs"]
-mod devtools;
 mod page;
 mod steps;
 

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tandem::cluster::Node;
+use tandem_test_support::browser::Browser;
 
-use super::devtools::Browser;
 use super::steps::Act;
 
 /// Timeout for an element to appear. Real Nacos is slow in its first seconds.
@@ -76,7 +76,8 @@ impl Page {
         let begun = Instant::now();
         let mut last = json!(null);
         loop {
-            let place = self.browser.eval(&format!("({FIND})({}, {})", json!(selector), json!(text)));
+            let place =
+                self.browser.poll(&format!("({FIND})({}, {})", json!(selector), json!(text))).unwrap_or_default();
             if !place.is_null() && place == last {
                 self.browser.click_at(&place);
                 return Ok(());
@@ -91,7 +92,7 @@ impl Page {
 
     /// Visible text of the page, without times. Nothing while the page waits for an answer.
     pub(super) fn read(&mut self) -> Option<String> {
-        let text = self.browser.eval(READ);
+        let text = self.browser.poll(READ)?;
         let time = regex::Regex::new(r"\d+/\d+/\d+, \d+:\d+:\d+\s[AP]M").unwrap();
         self.browser.is_idle().then(|| time.replace_all(text.as_str().unwrap(), "(time)").into_owned())
     }

@@ -3,17 +3,27 @@
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command};
+use std::process::Child;
 use std::sync::Mutex;
 use std::time::Duration;
 
+pub use rustix::process::Signal;
+use rustix::process::{Pid, kill_process};
+use tokio::net::TcpSocket;
+
+/// Sends a signal to a process that the test started.
+#[track_caller]
+pub fn send_signal(pid: u32, signal: Signal) {
+    kill_process(Pid::from_raw(pid.cast_signed()).unwrap(), signal).unwrap();
+}
+
 /// A running node; killed when dropped.
-pub(crate) struct Process(pub(crate) Child);
+pub struct Process(pub Child);
 
 impl Process {
     /// As an operator stops it; waits until it ended.
-    pub(crate) fn stop(mut self) {
-        Command::new("kill").arg(self.0.id().to_string()).status().unwrap();
+    pub fn stop(mut self) {
+        send_signal(self.0.id(), Signal::TERM);
         self.0.wait().unwrap();
     }
 }
@@ -25,40 +35,44 @@ impl Drop for Process {
     }
 }
 
-/// A listener for the HTTP port of a node. The port 1000 below, where members speak JRaft, and that 1000 above, for clients
+/// A free HTTP port of a node. The port 1000 below, where members speak JRaft, and that 1000 above, for clients
 /// from 2.0 on, are free as well.
 ///
 /// No port is given twice: that of a node that starts or restarts is free meanwhile. The kernel gives ports from 32,768 on
 /// to outgoing connections.
-pub(crate) fn listener() -> TcpListener {
+fn port() -> u16 {
     static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     loop {
         // Every node has three thousands of its own, so none of its ports is that of another node.
         let port: u16 = 13_000 + 3000 * rand::random_range(0..6) + rand::random_range(0..1000);
-        let bind = |port| TcpListener::bind(("127.0.0.1", port));
-        if let (Ok(http), Ok(_), Ok(_)) = (bind(port), bind(port - 1000), bind(port + 1000))
-            && GIVEN.lock().unwrap().insert(port)
-        {
-            return http;
+        if GIVEN.lock().unwrap().insert(port) && [port - 1000, port, port + 1000].into_iter().all(is_free) {
+            return port;
         }
     }
 }
 
-/// Free ports for nodes that are started and restarted as processes.
-pub(crate) fn ports<const N: usize>() -> [u16; N] {
-    let held: [TcpListener; N] = std::array::from_fn(|_| listener());
-    held.map(|listener| listener.local_addr().unwrap().port())
+/// Binds without listening. A child process of another test inherits the socket until its `exec`, and a listening
+/// socket would block the port for that long.
+fn is_free(port: u16) -> bool {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], port).into()).is_ok()
 }
 
-/// [`listener`] for a node in this process.
-pub(crate) fn async_listener() -> tokio::net::TcpListener {
-    let listener = listener();
+/// Free ports for nodes that are started and restarted as processes.
+pub fn ports<const N: usize>() -> [u16; N] {
+    std::array::from_fn(|_| port())
+}
+
+/// A listener on one of these [`ports`], for a node in this process.
+pub fn async_listener() -> tokio::net::TcpListener {
+    let listener = TcpListener::bind(("127.0.0.1", port())).unwrap();
     listener.set_nonblocking(true).unwrap();
     tokio::net::TcpListener::from_std(listener).unwrap()
 }
 
 /// Status and body; nothing when the node is not there or was killed meanwhile.
-pub(crate) fn ask(port: u16, line: &str) -> Option<(u16, String)> {
+pub fn ask(port: u16, line: &str) -> Option<(u16, String)> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     stream.set_read_timeout(Some(Duration::from_secs(10))).ok()?;
     write!(stream, "{line} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").ok()?;

@@ -1,10 +1,12 @@
 //! The search for the capacity, at a cluster of this project.
+//!
+//! A program of its own, so that it runs alone: the benchmark fails if other tests delay two heartbeats by 100 ms.
+
+#![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 use std::process::Command;
 
 use tandem::results::Results;
-
-use crate::results_in;
 
 /// Runs `tandem bench capacity` with a limit of 1000 open files. Returns its exit code, its output and its results.
 fn capacity(flags: &str) -> (Option<i32>, String, Results) {
@@ -14,24 +16,20 @@ fn capacity(flags: &str) -> (Option<i32>, String, Results) {
     (
         done.status.code(),
         String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned(),
-        results_in(out.path()),
+        serde_json::from_slice(&std::fs::read(out.path().join("results.json")).unwrap()).unwrap(),
     )
 }
 
 #[test]
-fn a_few_hundred_live_instances_hold_unless_the_machine_is_slow() {
+fn a_few_hundred_live_instances_hold() {
     let (code, said, results) = capacity("3xtandem --instances 300 --hold 3s --protocol v1");
     let found = |experiment: &str| results.measurements.iter().find(|it| it.experiment == experiment);
     assert!(found("capacity-cost").is_some_and(|it| it.samples > 0 && it.errors == 0), "{said}");
-    match found("capacity") {
-        Some(it) => {
-            assert_eq!((code, it.p50, it.unit.as_str()), (Some(0), 300.0, "instances"), "{said}");
-            assert!(said.contains("no number of instances failed"), "{said}");
-            // One heartbeat per instance in five seconds.
-            assert!((150..=210).contains(&found("capacity-cost").unwrap().samples), "{:?}", found("capacity-cost"));
-        }
-        None => assert!(code == Some(1) && !said.contains("did not show all"), "{said}"),
-    }
+    let it = found("capacity").expect(&said);
+    assert_eq!((code, it.p50, it.unit.as_str()), (Some(0), 300.0, "instances"), "{said}");
+    assert!(said.contains("no number of instances failed"), "{said}");
+    // One heartbeat per instance in five seconds.
+    assert!((150..=210).contains(&found("capacity-cost").unwrap().samples), "{:?}", found("capacity-cost"));
 }
 
 #[test]

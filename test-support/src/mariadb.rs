@@ -3,19 +3,20 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use mysql_async::prelude::Queryable as _;
-use tokio::time::{Instant, sleep};
 
-use crate::process::ports;
+use crate::process::{Signal, ports, send_signal};
+use crate::wait::{PATIENCE, eventually_ok};
+use crate::{Need, skip};
 
 /// A MariaDB of our own on a free port, killed when dropped. The user `probe` with the password `secret` may change the
 /// database `nacos`, which is empty.
-pub(crate) struct MariaDb {
+pub struct MariaDb {
     process: Child,
     command: Command,
-    pub(crate) port: u16,
+    /// Its port at 127.0.0.1.
+    pub port: u16,
     dir: tempfile::TempDir,
 }
 
@@ -27,22 +28,22 @@ impl Drop for MariaDb {
 }
 
 impl MariaDb {
-    /// Why there is none, if so.
-    pub(crate) fn start() -> Result<Self, String> {
+    /// Starts a server, or skips the test if none is installed.
+    pub fn start() -> Option<Self> {
         Self::start_with(&[])
     }
 
     /// One that takes the user `probe` only with TLS, under a self-signed certificate for `localhost`.
-    pub(crate) fn start_with_tls() -> Result<Self, String> {
+    pub fn start_with_tls() -> Option<Self> {
         let files = [("cert", "certificate.pem"), ("key", "key.pem")]
             .map(|(what, name)| format!("--ssl-{what}={}", key_file(name)));
         Self::start_with(&[&files[0], &files[1], "--require-secure-transport=ON"])
     }
 
-    fn start_with(flags: &[&str]) -> Result<Self, String> {
+    fn start_with(flags: &[&str]) -> Option<Self> {
         let found = |name: &str| {
             let mut places = ["/usr/sbin", "/usr/bin", "/usr/local/bin"].iter().map(|dir| Path::new(dir).join(name));
-            places.find(|path| path.exists()).ok_or_else(|| missing(&format!("{name} (Debian: mariadb-server)")))
+            places.find(|path| path.exists()).or_else(|| missing(&format!("{name} (Debian: mariadb-server)")))
         };
         let (install, daemon, empty): (_, _, &[&str]) = match std::env::var_os("TANDEM_MYSQLD").map(PathBuf::from) {
             Some(mysqld) => (mysqld.clone(), mysqld, &["--initialize-insecure"]),
@@ -84,43 +85,36 @@ impl MariaDb {
             .arg(format!("--init-file={}", init.display()))
             .stdout(Stdio::null())
             .stderr(Stdio::null());
-        Ok(MariaDb { process: command.spawn().unwrap(), command, port, dir })
+        Some(MariaDb { process: command.spawn().unwrap(), command, port, dir })
     }
 
     /// Kills the server and starts it again.
-    pub(crate) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
         self.process = self.command.spawn().unwrap();
     }
 
     /// As [`MariaDb::command`], outside a runtime. Returns the rows of the first statement, one line each.
-    pub(crate) fn sql(&self, sql: &str) -> String {
+    pub fn sql(&self, sql: &str) -> String {
         tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(self.rows(sql))
     }
 
     /// Stops the server in the middle of its work, or has it go on.
-    pub(crate) fn pause(&self, is_paused: bool) {
-        let signal = if is_paused { "-STOP" } else { "-CONT" };
-        Command::new("kill").args([signal, &self.process.id().to_string()]).status().unwrap();
+    pub fn pause(&self, is_paused: bool) {
+        send_signal(self.process.id(), if is_paused { Signal::STOP } else { Signal::CONT });
     }
 
     /// Runs a statement as root, once the server is up.
-    pub(crate) async fn command(&self, sql: &str) {
+    pub async fn command(&self, sql: &str) {
         self.rows(sql).await;
     }
 
-    pub(crate) async fn rows(&self, sql: &str) -> String {
+    /// As [`MariaDb::sql`], in a runtime.
+    pub async fn rows(&self, sql: &str) -> String {
         let socket = self.dir.path().join("s").display().to_string();
         let options = mysql_async::OptsBuilder::default().socket(Some(socket)).user(Some("root"));
-        let started = Instant::now();
-        let mut connection = loop {
-            match mysql_async::Conn::new(options.clone()).await {
-                Ok(connection) => break connection,
-                Err(error) => assert!(started.elapsed() < Duration::from_secs(60), "MariaDB does not start: {error}"),
-            }
-            sleep(Duration::from_millis(200)).await;
-        };
+        let mut connection = eventually_ok(PATIENCE, async || mysql_async::Conn::new(options.clone()).await).await;
         let mut result = connection.query_iter(sql).await.unwrap();
         let rows: Vec<mysql_async::Row> = result.collect().await.unwrap();
         result.drop_result().await.unwrap();
@@ -132,15 +126,14 @@ impl MariaDb {
     }
 }
 
-/// The reason for a skip, unless a database is required.
-pub(crate) fn missing(what: &str) -> String {
-    let is_required = std::env::var_os("TANDEM_REQUIRE_DATABASE").is_some_and(|it| it == "1");
-    assert!(!is_required, "TANDEM_REQUIRE_DATABASE=1, but there is no {what}");
-    format!("no {what} on this machine")
+/// Skips the test for lack of a database program.
+pub(crate) fn missing(program: &str) -> Option<PathBuf> {
+    skip(Need::Database, format!("no {program} on this machine"));
+    None
 }
 
 /// A certificate or key for tests.
-pub(crate) fn key_file(name: &str) -> String {
+pub fn key_file(name: &str) -> String {
     let folder = if name.ends_with(".p12") { "server/tests/data/keys" } else { "compat/cases/grpc/tls" };
     format!("{}/../{folder}/{name}", env!("CARGO_MANIFEST_DIR"))
 }

@@ -1,4 +1,4 @@
-//! A minimal client for the DevTools protocol of a headless Chromium. The integration tests compile this file as well.
+//! A minimal client for the DevTools protocol of a headless Chromium.
 
 use std::collections::HashSet;
 use std::io::{BufRead, BufReader};
@@ -12,27 +12,37 @@ use base64::Engine;
 use serde_json::{Value, json};
 use tungstenite::{Message, WebSocket};
 
+use crate::{Need, skip, wait};
+
 /// Timeout for the start of the browser, for answers, and for loading a page.
 const WAIT: Duration = Duration::from_secs(60);
 
 /// Names of the executable on different systems.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 
+/// Parts of the errors for an evaluation whose page was replaced before it could respond.
+const PAGE_REPLACED: [&str; 4] = [
+    "Inspected target navigated",
+    "Execution context was destroyed",
+    "Cannot find context",
+    "Cannot find default execution context",
+];
+
 /// Path of the browser on this machine.
-pub(super) fn find() -> Option<PathBuf> {
+fn find() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     let dirs: Vec<PathBuf> = std::env::split_paths(&path).collect();
     NAMES.iter().flat_map(|name| dirs.iter().map(move |dir| dir.join(name))).find(|it| it.is_file())
 }
 
 /// A browser with a single page.
-pub(super) struct Browser {
+pub struct Browser {
     process: Child,
     socket: WebSocket<TcpStream>,
     session: String,
     next: u64,
     /// Exceptions of the page, what it reported as an error, and requests that failed.
-    pub(super) errors: Vec<String>,
+    pub errors: Vec<String>,
     /// Calls of the page's scripts without an answer yet.
     requests: HashSet<String>,
     loaded: bool,
@@ -42,17 +52,15 @@ pub(super) struct Browser {
 impl Browser {
     /// Starts the browser of this machine. Without one, prints that the test is skipped, or fails when
     /// `TANDEM_REQUIRE_BROWSER=1`.
-    pub(super) fn start_or_skip() -> Option<Self> {
+    pub fn start_or_skip() -> Option<Self> {
         let program = find();
         if program.is_none() {
-            let is_required = std::env::var_os("TANDEM_REQUIRE_BROWSER").is_some_and(|it| it == "1");
-            assert!(!is_required, "TANDEM_REQUIRE_BROWSER=1, and there is no chromium on the PATH");
-            eprintln!("SKIPPED: no chromium on the PATH; the pages were not looked at in a browser");
+            skip(Need::Browser, "no chromium on the PATH");
         }
         program.map(|it| Self::start(&it))
     }
 
-    pub(super) fn start(program: &Path) -> Self {
+    fn start(program: &Path) -> Self {
         let profile = tempfile::tempdir().unwrap();
         let mut process = Command::new(program)
             .args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"])
@@ -98,11 +106,13 @@ impl Browser {
         for domain in ["Page", "Runtime", "Log", "Network"] {
             browser.call(&format!("{domain}.enable"), json!({}));
         }
+        // A late load event of the blank page would pass for that of the first real page.
+        browser.until("document.readyState === 'complete'");
         browser
     }
 
     /// Opens a file with the given screen size and colour scheme.
-    pub(super) fn open(&mut self, file: &Path, fragment: &str, screen: (u32, u32), dark: bool) {
+    pub fn open(&mut self, file: &Path, fragment: &str, screen: (u32, u32), dark: bool) {
         self.resize(screen);
         let scheme = if dark { "dark" } else { "light" };
         let media = json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]});
@@ -113,13 +123,13 @@ impl Browser {
     }
 
     /// Sets the screen size in pixels.
-    pub(super) fn resize(&mut self, (width, height): (u32, u32)) {
+    pub fn resize(&mut self, (width, height): (u32, u32)) {
         let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600});
         self.call("Emulation.setDeviceMetricsOverride", metrics);
     }
 
     /// Opens another page, and waits until it is loaded.
-    pub(super) fn navigate(&mut self, url: &str) {
+    pub fn navigate(&mut self, url: &str) {
         self.loaded = false;
         self.call("Page.navigate", json!({"url": url}));
         // Requests of the page before are dropped without a notice.
@@ -132,45 +142,59 @@ impl Browser {
     }
 
     /// Evaluates a JavaScript expression.
-    pub(super) fn eval(&mut self, expression: &str) -> Value {
-        let answer = self.call("Runtime.evaluate", json!({"expression": expression, "returnByValue": true}));
-        assert!(answer.get("exceptionDetails").is_none(), "{expression}: {answer}");
-        answer["result"]["value"].clone()
+    pub fn eval(&mut self, expression: &str) -> Value {
+        self.poll(expression).unwrap_or_else(|| panic!("the page was replaced during {expression}"))
+    }
+
+    /// As [`Browser::eval`], while a navigation may be in progress. `None` if it replaced the page meanwhile.
+    pub fn poll(&mut self, expression: &str) -> Option<Value> {
+        match self.try_call("Runtime.evaluate", json!({"expression": expression, "returnByValue": true})) {
+            Ok(answer) => {
+                assert!(answer.get("exceptionDetails").is_none(), "{expression}: {answer}");
+                Some(answer["result"]["value"].clone())
+            }
+            Err(error) if PAGE_REPLACED.iter().any(|part| error.contains(part)) => None,
+            Err(error) => panic!("{expression}: {error}"),
+        }
     }
 
     /// Whether every call of the page's scripts was answered.
-    pub(super) fn is_idle(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         self.requests.is_empty()
     }
 
     /// Evaluates a JavaScript expression to an integer.
-    pub(super) fn number(&mut self, expression: &str) -> i64 {
+    pub fn number(&mut self, expression: &str) -> i64 {
         let value = self.eval(expression);
         value.as_i64().unwrap_or_else(|| panic!("{expression} is {value}"))
     }
 
-    /// Waits until the expression is true.
-    pub(super) fn until(&mut self, expression: &str) {
-        let began = Instant::now();
-        while self.eval(expression) != json!(true) {
-            assert!(began.elapsed() < Duration::from_secs(10), "never true: {expression}");
-            std::thread::sleep(Duration::from_millis(30));
-        }
+    /// Waits until the expression is true, on this page or on one that replaces it.
+    pub fn until(&mut self, expression: &str) {
+        let true_or_text = format!("({expression}) === true || document.body?.innerText");
+        wait::until_ok(WAIT, || match self.poll(&true_or_text).unwrap_or_default() {
+            Value::Bool(true) => Ok(()),
+            text => Err(format!("{expression}\n{text}")),
+        });
     }
 
     /// Clicks into the middle of the first matching element.
-    pub(super) fn click(&mut self, selector: &str) {
+    pub fn click(&mut self, selector: &str) {
+        self.click_element(&format!("document.querySelector({})", json!(selector)));
+    }
+
+    /// Clicks into the middle of the element that a JavaScript expression finds.
+    pub fn click_element(&mut self, expression: &str) {
         let place = self.eval(&format!(
-            "(() => {{ const it = document.querySelector({}); it.scrollIntoView({{block: 'center'}}); \
+            "(() => {{ const it = {expression}; it.scrollIntoView({{block: 'center'}}); \
              const box = it.getBoundingClientRect(); \
-             return [box.x + box.width / 2, box.y + Math.min(box.height / 2, 20)]; }})()",
-            json!(selector)
+             return [box.x + box.width / 2, box.y + Math.min(box.height / 2, 20)]; }})()"
         ));
         self.click_at(&place);
     }
 
     /// Clicks at a place, `[x, y]` in pixels.
-    pub(super) fn click_at(&mut self, place: &Value) {
+    pub fn click_at(&mut self, place: &Value) {
         for kind in ["mousePressed", "mouseReleased"] {
             let event = json!({"type": kind, "x": place[0], "y": place[1], "button": "left", "clickCount": 1});
             self.call("Input.dispatchMouseEvent", event);
@@ -178,13 +202,13 @@ impl Browser {
     }
 
     /// Replaces the text of an input field.
-    pub(super) fn write(&mut self, selector: &str, text: &str) {
+    pub fn write(&mut self, selector: &str, text: &str) {
         self.click(selector);
         self.replace(text);
     }
 
     /// Replaces the text where the cursor is.
-    pub(super) fn replace(&mut self, text: &str) {
+    pub fn replace(&mut self, text: &str) {
         const CONTROL: u32 = 2;
         for (kind, commands) in [("rawKeyDown", &["selectAll"][..]), ("keyUp", &[])] {
             let key = json!({
@@ -197,13 +221,17 @@ impl Browser {
     }
 
     /// Takes a screenshot as PNG.
-    pub(super) fn picture(&mut self) -> Vec<u8> {
+    pub fn picture(&mut self) -> Vec<u8> {
         let answer = self.call("Page.captureScreenshot", json!({"format": "png"}));
         base64::prelude::BASE64_STANDARD.decode(answer["data"].as_str().unwrap()).unwrap()
     }
 
     /// Calls a method of the protocol.
-    pub(super) fn call(&mut self, method: &str, params: Value) -> Value {
+    pub fn call(&mut self, method: &str, params: Value) -> Value {
+        self.try_call(method, params).unwrap_or_else(|error| panic!("{method}: {error}"))
+    }
+
+    fn try_call(&mut self, method: &str, params: Value) -> Result<Value, String> {
         self.next += 1;
         let id = self.next;
         let mut message = json!({"id": id, "method": method, "params": params});
@@ -214,8 +242,9 @@ impl Browser {
         loop {
             let answer = self.read();
             if answer["id"].as_u64() == Some(id) {
-                assert!(answer.get("error").is_none(), "{method}: {answer}");
-                return answer["result"].clone();
+                return answer
+                    .get("error")
+                    .map_or_else(|| Ok(answer["result"].clone()), |error| Err(error.to_string()));
             }
         }
     }
