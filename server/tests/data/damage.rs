@@ -1,5 +1,7 @@
 //! Every kind of file is damaged in every way, at a stopped or a running node, alone or in a cluster. The node answers
 //! right or not at all, and names the file if it gives up. `DAMAGE_SEED` chooses other places and other members.
+//!
+//! The names of the tests count the cases of `TANDEM_SWEEP=all`. Without it, the seed also chooses a sample of them.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
@@ -7,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
+use tandem_test_support::sweep;
 
 use super::node::{Node, cluster, copy, files, standalone, start_cluster};
 
@@ -114,7 +117,7 @@ fn alone_and_stopped(ways: [Way; 6], stream: u64) {
     let folders = node.snapshots().into_iter().chain([node.folder().join("log")]);
     cases.extend(folders.map(|path| (path, Missing)));
     assert_eq!(cases.len(), 63);
-    for (path, way) in cases {
+    for (path, way) in sweep::sample(cases, 12, &mut random) {
         reset(node);
         let what = damage(&path, way, &mut random);
         serves_or_refuses(node, &right, &path, &what);
@@ -136,7 +139,8 @@ fn a_running_node_alone_in_48_ways() {
     let (mut nodes, mut random) = ([standalone()], random(3));
     let right = prepare(&mut nodes);
     let [node] = &mut nodes;
-    for (at, way) in (0..12).flat_map(|at| [Missing, CutShort, BitChanged, SectorZeroed].map(|way| (at, way))) {
+    let cases = (0..12).flat_map(|at| [Missing, CutShort, BitChanged, SectorZeroed].map(|way| (at, way)));
+    for (at, way) in sweep::sample(cases, 8, &mut random) {
         reset(node);
         node.start().until_ready();
         let all = targets(&node.data());
@@ -160,7 +164,7 @@ fn a_running_node_alone_in_48_ways() {
 fn in_a_cluster(way: Way, stream: u64) {
     let (mut nodes, mut random) = (cluster(), random(stream));
     let right = prepare(&mut nodes);
-    for at in 0..12 {
+    for at in sweep::sample(0..12, 3, &mut random) {
         let member = random.random_range(0..3);
         let is_running = at < 2 || (at + stream as usize).is_multiple_of(2);
         if !is_running {

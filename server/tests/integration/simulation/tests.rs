@@ -6,12 +6,11 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use tandem_common::flaw::Flaw;
+use tandem_test_support::sweep;
 
 use super::checks::Violation;
 use super::world::{Outcome, run};
 
-/// Number of worlds in an ordinary test run. `DISTRO_WORLDS` replaces it.
-const WORLDS: u64 = 60;
 /// Number of worlds in which a planted bug must be found.
 const BROKEN_WORLDS: u64 = 400;
 /// The run ends after this many failed worlds.
@@ -63,9 +62,10 @@ fn replay(seed: u64) -> String {
     )
 }
 
+/// `DISTRO_WORLDS` sets the number of worlds.
 #[test]
 fn troubled_worlds_keep_every_promise() {
-    let worlds = number("DISTRO_WORLDS").unwrap_or(WORLDS);
+    let worlds = number("DISTRO_WORLDS").unwrap_or(sweep::size(12, 60));
     let first = number("DISTRO_FIRST").unwrap_or(0);
     let began = Instant::now();
     let sum = run_all(first..first + worlds, None, FAILED_MAX).unwrap_or_else(|failed| {
@@ -92,12 +92,13 @@ fn world_of_seed() {
 
 #[test]
 fn equal_seeds_make_equal_worlds_and_others_differ() {
-    let traces = |_| (0..12).map(|seed| run(seed, None, false).0.unwrap().trace).collect::<Vec<_>>();
+    let worlds = sweep::size(3, 12);
+    let traces = |_| (0..worlds).map(|seed| run(seed, None, false).0.unwrap().trace).collect::<Vec<_>>();
     let (mut once, again) = (traces(1), traces(2));
     assert_eq!(once, again);
     once.sort_unstable();
     once.dedup();
-    assert_eq!(once.len(), 12);
+    assert_eq!(once.len() as u64, worlds);
 }
 
 /// Checks that the flaw is found in one of the worlds from `first` on, that the same world finds it again, and that this
@@ -121,11 +122,11 @@ macro_rules! caught {
 
 // Each search begins at a seed that is known to find the flaw. After a change of the server, another one may.
 caught! {
-    checksums_never_sent_are_caught: NeverVerifies from 20,
+    checksums_never_sent_are_caught: NeverVerifies from 50,
     forgotten_removals_are_caught: ForgetsRemovals from 0,
     lists_kept_from_their_new_owner_are_caught: KeepsToItself from 0,
-    judging_services_of_others_is_caught: JudgesOthers from 0,
-    judging_copies_of_beats_is_caught: JudgesCopies from 132,
+    judging_services_of_others_is_caught: JudgesOthers from 1,
+    judging_copies_of_beats_is_caught: JudgesCopies from 230,
     an_ignored_snapshot_is_caught: IgnoresSnapshot from 0,
-    a_dropped_retry_is_caught: DropsRetry from 0,
+    a_dropped_retry_is_caught: DropsRetry from 3,
 }

@@ -11,6 +11,7 @@ mod world;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use checks::Violation;
+use tandem_test_support::sweep;
 use world::World;
 
 use super::member::Flaw;
@@ -138,7 +139,7 @@ fn add(sum: &mut Outcome, one: Outcome) {
 /// `RAFT_WORLDS` sets the number of worlds.
 #[test]
 fn troubled_worlds_keep_every_promise() {
-    let worlds = std::env::var("RAFT_WORLDS").map_or(1_500, |worlds| worlds.parse().unwrap());
+    let worlds = std::env::var("RAFT_WORLDS").map_or(sweep::size(400, 1_500), |worlds| worlds.parse().unwrap());
     let sum = run_all(0..worlds, None, false).unwrap_or_else(|(seed, violation)| panic!("seed {seed}: {violation:?}"));
     println!("{sum:?}");
     // A simulation without enough events proves nothing.
@@ -173,7 +174,7 @@ fn a_forgotten_vote_is_caught() {
 
 #[test]
 fn a_second_vote_is_caught() {
-    is_caught(Some(Flaw::VoteTwice), false, 0);
+    is_caught(Some(Flaw::VoteTwice), false, 125);
 }
 
 #[test]
@@ -193,5 +194,5 @@ fn a_stale_read_is_caught() {
 
 #[test]
 fn a_commit_of_an_older_term_by_counting_is_caught() {
-    is_caught(Some(Flaw::CommitOlderTerm), false, 1_360);
+    is_caught(Some(Flaw::CommitOlderTerm), false, 1_880);
 }
