@@ -31,8 +31,8 @@ finish() {
 }
 trap finish EXIT
 
-# Where a check needs real Nacos, a browser, network namespaces or a database, their absence is a failure and not a skip.
-export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1 TANDEM_REQUIRE_DATABASE=1
+# Where a check needs real Nacos, a browser, namespaces, a database or libfaketime, their absence is a failure and not a skip.
+export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1 TANDEM_REQUIRE_DATABASE=1 TANDEM_REQUIRE_FAKETIME=1
 
 # step MINUTES TITLE COMMAND...: runs a command within a time limit and says how long it took. A failure ends the script.
 step() {

@@ -6,7 +6,7 @@ use tandem::cluster::launch;
 use tandem::results::Results;
 use tokio::process::Command;
 
-use crate::{options, processor, results_in};
+use crate::{options, results_in};
 
 async fn run(line: &str, variables: &[(&str, &str)]) -> (Output, Results) {
     let out = tempfile::tempdir().unwrap();
@@ -17,7 +17,6 @@ async fn run(line: &str, variables: &[(&str, &str)]) -> (Output, Results) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_split_cluster_fails_the_run() {
-    let _processor = processor().await;
     let single = async || launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
     let (a, b) = (single().await, single().await);
     let urls = [&a, &b].map(|it| it.nodes[0].base_url()).join(",");
@@ -31,7 +30,6 @@ async fn a_split_cluster_fails_the_run() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_java_the_first_line_says_what_to_install() {
-    let _processor = processor().await;
     let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
     let line = format!("bench push {} nacos@2.3.2 --samples 3 --reference maven", server.nodes[0].base_url());
     let (output, results) =
