@@ -243,6 +243,7 @@ impl Begun {
 
     /// Prints the results. `held` is the command's own verdict; the expectations are judged as well.
     pub(super) fn end(self, results: &Results, ending: Ending, held: bool) -> Result<ExitCode> {
+        self.progress.clear();
         match self.output {
             Output::Json(of) => println!("{}", of(results)?),
             Output::Brief => println!("\n{}", report::brief(results, &self.plan.out)),

@@ -19,6 +19,9 @@ pub trait Progress: Send + Sync {
 
     /// Shows an estimate of the time until the run ends.
     fn time_left(&self, _left: Duration) {}
+
+    /// Removes the status, before results are printed.
+    fn clear(&self) {}
 }
 
 /// Discards all messages.
@@ -61,6 +64,10 @@ impl Progress for Spinner {
     fn status(&self, text: &str) {
         self.bar.reset_elapsed();
         self.bar.set_message(visible(text));
+    }
+
+    fn clear(&self) {
+        self.bar.finish_and_clear();
     }
 
     fn time_left(&self, left: Duration) {

@@ -7,14 +7,14 @@ use crate::cluster::TargetSpec;
 use crate::cluster::spec::Kind;
 use crate::scenario::Scenario;
 
-/// The start of a JVM, and its share of the timers that single changes wait for.
-const PER_JVM: Duration = Duration::from_secs(35);
+/// The start of a JVM, and its share of the timers that single changes and faults wait for.
+const PER_JVM: Duration = Duration::from_secs(45);
 
 /// The rounds at a cluster without timers.
 const ROUNDS: Duration = Duration::from_secs(10);
 
 /// The API cases beside real Nacos.
-const CONFORMANCE: Duration = Duration::from_secs(150);
+const CONFORMANCE: Duration = Duration::from_secs(190);
 
 /// The time for these targets and the API cases; `None` for profiles in which a warm-up or the user decides.
 pub(super) fn time_left(plan: &Plan, targets: &[TargetSpec]) -> Option<Duration> {
