@@ -119,7 +119,7 @@ fn shown(port: u16) -> BTreeSet<String> {
 
 fn register(port: u16, ip: &str) {
     let line = format!("POST /nacos/v1/ns/instance?serviceName=db&ip={ip}&port=80&ephemeral=false");
-    until(&format!("{ip} is acknowledged"), || {
+    until(format!("{ip} is acknowledged"), || {
         ask(port, &line).is_some_and(|(status, body)| (status, &*body) == (200, "ok"))
     });
 }

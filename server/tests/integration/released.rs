@@ -64,7 +64,7 @@ fn a_busy_cluster_that_loses_a_node_shows_every_released_metric() {
     }));
     let mut round = 0;
     let mut until_shown = |names: &[&str]| {
-        until(&format!("the metrics {names:?}"), || {
+        until(format!("the metrics {names:?}"), || {
             round += 1;
             let instance = format!("serviceName=s{round}&ip=127.0.0.1&port=80");
             ask(ports[0], &format!("POST /nacos/v1/ns/instance?{instance}"));
