@@ -48,6 +48,21 @@ step() {
   return "$status"
 }
 
+# in_background COMMAND...: starts steps beside others. await_background prints their output, and fails if one did.
+background=()
+in_background() {
+  "$@" >"$out/background-${#background[@]}.log" 2>&1 &
+  background+=($!)
+}
+await_background() {
+  local job status=0
+  for job in "${!background[@]}"; do
+    wait "${background[job]}" || status=$?
+    cat "$out/background-$job.log"
+  done
+  return "$status"
+}
+
 # install_missing PROGRAM:PACKAGE...: installs the Debian packages of the programs that are missing.
 install_missing() {
   local tool missing=()
