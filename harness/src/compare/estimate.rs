@@ -14,7 +14,7 @@ const PER_JVM: Duration = Duration::from_secs(45);
 const ROUNDS: Duration = Duration::from_secs(10);
 
 /// The API cases beside real Nacos.
-const CONFORMANCE: Duration = Duration::from_secs(190);
+const CONFORMANCE: Duration = Duration::from_secs(170);
 
 /// The time for these targets and the API cases; `None` for profiles in which a warm-up or the user decides.
 pub(super) fn time_left(plan: &Plan, targets: &[TargetSpec]) -> Option<Duration> {

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use futures::future::{OptionFuture, join_all};
 
-use super::case::{CONFIG, CaseSet, FIELD, GRPC, SEQUENCES, Topology};
+use super::case::{ALL_SEQUENCES, CONFIG, CaseSet, FIELD, GRPC, SEQUENCES, Topology};
 use super::difference::Differences;
 use super::logins::{self, AUTH};
 use super::recording::Recordings;
@@ -26,7 +26,7 @@ pub const VERSION: &str = "1.4.1";
 /// The most sequences that run at the same time, each with servers of its own. They mostly wait.
 fn at_once(topology: Topology) -> usize {
     match topology {
-        Topology::Standalone => 6,
+        Topology::Standalone => ALL_SEQUENCES.len(),
         Topology::Cluster3 => 3,
     }
 }
@@ -38,7 +38,7 @@ pub struct Session {
     pub subjects: Vec<Kind>,
     /// Whether real Nacos runs beside the subjects. Otherwise, the recordings are the expectation.
     pub live_reference: bool,
-    /// The [sequences](super::case::ALL_SEQUENCES) to run.
+    /// The [sequences](ALL_SEQUENCES) to run.
     pub sequences: Vec<&'static str>,
     /// The topologies to run, one after the other.
     pub topologies: Vec<Topology>,
@@ -106,9 +106,12 @@ impl Session {
                 let has_subject = self.subjects.iter().any(|kind| self.is_asked(name, kind));
                 has_subject && !cases.select(&self.version, *topology).is_empty()
             };
-            // Instances expire on a machine that is too busy, so their sequence runs alone.
+            // Instances expire on a machine that is too busy, so their sequence runs alone. Beside a live later
+            // version, a subject may also respond as recorded, and the wait would double the time of the default run.
+            let is_alone =
+                !self.live_reference || is_first_generation(&self.version) || *topology != Topology::Standalone;
             let (naming, others): (Vec<_>, Vec<_>) =
-                sequences.iter().filter(is_asked).partition(|(name, _)| *name == SEQUENCES[0]);
+                sequences.iter().filter(is_asked).partition(|(name, _)| is_alone && *name == SEQUENCES[0]);
             for group in std::iter::once(naming.as_slice()).chain(others.chunks(at_once)) {
                 let asked = group.iter().map(|(name, cases)| self.ask(*topology, (*name, cases), &recordings, &judged));
                 for gathered in join_all(asked).await {
