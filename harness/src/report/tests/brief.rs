@@ -12,7 +12,7 @@ fn lines(results: &Results) -> Vec<String> {
 
 #[test]
 fn a_run_reads_at_a_glance() {
-    insta::assert_snapshot!("brief", lines(&super::figures::published()).join("\n"));
+    insta::assert_snapshot!("brief", lines(super::figures::published("overview", "3xtandem")).join("\n"));
 }
 
 #[test]
@@ -26,7 +26,8 @@ fn no_failure_and_no_warning_is_cut() {
     results.run.load.cpu_steal_share = 0.5;
     let lines = lines(&results);
     let count = |start: &str| lines.iter().filter(|it| it.starts_with(start)).count();
-    assert_eq!((count("Not measured: part "), count("Warning: ")), (100, 2), "{lines:#?}");
+    // Stolen time, cold JVMs, and the summary that the changed cases contradict.
+    assert_eq!((count("Not measured: part "), count("Warning: ")), (100, 3), "{lines:#?}");
     assert!(lines.contains(&format!("Failed: sync-latency at t: {reason}")), "{lines:#?}");
     assert!(lines.iter().any(|it| it.starts_with("Failed: ") && it.contains("API cases at ")), "{lines:#?}");
     assert!(

@@ -1,20 +1,23 @@
 //! The figures in the documentation are those of the published runs, and every published run is cited and sound.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use crate::experiment::load::PROCESSOR_TIME_OF;
-use crate::report::headlines::{HEADLINES, Headline, group_of};
-use crate::report::{figures, format, load, objections, reservations};
+use crate::report::headlines::{HEADLINES, Headline, group_of, headings};
+use crate::report::html::site::by_version;
+use crate::report::{figures, format, load, markdown, objections, plot, reservations};
 use crate::results::Results;
 
-/// Environment variable that makes the test write the tables.
+/// Environment variable that makes the tests write the files.
 const ACCEPT: &str = "TANDEM_ACCEPT_FIGURES";
 
-/// Lines around the rows of a table.
+/// Lines around a generated part of a page.
 const MARKS: [&str; 2] = ["<!-- figures: written by a test, see CONTRIBUTING.md -->\n", "<!-- end of figures -->\n"];
 
 /// The rows of the READMEs: the label of a headline figure, and its translation.
-const README: [(&str, &str); 8] = [
+const README: [(&str, &str); 7] = [
     ("Sync latency", "同步延迟"),
     ("Push latency", "推送延迟"),
     ("Registrations", "注册吞吐量"),
@@ -22,21 +25,16 @@ const README: [(&str, &str); 8] = [
     ("Publishes of configurations", "配置发布吞吐量"),
     ("Reads of configurations", "配置读取吞吐量"),
     ("Memory per node, idle", "单节点内存（空载）"),
-    ("Start-up time", "启动时间"),
 ];
 
-/// The columns of the READMEs: a target without its protocol, its heading, and the translation.
-const COLUMNS: [(&str, &str, &str); 3] = [
-    ("3xtandem", "Tandem", "Tandem"),
-    ("3xnacos@2.3.2", "Nacos 2.3.2", "Nacos 2.3.2"),
-    ("3xnacos@2.3.2/tuned", "with tuned timers", "调短定时器后"),
-];
+/// The other words of that table.
+const TRANSLATIONS: [(&str, &str); 3] =
+    [("median", "中位数"), (", tuned", "，调短定时器后"), (", not warm", "，未充分预热")];
 
 const SERVERS: Option<(&str, &str)> = Some((PROCESSOR_TIME_OF, "servers"));
 
 /// The rows that the page of figures has besides the headlines.
-const CPU_TIME: [Headline; 5] = [
-    ("CPU time per 1,000 heartbeats", "load-beat", SERVERS),
+const CPU_TIME: [Headline; 4] = [
     ("CPU time per 1,000 registrations", "load-register", SERVERS),
     ("CPU time per 1,000 queries", "load-query", SERVERS),
     ("CPU time per 1,000 publishes", "load-publish", SERVERS),
@@ -47,108 +45,167 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The published runs, oldest first.
-fn runs() -> Vec<Results> {
-    let folders = std::fs::read_dir(root().join("compat/reports/runs")).unwrap();
-    let mut runs: Vec<_> = folders.map(|it| load(&it.unwrap().path()).unwrap()).collect();
-    runs.sort_by_key(|it| it.run.id.clone());
+/// The published runs, newest first.
+static RUNS: LazyLock<Vec<Results>> = LazyLock::new(|| {
+    let files = std::fs::read_dir(root().join("compat/reports/runs")).unwrap();
+    let mut runs: Vec<_> = files.map(|it| load(&it.unwrap().path()).unwrap()).collect();
+    runs.sort_by(|a, b| b.run.id.cmp(&a.run.id));
     runs
+});
+
+/// The newest published run of a profile at a target.
+pub(super) fn published(profile: &str, target: &str) -> &'static Results {
+    RUNS.iter().find(|it| it.run.profile == profile && it.targets.iter().any(|it| it.target == target)).unwrap()
 }
 
-/// The newest published run of the default comparison.
-pub(super) fn published() -> Results {
-    runs().into_iter().rfind(|it| it.run.profile == "quick").unwrap()
+fn markdown_table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    let rows: String = rows.into_iter().map(|it| format!("| {} |\n", it.join(" | "))).collect();
+    format!("| median | {} |\n|---|{}\n{rows}", head.join(" | "), "--:|".repeat(head.len()))
 }
 
-/// The cells of a row of the READMEs, all from one run: load from the newest run with a warm-up, and the other figures
-/// from the newest default comparison.
-fn headline(runs: &[Results], label: &str) -> Option<[String; 3]> {
-    let headline = HEADLINES.iter().find(|it| it.0 == label).unwrap();
-    runs.iter().rev().filter(|it| (it.run.profile != "quick") == headline.1.starts_with("load")).find_map(|run| {
-        let groups = figures::groups(run);
-        let group = group_of(&groups, headline)?;
-        let target = |column: &str| {
-            let over_grpc = run.targets.iter().filter(|it| it.protocol == "gRPC").map(|it| it.target.as_str());
-            over_grpc.filter(|it| group.of(it).is_some()).find(|it| it.replace("/grpc", "") == column)
-        };
-        target(COLUMNS[1].0)?;
-        Some(COLUMNS.map(|it| target(it.0).map_or(format::NONE.to_owned(), |it| group.cell(it, "p50"))))
-    })
-}
-
-/// The command and the figures of a run, with the ratios of its first target to the second.
-fn section(results: &Results) -> String {
-    let groups = figures::groups(results);
+/// The figures of the experiments with one of these words in their name, and the ratio of the first target to the second.
+fn table(results: &Results, words: &[&str]) -> String {
+    let (groups, mut head) = (figures::groups(results), headings(results));
     let targets: Vec<&str> = results.targets.iter().map(|it| it.target.as_str()).collect();
     let row = |headline: &Headline| {
-        let group = group_of(&groups, headline)?;
-        let cells: Vec<_> = targets.iter().map(|it| group.cell(it, "p50")).collect();
+        let group = group_of(&groups, headline).filter(|_| words.iter().any(|it| headline.1.contains(it)))?;
         let ratio = group.standing(results, "p50", targets[0], targets[1]).map(|it| it.parts(group));
         let ratio = ratio.map_or(format::NONE.to_owned(), |(factor, range, word)| {
             format!("{factor}× {} ({range})", word.unwrap_or("as much"))
         });
-        Some(format!("| {} | {} | {ratio} |\n", headline.0, cells.join(" | ")))
+        let cells = targets.iter().map(|it| group.cell(it, "p50"));
+        Some([headline.0.to_owned()].into_iter().chain(cells).chain([ratio]).collect())
     };
-    let rows: String = HEADLINES.iter().chain(&CPU_TIME).filter_map(row).collect();
-    let (run, commit, host) = (&results.run.id, &results.run.git_commit[..7], format::host(&results.run.host));
-    format!(
-        "\n## {}\n\n```sh\ncargo {}\n```\n\n| median | {} | first over second (range) |\n|---|{}---|\n{rows}\n\
-         Run: [{run}](../compat/reports/runs/{run}.json.gz), commit {commit}. Hardware: {host}.\n",
-        match results.run.profile.as_str() {
-            "quick" => "The default comparison".to_owned(),
-            "warm" => "After a warm-up".to_owned(),
-            "calls" => format!("Calls at {}, after a warm-up", targets[0]),
-            _ => format!("Beside {}", targets[1]),
-        },
-        results.run.command.split(" --out").next().unwrap(),
-        targets.join(" | "),
-        "--:|".repeat(targets.len())
-    )
+    let mut rows: Vec<Vec<String>> = HEADLINES.iter().chain(&CPU_TIME).filter_map(row).collect();
+    if rows.iter().any(|it| it.last().unwrap() != format::NONE) {
+        head.push(format!("{} over {}", head[0], head[1]));
+    }
+    rows.iter_mut().for_each(|it| it.truncate(head.len() + 1));
+    format!("{}\nRun: {}.\n", markdown_table(&head, rows), results.run.id)
+}
+
+fn other_latencies() -> String {
+    let row = |(profile, target): (&str, &str)| {
+        let results = published(profile, target);
+        let groups = figures::groups(results);
+        let cell = |name| group_of(&groups, &("", name, None)).unwrap().cell(target, "p50");
+        vec![target.to_owned(), cell("sync-latency"), cell("push-latency"), results.run.id.clone()]
+    };
+    let targets = [("latency", "3xnacos@3.1.0"), ("latency", "3xrnacos"), ("quick", "3xnacos@1.4.1")];
+    markdown_table(&["sync latency", "push latency", "run"].map(str::to_owned), targets.map(row))
+}
+
+fn commands() -> String {
+    let row = |Results { run, .. }: &Results| {
+        let (id, command) = (&run.id, run.command.split(" --out").next().unwrap());
+        format!("| [{id}](../compat/reports/runs/{id}.json.gz) | {} | `cargo {command}` |\n", &run.git_commit[..7])
+    };
+    let hosts: BTreeSet<String> = RUNS.iter().map(|it| format::host(&it.run.host)).collect();
+    let rows: String = RUNS.iter().map(row).collect();
+    format!("| run | commit | command |\n|---|---|---|\n{rows}\nHardware: {}.\n", Vec::from_iter(hosts).join("; "))
 }
 
 #[test]
-fn the_tables_are_those_of_the_published_runs() {
-    let runs = runs();
-    let sections: String = runs.iter().rev().filter(|it| !it.ratios.is_empty()).map(section).collect();
-    compare_or_write("docs/performance.md", &sections);
-
-    let table = |heading: &str, is_english: bool| {
-        let choose = |english, chinese| if is_english { english } else { chinese };
-        let rows = README.map(|(label, translated)| {
-            let row = |cells: [String; 3]| format!("| {} | {} |\n", choose(label, translated), cells.join(" | "));
-            headline(&runs, label).map(row).unwrap_or_default()
-        });
-        let columns = COLUMNS.map(|it| choose(it.1, it.2)).join(" | ");
-        format!("| {heading} | {columns} |\n|---|--:|--:|--:|\n{}", rows.concat())
-    };
-    compare_or_write("README.md", &table("median", true));
-    compare_or_write("README.zh-CN.md", &table("中位数", false));
+fn the_page_of_figures_is_that_of_the_published_runs() {
+    let overview = published("overview", "3xtandem");
+    let parts = [
+        table(overview, &["latency", "burst"]),
+        other_latencies(),
+        table(published("calls", "3xtandem"), &["load"]),
+        table(published("calls", "rnacos"), &["load"]),
+        table(overview, &["memory", "startup"]),
+        commands(),
+    ];
+    compare_parts("docs/performance.md", &parts);
 }
 
-fn compare_or_write(page: &str, table: &str) {
-    let path = root().join(page);
-    let text = std::fs::read_to_string(&path).unwrap();
-    let (before, rest) = text.split_once(MARKS[0]).expect("a line before the table");
-    let (committed, after) = rest.split_once(MARKS[1]).expect("a line behind the table");
+#[test]
+fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
+    let runs = ["overview", "calls"].map(|it| published(it, "3xtandem"));
+    let [(commit, heap), other] = runs.map(|Results { run, .. }| {
+        (&run.git_commit[..7], run.command.split(' ').skip_while(|it| *it != "--heap").nth(1).unwrap())
+    });
+    assert_eq!((commit, heap), other);
+    let groups = runs.map(figures::groups);
+    let rows = README.map(|(label, _)| {
+        let headline = HEADLINES.iter().find(|it| it.0 == label).unwrap();
+        let group = groups.iter().find_map(|it| group_of(it, headline)).unwrap();
+        [label.to_owned()].into_iter().chain(runs[0].targets.iter().map(|it| group.cell(&it.target, "p50"))).collect()
+    });
+    let table = markdown_table(&headings(runs[0]), rows);
+    compare_parts(
+        "README.md",
+        &[format!("{table}\nAll figures are of commit {commit}, with {heap} MiB of heap for each Nacos node.\n")],
+    );
+    let table = README.iter().chain(&TRANSLATIONS).fold(table, |text, it| text.replace(it.0, it.1));
+    compare_parts(
+        "README.zh-CN.md",
+        &[format!("{table}\n所有数据均来自提交 {commit}，每个 Nacos 节点的堆为 {heap} MiB。\n")],
+    );
+}
+
+#[test]
+fn the_plot_of_the_readmes_is_that_of_the_published_run() {
+    let results = published("overview", "3xtandem");
+    let groups = figures::groups(results);
+    let group = group_of(&groups, &HEADLINES[0]).unwrap();
+    let distributions = group.series.iter().map(|it| it.distribution.as_ref().unwrap());
+    let lines: Vec<_> =
+        distributions.enumerate().map(|(colour, distribution)| plot::Line { colour, distribution }).collect();
+    let curves = plot::curves(&lines, "ms", &group.title(), plot::Size::Wide).unwrap();
+    let name = |(name, it): (String, plotters::style::RGBColor)| {
+        format!(r#"<tspan dx="24" fill="rgb({},{},{})">● {name}</tspan>"#, it.0, it.1, it.2)
+    };
+    let (title, names): (_, String) =
+        (group.title(), headings(results).into_iter().zip(plot::PALETTE).map(name).collect());
+    let svg = format!(
+        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 860 400"><rect width="860" height="400" fill="white"/>
+<text x="62" y="22" font-family="sans-serif" font-size="15">{title}{names}</text>
+{curves}</svg>
+"#
+    );
+    compare_or_write("docs/sync-latency.svg", &svg);
+}
+
+#[test]
+fn the_compatibility_report_is_that_of_the_published_runs() {
+    let (mut tables, mut reasons) = (String::new(), String::new());
+    by_version(&RUNS).iter().for_each(|it| markdown::by_api(&mut tables, it));
+    markdown::by_level(&mut reasons, published("overview", "3xtandem"));
+    compare_parts("compat/reports/compatibility.md", &[tables, reasons]);
+}
+
+/// Compares what stands between each pair of [`MARKS`].
+fn compare_parts(page: &str, parts: &[String]) {
+    let text = std::fs::read_to_string(root().join(page)).unwrap();
+    let prose: Vec<&str> = text.split(MARKS[0]).map(|it| it.rsplit(MARKS[1]).next().unwrap()).collect();
+    assert_eq!(prose.len(), parts.len() + 1, "{page} has another number of marks");
+    let rest = parts.iter().zip(&prose[1..]).flat_map(|(part, after)| [MARKS[0], part, MARKS[1], after]);
+    compare_or_write(page, &[prose[0]].into_iter().chain(rest).collect::<String>());
+}
+
+fn compare_or_write(file: &str, text: &str) {
+    let path = root().join(file);
     if std::env::var_os(ACCEPT).is_some() {
-        std::fs::write(&path, [before, MARKS[0], table, MARKS[1], after].concat()).unwrap();
+        std::fs::write(path, text).unwrap();
     } else {
-        assert_eq!(committed, table, "{page}: run the test again with {ACCEPT}=1 if another run is published now");
+        let committed = std::fs::read_to_string(path).unwrap();
+        assert_eq!(committed, text, "{file}: run the test again with {ACCEPT}=1 if another run is published now");
     }
 }
 
 #[test]
 fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine() {
-    let page = std::fs::read_to_string(root().join("docs/performance.md")).unwrap();
-    for results in runs() {
+    let page = std::fs::read_to_string(root().join("docs/performance.md")).unwrap().replace(&commands(), "");
+    for results in RUNS.iter() {
         assert!(page.contains(&results.run.id), "{} is not cited", results.run.id);
-        assert_eq!(objections(&results), [""; 0], "{}", results.run.id);
+        assert_eq!(objections(results), [""; 0], "{}", results.run.id);
     }
 }
 
 #[test]
 fn a_dirty_run_on_a_busy_machine_has_two_objections() {
-    let mut results = published();
+    let mut results = published("quick", "3xtandem").clone();
     results.run.git_commit.push_str("-dirty");
     results.run.load.cpu_busy_share_before = Some(0.9);
     assert_eq!(objections(&results).len(), 2);
@@ -158,7 +215,7 @@ fn a_dirty_run_on_a_busy_machine_has_two_objections() {
 
 #[test]
 fn the_sentence_about_a_load_states_its_latency_and_not_cpu_time() {
-    let groups = figures::groups(&published());
+    let groups = figures::groups(published("quick", "3xtandem"));
     let first = groups.iter().find(|it| it.name == "load-query").unwrap();
     assert!(first.variant.contains_key("rate"), "{:?}", first.variant);
 }
