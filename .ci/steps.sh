@@ -20,7 +20,7 @@ exec > >(tee --ignore-interrupts "$out/log") 2>&1
 # Lists what tests, scripts and the harness skipped. After a failure, keeps the log, the reports and the histories.
 finish() {
   local status=$? skips kept
-  mapfile -t skips < <(grep -aoE '(SKIPPED: |^skipped[: ]|^[Nn]ot measured[:,] ).*' "$out/log" | sort -u)
+  mapfile -t skips < <(grep -aoE '(SKIPPED: |^skipped: |^[Nn]ot measured[:,] ).*' "$out/log" | sort -u)
   printf '%s\n' "== ${#skips[@]} skipped" "${skips[@]}"
   rm -rf "$TMPDIR"
   if ((status)); then
