@@ -187,19 +187,33 @@ impl NamingService {
         };
         instance.instance_id = own_id(&instance)?;
         if self.has_later_rules() {
-            self.check_kind(id, ephemeral)?;
+            self.check_kind(id, ephemeral, false)?;
         } else if let Err(error) = checked(id, instance.clone(), ephemeral) {
             self.need_later_rules(error)?;
         }
         Ok(instance)
     }
 
-    fn check_kind(&self, id: &ServiceId, is_ephemeral: bool) -> Result<(), Rejection> {
-        let Some(service) = self.parts.registry.get(id) else { return Ok(()) };
-        let state = service.read();
-        // Clients of 1.x may have given the service both kinds.
-        let has_only_others = || state.instances(is_ephemeral).is_empty() && !state.instances(!is_ephemeral).is_empty();
-        if !state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral) {
+    /// Validates a persistent registration in a service in which a connection of this node has an instance. That instance
+    /// went to the owner, so the registry of this node may not show it yet.
+    ///
+    /// # Errors
+    /// When the service is ephemeral.
+    #[doc(hidden)]
+    pub fn check_persistent_beside_connected(&self, id: &ServiceId) -> Result<(), Rejection> {
+        if self.has_later_rules() { self.check_kind(id, false, true) } else { Ok(()) }
+    }
+
+    /// `has_others` says that the service has an instance of the other kind, whatever the registry shows.
+    fn check_kind(&self, id: &ServiceId, is_ephemeral: bool, has_others: bool) -> Result<(), Rejection> {
+        let is_of_other_kind = self.parts.registry.get(id).map_or(has_others, |service| {
+            let state = service.read();
+            let has = |kind| !state.instances(kind).is_empty();
+            // Clients of 1.x may have given the service both kinds.
+            let has_only_others = || !has(is_ephemeral) && (has_others || has(!is_ephemeral));
+            state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral)
+        });
+        if !is_of_other_kind {
             return Ok(());
         }
         let (kind, other) = if is_ephemeral { ("ephemeral", "persistent") } else { ("persistent", "ephemeral") };

@@ -41,7 +41,7 @@ const AT_ONCE: usize = 16;
 #[derive(Debug)]
 pub(super) struct Client {
     pub(super) node: Arc<Node>,
-    instances: Arc<Instances>,
+    pub(super) instances: Arc<Instances>,
     /// The patterns that the clients of this node watch.
     pub(super) patterns: Arc<Patterns>,
     /// The official `connectionId`: time, address and port.

@@ -78,9 +78,7 @@ impl Instances {
         let mut changes = self
             .node
             .registry
-            .subscribe_to(move |id, _| {
-                instances.upgrade().is_some_and(|instances| instances.held.lock().contains_key(id))
-            })
+            .subscribe_to(move |id, _| instances.upgrade().is_some_and(|instances| instances.has_service(id)))
             .with_rest(CHANGES_REST);
         loop {
             let due: Vec<_> = tokio::select! {
@@ -99,6 +97,11 @@ impl Instances {
                 });
             }
         }
+    }
+
+    /// Whether a connection holds an instance of this service.
+    pub(super) fn has_service(&self, id: &ServiceId) -> bool {
+        self.held.lock().contains_key(id)
     }
 
     /// Notes that a connection holds these registrations.

@@ -67,7 +67,11 @@ fn admitted(client: &Client, id: &ServiceId, given: Instance, ephemeral: bool) -
         _ => InstanceId::Usual,
     };
     let connection = if ephemeral { &client.id } else { &SmolStr::default() };
-    client.node.naming.admitted(id, Instance { instance_id, ephemeral, ..given }, connection)
+    let instance = client.node.naming.admitted(id, Instance { instance_id, ephemeral, ..given }, connection)?;
+    if !ephemeral && client.instances.has_service(id) {
+        client.node.naming.check_persistent_beside_connected(id)?;
+    }
+    Ok(instance)
 }
 
 fn answer_with_type(kind: &str) -> JsonBuffer {

@@ -136,3 +136,17 @@ async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
     soon("gone", async || ports(first, &name).is_empty()).await;
     first.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_service_is_ephemeral_before_its_owner_has_replicated_it() {
+    let (nodes, _homes) = cluster().await;
+    eventually("the rules of 2.x", async || nodes.iter().all(|node| node.naming.has_later_rules())).await;
+    let unreplicated = nodes[0].naming.service("", "", "unreplicated").unwrap();
+    assert!(nodes[0].naming.check_persistent_beside_connected(&unreplicated).is_err());
+    let client = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
+    let register_both = async |name: String| {
+        client.done("InstanceRequest", registration(&name, 1)).await;
+        assert_eq!(client.ask("PersistentInstanceRequest", registration(&name, 2)).await.0, "ErrorResponse", "{name}");
+    };
+    futures::future::join_all((0..40).map(|number| register_both(format!("kind{number}")))).await;
+}
