@@ -187,13 +187,15 @@ impl Checks {
             }
         }
         for client in &open.clients {
-            book.clients[*client].created_ms = elapsed_ms();
+            let answered_ms = std::mem::replace(&mut book.clients[*client].created_ms, elapsed_ms());
+            // A beat that another member answered counts from then, and not from the batch that brings it.
+            let beat_ms = if call.url.ends_with(BEATS) { answered_ms } else { elapsed_ms() };
             let id = service_of(*client, self.services);
             // A beat of an unknown instance keeps nothing alive. The client is told to register again.
             let has =
                 node.registry.get(&id).is_some_and(|service| service.read().ephemeral.contains_key(&key(*client)));
             if has && node.distro.responsible(&id.name) {
-                book.last_beats.insert((to, *client), elapsed_ms());
+                book.last_beats.insert((to, *client), beat_ms);
             }
         }
     }

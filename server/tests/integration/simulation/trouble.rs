@@ -87,8 +87,14 @@ impl World {
                 let leaving = Arc::clone(&host.process).run(async move { host.node.leave().await });
                 // The node may be killed or paused meanwhile.
                 let _ = timeout(Duration::from_secs(5), leaving).await;
+                // A node that has left always ends, also when the faults are over by now.
+                if self.network.host(node).is_some_and(|host| host.node.is_leaving()) {
+                    self.stop(node);
+                }
                 self.kill(node);
-                self.last().await;
+                if !self.network.is_calm() {
+                    self.last().await;
+                }
                 self.boot(node);
             }
             Kind::Unlist => {

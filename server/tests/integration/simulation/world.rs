@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    fn stop(&self, node: usize) {
+    pub(super) fn stop(&self, node: usize) {
         if let Some(host) = self.network.close(node) {
             host.process.resume();
             host.process.died.cancel();
