@@ -71,7 +71,8 @@ impl Page {
         }
     }
 
-    /// Clicks an element as soon as it is there and does not move any more.
+    /// Clicks an element as soon as it is there and does not move any more. A busy browser can pause in the middle of
+    /// an animation, so only a click that reaches the element counts.
     fn click(&mut self, selector: &str, text: &str) -> Result<(), String> {
         let begun = Instant::now();
         let mut last = json!(null);
@@ -80,7 +81,9 @@ impl Page {
                 self.browser.poll(&format!("({FIND})({}, {})", json!(selector), json!(text))).unwrap_or_default();
             if !place.is_null() && place == last {
                 self.browser.click_at(&place);
-                return Ok(());
+                if self.browser.poll("window.aim?.abort(), window.missed") != Some(json!(true)) {
+                    return Ok(());
+                }
             }
             if begun.elapsed() > WAIT {
                 return Err(format!("no {selector} {text:?} to click"));
