@@ -11,7 +11,7 @@ use tandem_common::settings::Endpoint;
 use crate::http::https::OWN_AGENT;
 
 /// This path answers 200 while the node serves clients.
-const PATH: &str = "/v1/console/health/readiness";
+const PATH: &str = "/v1/console/health/readiness?exclude=database";
 
 /// Timeout of connecting, of the request and of the answer, each.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -74,7 +74,10 @@ mod tests {
     fn only_200_is_healthy() {
         let (said, request) = asked("HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nOK");
         assert_eq!(said, Ok(()));
-        assert!(request.starts_with("GET /nacos/v1/console/health/readiness HTTP/1.1\r\n"), "{request}");
+        assert!(
+            request.starts_with("GET /nacos/v1/console/health/readiness?exclude=database HTTP/1.1\r\n"),
+            "{request}"
+        );
         assert!(asked("HTTP/1.1 503 \r\n\r\n").0.unwrap_err().ends_with("answers 503"));
         assert!(asked("").0.unwrap_err().contains("does not answer"));
     }

@@ -21,9 +21,10 @@ use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tandem_common::listener;
 use tandem_common::settings::flags::Flags;
+use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
-use tandem_server::cli::Cli;
+use tandem_server::cli::CommandLine;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
 use tandem_server::http::https::Https;
@@ -56,7 +57,7 @@ const MALLOC_SETTINGS: [(&str, &str); 2] = [
 ];
 
 fn main() -> ExitCode {
-    let Cli { flags, command } = tandem_cli::parse_or_exit(std::env::args_os());
+    let CommandLine { flags, command, .. } = tandem_cli::parse_or_exit(std::env::args_os());
     // Names or values that are not text are not meant for this program.
     let environment: BTreeMap<_, _> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
@@ -85,6 +86,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     apply_malloc_settings();
     let watch = Watch::begin(flags, environment)?;
     let mut settings = watch.sources().settings()?;
+    let safeguards = watch.sources().safeguards()?;
     logs::start(&settings.log);
     home::settle(&mut settings)?;
     logs::notes(&settings.notes);
@@ -93,7 +95,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     }
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
-    runtime.block_on(run(settings, watch))
+    runtime.block_on(run(settings, safeguards, watch))
 }
 
 /// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
@@ -125,7 +127,7 @@ fn raise_open_files() {
     }
 }
 
-async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
+async fn run(settings: Settings, safeguards: Safeguards, watch: Watch) -> anyhow::Result<ExitCode> {
     let tls = settings.tls.as_ref().map(Tls::load).transpose()?;
     let https = settings.https.as_ref().map(Https::load).transpose()?;
     let listener = listen(settings.listen, settings.port, "server.port")?;
@@ -135,7 +137,7 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
         listen(settings.listen, port, origin)
     });
     let grpc_listener = grpc_listener.transpose()?;
-    let node = Node::new(settings);
+    let node = Node::with_safeguards(settings, safeguards);
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
     let [stopping, closing_grpc, closing_http] = std::array::from_fn(|_| CancellationToken::new());

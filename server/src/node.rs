@@ -2,12 +2,16 @@
 //!
 //! # Layout
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
+//! - `health`: alarms, and when the node sends its clients away
+//! - `access`: logouts, the reset of a password, and the audit of the member list
 
+pub(crate) mod access;
+mod health;
 mod life;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -27,10 +31,12 @@ use tandem_common::limits::Budgets;
 use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::auth::Access;
+use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{Settings, discovery};
 use tandem_common::tasks::Tasks;
-use tandem_common::telemetry::metrics;
+use tandem_common::telemetry::audit::AuditLog;
+use tandem_common::telemetry::{audit, metrics};
 use tandem_config::Configs;
 use tandem_database::{Database, DatabaseError};
 use tandem_distro::Distro;
@@ -46,9 +52,11 @@ use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming_service::{NamingService, Parts};
 use tandem_persistent::before_jraft::BeforeJraft;
-use tandem_persistent::member::{Dependencies, GroupMember, Stored, formats};
+use tandem_persistent::disk::folder::Folder;
+use tandem_persistent::member::{Dependencies, GroupMember, Stored, formats, identity};
 use tokio::sync::Semaphore;
 
+use self::health::Health;
 use crate::connections::Connections;
 use crate::console::files::ConsoleFiles;
 use crate::large_requests::LargeRequests;
@@ -66,6 +74,9 @@ const PROOF_PERIOD: Duration = Duration::from_secs(10);
 pub struct Node {
     /// Settings of the operator.
     pub settings: Settings,
+    this: Weak<Node>,
+    safeguards: Safeguards,
+    health: Health,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
     /// Takes writes to instances, from every protocol.
@@ -127,12 +138,18 @@ pub struct Node {
 impl Node {
     /// Creates a node with these settings. It does not run yet.
     pub fn new(settings: Settings) -> Arc<Self> {
-        let members = Arc::new(Members::new(&settings));
-        let http = PeerHttp::new(settings.members.timeout);
+        Node::with_safeguards(settings, Safeguards::default())
+    }
+
+    /// As [`Node::new`], with the settings that [`Settings`] has no place for.
+    pub fn with_safeguards(settings: Settings, safeguards: Safeguards) -> Arc<Self> {
+        let members = Arc::new(Members::new(&settings).with_tls(safeguards.peer_tls.clone()));
+        let http = PeerHttp::with_tls(settings.members.timeout, members.tls().cloned());
         let tasks = Tasks::default();
         let registry = Arc::new(Registry::new());
         let switches = Arc::new(Switches::default());
         formats::announce(&members);
+        identity::announce(&Folder::of_home(&settings.home), &members);
         let peer_client = Arc::new(peer_client(&settings, &members));
         let before_jraft = Arc::new(BeforeJraft::new(Arc::clone(&members), Arc::clone(&peer_client)));
         let wait_for_data = settings.naming.data_warmup && !settings.standalone;
@@ -151,7 +168,11 @@ impl Node {
             distro: Arc::clone(&distro),
             status: Arc::clone(&status),
         };
-        Arc::new(Node {
+        let callers = Callers::new(Arc::clone(&members), &settings).trusting_loopback(!safeguards.distrusts_loopback);
+        Arc::new_cyclic(|this| Node {
+            this: this.clone(),
+            safeguards,
+            health: Health::new(&members),
             naming: Arc::new(NamingService::new(&settings, parts)),
             connections: OnceLock::new(),
             logins: [settings.auth.is_enabled.into(), settings.auth.is_admin_enabled.into()],
@@ -161,7 +182,7 @@ impl Node {
             subscribers: Arc::new(Subscribers::new(&settings.limits)),
             pushes: Arc::new(PushCount::default()),
             lookup: Lookup::new(&settings, Arc::clone(&members), http.clone(), tasks.clone()),
-            callers: Arc::new(Callers::new(Arc::clone(&members), &settings)),
+            callers: Arc::new(callers),
             reporter: Reporter::new(Arc::clone(&members), &settings, tasks.clone()),
             has_joined: Arc::new(settings.standalone.into()),
             departures: Departures::default(),
@@ -198,6 +219,10 @@ impl Node {
         self.lookup.start().await?;
         self.callers.resolve().await;
         self.tasks.keep("callers", Arc::clone(&self.callers).keep_resolving());
+        self.reporter.survey().await;
+        if let Some(why) = self.members.later_nacos() {
+            anyhow::bail!(why);
+        }
         let stored = Stored::open_among(&self.settings, &self.members).await?;
         if let Some(files) = ConsoleFiles::named_in(&self.settings) {
             self.console.get_or_init(|| files);
@@ -213,6 +238,8 @@ impl Node {
         self.start_naming();
         self.tasks.keep("metrics upkeep", metrics::upkeep());
         self.tasks.keep("clock", clock::watch());
+        self.start_health();
+        self.start_access();
         if database.is_shared() {
             self.start_auth(Arc::clone(&database)).await?;
             self.start_configs(database).await?;
@@ -225,10 +252,13 @@ impl Node {
     /// Reads users and permissions.
     fn start_auth(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
+        let logouts = Arc::new(access::SharedLogouts(self.this.clone()));
         async move {
-            let opened = Auth::open(database, &settings, &tasks).await;
+            let opened =
+                Auth::open(database, &settings, &tasks).await.context("users and permissions cannot be read")?;
+            opened.share_logouts(logouts);
             // The place is still empty, because a node starts once.
-            let _ = place.set(opened.context("users and permissions cannot be read")?);
+            let _ = place.set(opened);
             Ok(())
         }
     }
@@ -237,12 +267,16 @@ impl Node {
     fn start_configs(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, members, client) =
             (Arc::clone(&self.configs), Arc::clone(&self.members), Arc::clone(self.distro.client()));
-        let (settings, tasks) = (self.settings.clone(), self.tasks.clone());
+        let (settings, tasks, versions) = (self.settings.clone(), self.tasks.clone(), self.safeguards.history_versions);
         async move {
             if settings.function_mode.is_none() {
                 let started = Configs::start(database, &members, client, &settings, &tasks).await;
+                let started = started.context("the configurations cannot be loaded")?;
+                if let Some(kept) = versions {
+                    tasks.keep("bound on history", Arc::clone(&started).bound_history(members, kept));
+                }
                 // The place is still empty, because a node starts once.
-                let _ = place.set(started.context("the configurations cannot be loaded")?);
+                let _ = place.set(started);
             }
             Ok(())
         }
@@ -283,6 +317,11 @@ impl Node {
         self.auth.get().ok_or_else(|| DatabaseError::Failed("the users are not read yet".to_owned()))
     }
 
+    /// The audit log.
+    pub fn audit(&self) -> &AuditLog {
+        &self.safeguards.audit
+    }
+
     /// Whether all callers must log in.
     pub fn needs_login(&self) -> bool {
         self.logins[0].load(Ordering::Relaxed)
@@ -303,7 +342,9 @@ impl Node {
             (None, _) => {}
         }
         self.distro.client().set_identities(&identities(&self.members, || access.identities()));
+        self.callers.set_key_public(access.auth.key.is_public());
         self.callers.set_identities(access.identities());
+        self.audit().within("settings", None, || audit::done("auth.settings", access.auth.scope()));
         self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
         self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
         if let Some(auth) = self.auth.get() {
@@ -326,7 +367,7 @@ impl Node {
     pub fn serves_clients(&self) -> bool {
         let has_configs = self.configs.get().is_some() || !self.serves_configs();
         let has_parts = has_configs && self.auth.get().is_some();
-        self.status.current().serves_clients() && has_parts && !self.tasks.has_failed() && !self.is_behind()
+        self.status.current().serves_clients() && has_parts && !self.tasks.has_failed() && self.shedding().is_none()
     }
 
     /// Whether its database server does not answer. Clients are still served from memory.
@@ -339,9 +380,9 @@ impl Node {
         self.persistent.get().is_some_and(|member| member.trouble().is_some())
     }
 
-    /// Whether other members may have newer configurations than this node can get.
+    /// Whether a quorum of other members may have newer configurations than this node can get.
     pub fn has_stale_configs(&self) -> bool {
-        !self.settings.standalone && self.settings.storage == StorageSettings::Embedded && self.is_behind()
+        self.settings.storage == StorageSettings::Embedded && self.shedding().is_some()
     }
 
     /// Starts the reports to the other members, and learns their state from the answers.
@@ -462,6 +503,7 @@ impl Node {
     /// Stops the background work. Call it after the last request was served.
     pub async fn stop(&self) {
         self.tasks.stop(STOP_MAX).await;
+        tandem_common::tasks::wait(|| self.audit().flush());
     }
 }
 
@@ -471,6 +513,7 @@ fn peer_client(settings: &Settings, members: &Arc<Members>) -> PeerClient {
     let locate: Locate = Box::new(move |address| located.place(address).map(|place| place.to_string()));
     let identities = identities(members, || settings.identities());
     PeerClient::new(members.self_address(), is_member, &settings.context_path, &identities)
+        .with_tls(members.tls().cloned())
         .locating(members.secret().and(Some(locate)))
 }
 

@@ -4,17 +4,16 @@ use std::io;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
+use tandem_common::peers::tls::{ALPN, HANDSHAKE, PeerTls};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::server::{WantsServerCert, WebPkiClientVerifier};
+use tokio_rustls::rustls::server::{Acceptor, WantsServerCert, WebPkiClientVerifier};
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 use tokio_rustls::rustls::{ConfigBuilder, RootCertStore, ServerConfig};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
-/// The first byte of a TLS connection: the type of a handshake record.
-const HANDSHAKE: u8 = 0x16;
 /// Encrypted bytes that may wait for a slow client.
 const UNSENT_BYTES_MAX: usize = 16 * 1024;
 
@@ -54,17 +53,29 @@ impl Rules<'_> {
     }
 }
 
-/// Waits for the first byte of a connection, and completes the handshake if the client begins one.
-pub(crate) async fn accept(stream: TcpStream, config: Option<&Arc<ServerConfig>>) -> io::Result<Stream> {
+/// Waits for the first byte of a connection, and completes the handshake if the caller begins one: that of a client by
+/// `config`, or that of a member.
+pub(crate) async fn accept(
+    stream: TcpStream,
+    config: Option<&Arc<ServerConfig>>,
+    of_members: Option<&PeerTls>,
+) -> io::Result<Stream> {
     let mut first = [0];
     stream.peek(&mut first).await?;
-    match (first == [HANDSHAKE], config) {
-        (true, Some(config)) => {
-            let acceptor = TlsAcceptor::from(Arc::clone(config));
-            let handshake = Box::pin(acceptor.accept_with(stream, |it| it.set_buffer_limit(Some(UNSENT_BYTES_MAX))));
-            Ok(Either::Right(Box::new(handshake.await?)))
-        }
-        (true, None) => Err(io::Error::other("TLS is not enabled")),
-        (false, _) => Ok(Either::Left(stream)),
+    if first != [HANDSHAKE] {
+        return Ok(Either::Left(stream));
     }
+    let handshake = async {
+        let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        let is_member = begun.client_hello().alpn().is_some_and(|mut offered| offered.any(|it| it == ALPN));
+        let config = if is_member { of_members.map(PeerTls::server_config) } else { config.cloned() };
+        let config = config.ok_or_else(|| io::Error::other("TLS is not enabled"))?;
+        begun.into_stream_with(config, |it| it.set_buffer_limit(Some(UNSENT_BYTES_MAX))).await
+    };
+    Ok(Either::Right(Box::new(Box::pin(handshake).await?)))
+}
+
+/// Whether the caller has shown the certificate of a member.
+pub(crate) fn is_of_member(stream: &Stream) -> bool {
+    matches!(stream, Either::Right(stream) if stream.get_ref().1.alpn_protocol() == Some(ALPN))
 }

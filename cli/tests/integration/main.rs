@@ -8,7 +8,7 @@ mod released;
 use std::ffi::OsString;
 use std::path::Path;
 
-use tandem_server::cli::Cli;
+use tandem_server::cli::CommandLine;
 
 /// Moves to the root of the workspace, where the documented commands run.
 fn enter_workspace() {
@@ -26,7 +26,7 @@ fn words(line: &str) -> Vec<OsString> {
 /// Why the program rejects a command line, if it does.
 fn rejection(line: &str) -> Option<String> {
     if line.starts_with("tandem-server") {
-        let error = tandem_cli::parse::<Cli>(words(line)).err().filter(clap::Error::use_stderr)?;
+        let error = tandem_cli::parse::<CommandLine>(words(line)).err().filter(clap::Error::use_stderr)?;
         return Some(tandem_cli::sentence(&error));
     }
     tandem::cli::validate(words(line)).err().map(|error| format!("{error:#}"))

@@ -10,6 +10,7 @@ use reqwest::{Client, Method};
 use serde_json::Value;
 use tandem::cluster::{Cluster, launch, obtain};
 use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::process::ports;
 use tandem_test_support::wait::eventually_ok;
 
 const VERSIONS: [&str; 3] = ["1.4.1", "2.3.2", "3.1.0"];
@@ -353,5 +354,33 @@ async fn migrate_copies_back_to_derby() {
         let said = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success() && said.contains("243 equal, 0 different"), "{version}: {said}");
         assert_eq!(real.detail("n39", "c199").await["content"], "值199");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn a_node_does_not_start_beside_a_later_nacos() {
+    let _permit = crate::reference().await.unwrap();
+    let tandem = Server::start("tandem", &[]).await;
+    for version in ["2.3.2", "3.1.0"] {
+        let real = Server::start(&format!("nacos@{version}"), &[]).await;
+        let is_refused = async || {
+            let (home, [port]) = (tempfile::tempdir().unwrap(), ports());
+            let members = format!("127.0.0.1:{port},{}", real.url().split('/').nth(2).unwrap());
+            let mut node =
+                tokio::process::Command::new(format!("/proc/{}/exe", tandem.cluster.node(0).unwrap().pid.unwrap()));
+            node.args(["--ip", "127.0.0.1", "--port", &port.to_string(), "--home"]).arg(home.path());
+            let ended = node.env("NACOS_SERVERS", members).kill_on_drop(true).output();
+            let output = tokio::time::timeout(Duration::from_secs(30), ended).await.expect(version).unwrap();
+            let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+            assert!(
+                output.status.code() == Some(2) && said.contains("Tandem joins only clusters of"),
+                "{version}: {said}"
+            );
+        };
+        is_refused().await;
+        real.ensure_administrator().await;
+        real.require_logins().await;
+        is_refused().await;
     }
 }

@@ -1,39 +1,59 @@
-//! Users with their permissions, read from the tables `users`, `roles` and `permissions`. The cache is refreshed every
-//! 15 s, as in official nodes, and after each change through this node.
+//! Users with their permissions, read from the tables `users`, `roles` and `permissions`. They are read again after
+//! each change through this node, and every few seconds for the changes of other nodes.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::RwLock;
+use tandem_common::clock::{self, now_ms};
+use tandem_common::telemetry::logs::Seldom;
 use tandem_database::{Database, DatabaseError, sql};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
 use super::DEFAULT_USER;
-use super::passwords::DEFAULT_HASH;
-use super::resource::{self, Action};
+use super::passwords::{self, DEFAULT_HASH};
+use super::resource::{self, Action, Kind};
 
 /// The role of administrators, who need no permissions.
 pub const ADMIN: &str = "ROLE_ADMIN";
-/// Time between two refreshes, which find the changes of other nodes.
-const RELOAD_PERIOD: Duration = Duration::from_secs(15);
+/// Time between two looks at the embedded database, and at a database server. Official nodes take 15 s.
+const RELOAD_PERIODS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
+/// Shortest time between two reads that requests cause.
+const CATCH_UP_PERIOD: Duration = Duration::from_millis(200);
 
 /// A user with all permissions of its roles.
-#[derive(Default)]
+#[derive(Default, Clone, PartialEq)]
 pub struct Account {
     /// BCrypt hash.
     pub password: Arc<str>,
     /// Whether the user has the role [`ADMIN`].
     pub is_admin: bool,
     permissions: Vec<Permission>,
+    /// When the password replaced another one, seconds since the epoch. 0 if that is not known.
+    pub(crate) changed_s: i64,
+    /// Whether the permissions count for services and configurations alone.
+    is_for_data: bool,
 }
 
+#[derive(Clone, PartialEq)]
 struct Permission {
-    /// A pattern, see [`resource::is_match`].
+    /// A pattern, see [`resource::covers`].
     resource: Arc<str>,
     /// `r`, `w` or `rw`.
     action: Arc<str>,
+}
+
+impl Permission {
+    /// Nacos 3 calls the default namespace `public`.
+    fn new(resource: &str, action: Arc<str>) -> Self {
+        let resource = resource.strip_prefix("public").filter(|rest| rest.starts_with(':')).unwrap_or(resource);
+        Permission { resource: resource.into(), action }
+    }
 }
 
 impl fmt::Debug for Account {
@@ -53,24 +73,68 @@ impl Account {
 
     /// Whether the user may do this.
     pub fn may(&self, resource: &str, action: Action) -> bool {
+        if self.is_for_data && resource::parts(resource).is_none() {
+            return false;
+        }
         if self.is_admin || resource == resource::PASSWORD {
             return true;
         }
-        let is_given = |given: &Permission| {
-            given.action.contains(action.letter()) && resource::is_match(&given.resource, resource)
-        };
-        !resource.starts_with(resource::CONSOLE) && self.permissions.iter().any(is_given)
+        !resource.starts_with(resource::CONSOLE) && self.patterns(action).any(|it| resource::covers(it, resource))
+    }
+
+    pub(crate) fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
+        self.is_admin || self.patterns(action).any(|pattern| resource::reaches(pattern, kind, namespace))
+    }
+
+    fn patterns(&self, action: Action) -> impl Iterator<Item = &str> {
+        self.permissions.iter().filter(move |it| it.action.contains(action.letter())).map(|it| &*it.resource)
+    }
+
+    /// The account without any right beyond services and configurations. An administrator keeps all of those, or none.
+    pub(crate) fn for_data(&self, keeps_all: bool) -> Self {
+        let mut account = Account { is_admin: false, is_for_data: true, ..self.clone() };
+        account.permissions.extend((self.is_admin && keeps_all).then(|| Permission::new("*:*:*", "rw".into())));
+        account
     }
 }
 
 type ByName = HashMap<Arc<str>, Arc<Account>>;
 
+#[derive(Debug, Default)]
+struct Known {
+    accounts: ByName,
+    /// When they were read, seconds since the epoch.
+    read_s: i64,
+    /// Users that were deleted while this node ran, with the time.
+    deleted: HashMap<Arc<str>, i64>,
+}
+
+impl Known {
+    /// An account that was just read, with the time at which its password changed. An unchanged one stays the same value.
+    fn dated(&self, name: &str, mut account: Account) -> Arc<Account> {
+        let former = self.accounts.get(name);
+        // Official members note no time, so the change counts from the last look before it.
+        let observed = match former {
+            Some(former) if former.password == account.password => former.changed_s,
+            Some(_) => self.read_s,
+            None => self.deleted.get(name).copied().unwrap_or_default(),
+        };
+        account.changed_s = passwords::changed_s(&account.password).unwrap_or(observed);
+        former.filter(|former| ***former == account).cloned().unwrap_or_else(|| Arc::new(account))
+    }
+}
+
 /// All users, in memory.
 #[derive(Debug)]
 pub struct Accounts {
     database: Arc<Database>,
-    /// `None` when every question goes to the database (`nacos.core.auth.caching.enabled=false`).
-    known: RwLock<Option<ByName>>,
+    known: RwLock<Known>,
+    /// False when every question goes to the database while that responds (`nacos.core.auth.caching.enabled=false`).
+    is_cached: AtomicBool,
+    /// When the last read began. Locked during a read, so that an older result never replaces a newer one.
+    reading: Mutex<Instant>,
+    revision: AtomicU64,
+    warning: Seldom,
 }
 
 impl Accounts {
@@ -79,54 +143,113 @@ impl Accounts {
     /// # Errors
     /// When the database does not answer.
     pub async fn open(database: Arc<Database>, is_cached: bool) -> Result<Self, DatabaseError> {
-        let accounts = Accounts { database, known: RwLock::default() };
-        accounts.set_cached(is_cached).await.map(|()| accounts)
+        let accounts = Accounts {
+            database,
+            known: RwLock::default(),
+            is_cached: is_cached.into(),
+            reading: Instant::now().into(),
+            revision: AtomicU64::new(0),
+            warning: Seldom::every(Duration::from_secs(60)),
+        };
+        accounts.read_all().await.map(|()| accounts)
     }
 
-    /// Begins or ends to keep them in memory.
-    pub(crate) async fn set_cached(&self, is_cached: bool) -> Result<(), DatabaseError> {
-        let known = if is_cached { Some(read(&self.database, None).await?) } else { None };
-        *self.known.write() = known;
-        Ok(())
+    pub(crate) fn set_cached(&self, is_cached: bool) {
+        self.is_cached.store(is_cached, Ordering::Relaxed);
     }
 
-    /// A user, if there is one of this name.
+    /// A number that grows with every change of an account.
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::Acquire)
+    }
+
+    /// A user, if there is one of this name. While the database is away, the last known state counts.
     ///
     /// # Errors
-    /// When the database is asked and does not answer.
+    /// None at present.
     pub async fn get(&self, name: &str) -> Result<Option<Arc<Account>>, DatabaseError> {
-        if let Some(known) = &*self.known.read() {
-            return Ok(known.get(name).cloned());
+        if !self.is_cached.load(Ordering::Relaxed)
+            && !self.database.is_unreachable()
+            && let Ok(mut read) = read(&self.database, Some(name)).await
+        {
+            return Ok(read.remove(name).map(|account| self.known.read().dated(name, account)));
         }
-        Ok(read(&self.database, Some(name)).await?.remove(name))
+        Ok(self.in_memory(name))
+    }
+
+    pub(crate) fn in_memory(&self, name: &str) -> Option<Arc<Account>> {
+        self.known.read().accounts.get(name).cloned()
+    }
+
+    /// Whether a user of this name was deleted lately.
+    pub(crate) fn was_deleted(&self, name: &str) -> bool {
+        self.known.read().deleted.contains_key(name)
     }
 
     /// Reads them again. Failure leaves the old ones in place.
     pub async fn reload(&self) {
-        if self.known.read().is_none() {
+        self.reload_after(Duration::ZERO).await;
+    }
+
+    /// As [`Accounts::reload`], for a request whose credentials may be newer than the accounts. Many share one read.
+    pub(crate) async fn catch_up(&self) {
+        if !self.database.is_unreachable() {
+            self.reload_after(CATCH_UP_PERIOD).await;
+        }
+    }
+
+    async fn reload_after(&self, pause: Duration) {
+        let asked = Instant::now();
+        let mut begun = self.reading.lock().await;
+        if *begun > asked {
             return;
         }
-        match (read(&self.database, None).await, &mut *self.known.write()) {
-            (Ok(read), Some(known)) => *known = read,
-            (Ok(_), None) => {}
-            (Err(error), _) => warn!(%error, "users and permissions cannot be read: those of the last time count"),
+        sleep_until(*begun + pause).await;
+        let now = Instant::now();
+        if let Err(error) = self.read_all().await
+            && self.warning.is_due()
+        {
+            warn!(%error, "users and permissions cannot be read: those of the last time count");
         }
+        *begun = now;
+    }
+
+    async fn read_all(&self) -> Result<(), DatabaseError> {
+        /// Longer than tokens are valid by any usual setting.
+        const DELETED_KEPT_S: i64 = 30 * 86_400;
+        let read_s = now_ms() / 1000;
+        let read = read(&self.database, None).await?;
+        let mut known = self.known.write();
+        let accounts: ByName = read.into_iter().map(|(name, it)| (Arc::clone(&name), known.dated(&name, it))).collect();
+        let former = std::mem::replace(&mut known.accounts, accounts);
+        let Known { accounts, deleted, .. } = &mut *known;
+        deleted.retain(|name, at| !accounts.contains_key(name) && read_s - *at < DELETED_KEPT_S);
+        deleted.extend(former.keys().filter(|name| !accounts.contains_key(*name)).map(|it| (Arc::clone(it), read_s)));
+        if former != *accounts {
+            self.revision.fetch_add(1, Ordering::Release);
+        }
+        known.read_s = read_s;
+        Ok(())
     }
 
     /// Keeps reading them.
     pub async fn keep_reloading(self: Arc<Self>) {
+        let mut seen = None;
         loop {
-            tokio::time::sleep(RELOAD_PERIOD).await;
-            self.reload().await;
+            clock::next_tick(RELOAD_PERIODS[usize::from(self.database.is_shared())]).await;
+            let revision = self.database.revision();
+            if revision.is_none() || std::mem::replace(&mut seen, revision) != revision {
+                self.reload().await;
+            }
         }
     }
 }
 
 /// Reads a single user, or all users. An embedded database without any change is not opened: it has the default user.
-async fn read(database: &Database, name: Option<&str>) -> Result<ByName, DatabaseError> {
+async fn read(database: &Database, name: Option<&str>) -> Result<HashMap<Arc<str>, Account>, DatabaseError> {
     if database.is_untouched() {
-        let default = Account { password: DEFAULT_HASH.into(), is_admin: true, permissions: Vec::new() };
-        return Ok(HashMap::from([(DEFAULT_USER.into(), Arc::new(default))]));
+        let default = Account { password: DEFAULT_HASH.into(), is_admin: true, ..Account::default() };
+        return Ok(HashMap::from([(DEFAULT_USER.into(), default)]));
     }
     let filter = if name.is_some() { " WHERE users.username = ?" } else { "" };
     // The outer joins keep users without a role and roles without a permission.
@@ -141,10 +264,10 @@ async fn read(database: &Database, name: Option<&str>) -> Result<ByName, Databas
         account.password = row.text("password")?;
         account.is_admin |= row.optional("role")?.as_deref() == Some(ADMIN);
         if let (Some(resource), Some(action)) = (row.optional("resource")?, row.optional("action")?) {
-            account.permissions.push(Permission { resource, action });
+            account.permissions.push(Permission::new(&resource, action));
         }
     }
-    Ok(accounts.into_iter().map(|(name, account)| (name, Arc::new(account))).collect())
+    Ok(accounts)
 }
 
 #[cfg(test)]
@@ -152,9 +275,8 @@ mod tests {
     use super::*;
 
     fn account(is_admin: bool, permissions: &[(&str, &str)]) -> Account {
-        let permission =
-            |(resource, action): &(&str, &str)| Permission { resource: (*resource).into(), action: (*action).into() };
-        Account { password: "".into(), is_admin, permissions: permissions.iter().map(permission).collect() }
+        let permission = |(resource, action): &(&str, &str)| Permission::new(resource, (*action).into());
+        Account { is_admin, permissions: permissions.iter().map(permission).collect(), ..Account::default() }
     }
 
     #[test]

@@ -4,13 +4,16 @@
 //! # Layout
 //! - [`accounts`]: the permissions of each user, in memory
 //! - [`manage`]: changes and lists of users, roles and permissions
-//! - [`passwords`]: BCrypt hashes; [`token`]: JSON Web Tokens
+//! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
+//! - [`token`]: JSON Web Tokens; [`sessions`]: when they end
 //! - [`resource`]: names of what is guarded, and the patterns of permissions
 
 pub mod accounts;
+mod guesses;
 pub mod manage;
 pub mod passwords;
 pub mod resource;
+pub mod sessions;
 pub mod token;
 
 use std::fmt;
@@ -23,15 +26,16 @@ use accounts::{ADMIN, Account, Accounts};
 use manage::ManageError;
 use parking_lot::RwLock;
 use passwords::{DEFAULT_HASH, Passwords};
-use resource::Action;
+use resource::{Action, Kind};
+use sessions::Sessions;
 use tandem_common::budget::Asker;
-use tandem_common::clock::now_ms;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::AuthSettings;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
+use tandem_common::telemetry::{audit, metrics};
 use tandem_database::{Database, DatabaseError, sql};
-use token::Tokens;
+use token::{Claims, Tokens};
 use tracing::{debug, warn};
 
 /// Time between two lines of the log about the default password.
@@ -40,6 +44,10 @@ const WARNING_PERIOD: Duration = Duration::from_secs(30);
 const RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// Name and first password of the user that every database has from the start.
 pub const DEFAULT_USER: &str = "nacos";
+/// Official nodes store each user of LDAP under a name with this beginning, and with the default password.
+const LDAP_PREFIX: &str = "LDAP_";
+/// Longer names are not looked up. The official table holds 50 characters.
+const NAME_BYTES_MAX: usize = 1024;
 
 /// Reasons to refuse a request. The texts are those of official nodes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,7 +97,9 @@ pub struct User {
     /// The name.
     pub name: String,
     /// The token of the request, if it had one.
-    token: Option<String>,
+    token: Option<(String, Claims)>,
+    /// Whether a stranger has logged in with the default password, which only an open node allows.
+    is_open: bool,
     account: Arc<Account>,
 }
 
@@ -107,7 +117,17 @@ impl User {
 
     /// Whether the password is still the one that everybody knows.
     pub fn has_default_password(&self) -> bool {
-        *self.account.password == *DEFAULT_HASH
+        self.is_open || *self.account.password == *DEFAULT_HASH
+    }
+
+    /// False for the token of a user that was deleted.
+    pub fn exists(&self) -> bool {
+        !self.account.password.is_empty()
+    }
+
+    /// Whether both have the same credentials and rights.
+    pub fn is_same(&self, other: &User) -> bool {
+        self.token.as_ref().map(|it| &it.0) == other.token.as_ref().map(|it| &it.0) && self.account == other.account
     }
 
     /// Whether any permission of the user concerns this namespace.
@@ -115,13 +135,41 @@ impl User {
         self.account.has_permission_in(namespace)
     }
 
-    /// Checks the permission for this.
+    /// Whether the user has the permission for this. Lists use it to leave entries out.
+    pub fn may(&self, resource: &str, action: Action) -> bool {
+        self.account.may(resource, action)
+    }
+
+    /// Whether the user has a permission for anything of a kind, in one namespace or in any.
+    pub fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
+        self.account.may_some(kind, namespace, action)
+    }
+
+    /// Checks the permission for this. The audit log gets a denial.
     ///
     /// # Errors
     /// [`Denied::NotAllowed`].
     pub fn check(&self, resource: &str, action: Action) -> Result<(), Denied> {
-        if self.account.may(resource, action) { Ok(()) } else { Err(Denied::NotAllowed) }
+        if self.may(resource, action) { Ok(()) } else { Err(not_allowed(resource, action)) }
     }
+
+    /// As [`User::check`], for [`User::may_some`].
+    ///
+    /// # Errors
+    /// [`Denied::NotAllowed`].
+    pub fn check_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> Result<(), Denied> {
+        let of_kind = if kind == Kind::Config { resource::of_config } else { resource::of_service };
+        match self.may_some(kind, namespace, action) {
+            true => Ok(()),
+            false => Err(not_allowed(&of_kind(namespace.unwrap_or("*"), "", ""), action)),
+        }
+    }
+}
+
+/// Writes the denial of a resource to the audit log, and returns it.
+pub fn not_allowed(resource: &str, action: Action) -> Denied {
+    audit::denied(if action == Action::Read { "read" } else { "write" }, resource, Denied::NotAllowed);
+    Denied::NotAllowed
 }
 
 /// Checks credentials and permissions.
@@ -131,6 +179,7 @@ pub struct Auth {
     accounts: Arc<Accounts>,
     passwords: Passwords,
     tokens: RwLock<Tokens>,
+    sessions: Sessions,
     /// Whether any caller must log in.
     is_enabled: AtomicBool,
     warning: Seldom,
@@ -150,6 +199,7 @@ impl Auth {
             accounts,
             passwords: Passwords::new(settings.limits.password_hashes),
             tokens: Tokens::new(own.key.clone(), own.valid_seconds).into(),
+            sessions: Sessions::new(),
             is_enabled: (own.is_enabled || own.is_admin_enabled).into(),
             warning: Seldom::every(WARNING_PERIOD),
         });
@@ -167,9 +217,7 @@ impl Auth {
     pub async fn reconfigure(&self, settings: &AuthSettings) {
         *self.tokens.write() = Tokens::new(settings.key.clone(), settings.valid_seconds);
         self.is_enabled.store(settings.is_enabled || settings.is_admin_enabled, Ordering::Relaxed);
-        if let Err(error) = self.accounts.set_cached(settings.is_cached).await {
-            warn!(%error, "users and permissions cannot be read: nacos.core.auth.caching.enabled stays as it was");
-        }
+        self.accounts.set_cached(settings.is_cached);
     }
 
     /// From Nacos 2.4 on, the official schema brings no user.
@@ -213,7 +261,7 @@ impl Auth {
                  tandem.peer.trusted, or by tandem.auth.password"
             )));
         }
-        let hash = self.passwords.hash(password, asker).await?;
+        let hash = self.passwords.dated_hash(password, has_users && !self.database.is_untouched(), asker).await?;
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
         let statements = match has_users {
             true => vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)],
@@ -230,6 +278,9 @@ impl Auth {
             matched => matched?.first().is_some_and(|rows| *rows > 0),
         };
         self.accounts.reload().await;
+        if is_first {
+            audit::done("user.password", DEFAULT_USER);
+        }
         Ok(is_first)
     }
 
@@ -238,37 +289,42 @@ impl Auth {
     /// # Errors
     /// Any [`Denied`] but those about permissions.
     pub async fn identify(&self, credentials: Credentials<'_>) -> Result<User, Denied> {
-        if let Some(token) = credentials.token {
-            let name = self.tokens.read().user(token, now_ms())?;
-            // A removed user has no permission left, although the token is still valid.
-            let account = self.accounts.get(&name).await?.unwrap_or_default();
-            return Ok(User { name, token: Some(token.to_owned()), account });
+        match (credentials.token, credentials.login) {
+            (Some(token), _) => self.bearer(token).await.inspect_err(|denied| audit::denied("token", "", denied)),
+            (None, Some((name, password))) => {
+                audit::identified(name);
+                let user = self.log_in(name, password, credentials).await;
+                metrics::login(user.is_ok());
+                user.inspect_err(|denied| audit::denied("login", name, denied))
+            }
+            (None, None) => Err(Denied::UnknownUser),
         }
-        let (name, password) = credentials.login.ok_or(Denied::UnknownUser)?;
+    }
+
+    async fn log_in(&self, name: &str, password: &str, credentials: Credentials<'_>) -> Result<User, Denied> {
+        if name.len() > NAME_BYTES_MAX {
+            return Err(Denied::UnknownUser);
+        }
         let account = self.accounts.get(name).await?;
         let hash = account.as_ref().map(|account| &*account.password);
         let is_right = self.passwords.is_right(name, hash, password, credentials.asker).await?;
         let account = account.filter(|_| is_right).ok_or(Denied::UnknownUser)?;
-        if self.is_enabled.load(Ordering::Relaxed)
-            && !credentials.is_operator
-            && (name, password) == (DEFAULT_USER, DEFAULT_USER)
-        {
+        // BCrypt repeats a password with a zero byte after it, so such repetitions are the same password.
+        let is_default = password.split('\0').next() == Some(DEFAULT_USER);
+        let is_of_ldap = name.get(..LDAP_PREFIX.len()).is_some_and(|it| it.eq_ignore_ascii_case(LDAP_PREFIX));
+        let is_open = is_default && name == DEFAULT_USER && !credentials.is_operator;
+        if is_default && is_of_ldap || is_open && self.is_enabled.load(Ordering::Relaxed) {
             if self.warning.is_due() {
-                warn!(
-                    address = %credentials.asker.address,
-                    "refused: the user {DEFAULT_USER} still has the default password, which everybody knows and which \
-                     counts only on the hosts of members; set tandem.auth.password"
-                );
+                let advice = match is_of_ldap {
+                    true => "; give this former LDAP user a password",
+                    false => " and which counts only on the hosts of members; set tandem.auth.password",
+                };
+                let address = credentials.asker.address;
+                warn!(%address, "refused: the user {name:?} still has the default password, which everybody knows{advice}");
             }
             return Err(Denied::UnknownUser);
         }
-        Ok(User { name: name.to_owned(), token: None, account })
-    }
-
-    /// A token for a user, and how many seconds a new one is valid. A token is no way to get a later one.
-    pub fn token(&self, user: &User) -> (String, i64) {
-        let tokens = self.tokens.read();
-        (user.token.clone().unwrap_or_else(|| tokens.sign(&user.name, now_ms())), tokens.valid_seconds)
+        Ok(User { name: name.to_owned(), token: None, is_open, account })
     }
 }
 

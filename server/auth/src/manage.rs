@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use tandem_common::budget::Asker;
+use tandem_common::telemetry::audit;
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
@@ -73,6 +74,22 @@ pub struct Filter<'a> {
     pub role: &'a str,
     /// Whether the names are patterns with `*`.
     pub is_blur: bool,
+}
+
+/// Selects the users that are administrators.
+const ADMINS: &str =
+    "SELECT DISTINCT u.username FROM roles r JOIN users u ON u.username = r.username WHERE r.role = 'ROLE_ADMIN'";
+
+fn roles_of(user: &str) -> Statement {
+    sql("DELETE FROM roles WHERE username = ?").bind(user)
+}
+
+fn password_of(user: &str, hash: &str) -> Statement {
+    sql("UPDATE users SET password = ? WHERE username = ?").bind(hash).bind(user)
+}
+
+fn usable(password: &str) -> Result<&str, ManageError> {
+    Some(password).filter(|it| !it.is_empty()).ok_or_else(|| ManageError::Illegal("the password is empty".to_owned()))
 }
 
 impl Auth {
@@ -163,45 +180,69 @@ impl Auth {
     /// Adds a user without any role.
     ///
     /// # Errors
-    /// A name that is taken.
+    /// A name that is taken, or an empty password.
     pub async fn create_user(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
-        let taken = || ManageError::Illegal(format!("user '{name}' already exist!"));
-        if self.user_exists(name).await? {
-            return Err(taken());
-        }
-        let hash = self.passwords.hash(password, asker).await?;
-        let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)");
-        match self.change(insert.bind(name).bind(hash)).await {
-            Err(DatabaseError::Duplicate(_)) => Err(taken()),
-            done => Ok(done?),
-        }
+        let create = async {
+            let taken = || ManageError::Illegal(format!("user '{name}' already exist!"));
+            if self.user_exists(name).await? {
+                return Err(taken());
+            }
+            let hash = self.passwords.dated_hash(usable(password)?, self.accounts.was_deleted(name), asker).await?;
+            let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)");
+            // Official nodes leave the roles of a deleted user behind.
+            match self.change(vec![insert.bind(name).bind(hash), roles_of(name)]).await {
+                Err(DatabaseError::Duplicate(_)) => Err(taken()),
+                done => Ok(done?),
+            }
+        };
+        audit::changed("user.create", name, create.await)
     }
 
-    /// Removes a user, if there is one. The roles stay, as in official nodes.
+    /// Removes a user with its roles, if there is one.
     ///
     /// # Errors
     /// An administrator stays.
     pub async fn delete_user(&self, name: &str) -> Result<(), ManageError> {
-        // The database decides, because MySQL ignores the case of names when it deletes.
-        let admin = sql(
-            "SELECT role FROM roles JOIN users ON users.username = roles.username WHERE users.username = ? AND role = ?",
-        );
-        if !self.database.query(admin.bind(name).bind(ADMIN)).await?.is_empty() {
-            return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
-        }
-        Ok(self.change(sql("DELETE FROM users WHERE username = ?").bind(name)).await?)
+        let delete = async {
+            // The database decides, because MySQL ignores the case of names when it deletes.
+            if self.finds(sql(format!("{ADMINS} AND u.username = ?")).bind(name)).await? {
+                return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
+            }
+            Ok(self.change(vec![sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)]).await?)
+        };
+        audit::changed("user.delete", name, delete.await)
     }
 
-    /// Gives a user another password.
+    /// Gives a user another password, which ends its tokens.
     ///
     /// # Errors
-    /// An unknown user.
+    /// An unknown user, or an empty password.
     pub async fn change_password(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
-        if !self.user_exists(name).await? {
-            return Err(ManageError::Illegal(format!("user {name} not exist!")));
+        let change = async {
+            self.need_user(name).await?;
+            let hash = self.passwords.hash(usable(password)?, asker).await?;
+            Ok(self.change(vec![password_of(name, &hash)]).await?)
+        };
+        audit::changed("user.password", name, change.await)
+    }
+
+    /// Stores the hash of a password that an operator has set on the node's host. In a database without an
+    /// administrator, the user becomes one, and is created if it is missing.
+    ///
+    /// # Errors
+    /// An unknown user beside an administrator, or no answer of the database.
+    pub async fn reset_password(&self, name: &str, hash: &str) -> Result<(), ManageError> {
+        let mut statements = vec![password_of(name, hash)];
+        if self.finds(sql(ADMINS)).await? {
+            self.need_user(name).await?;
+        } else {
+            if !self.user_exists(name).await? {
+                let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)");
+                statements = vec![insert.bind(name).bind(hash), roles_of(name)];
+            }
+            statements.push(sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(name).bind(ADMIN));
         }
-        let hash = self.passwords.hash(password, asker).await?;
-        Ok(self.change(sql("UPDATE users SET password = ? WHERE username = ?").bind(hash).bind(name)).await?)
+        Ok(audit::changed("user.password", name, self.change(statements).await)?)
     }
 
     /// Gives a user a role.
@@ -209,26 +250,42 @@ impl Auth {
     /// # Errors
     /// An unknown user, or the role of administrators.
     pub async fn add_role(&self, role: &str, user: &str) -> Result<(), ManageError> {
-        if !self.user_exists(user).await? {
-            return Err(ManageError::Illegal(format!("user '{user}' not found!")));
-        }
-        if role.trim_end().eq_ignore_ascii_case(ADMIN) {
-            return Err(ManageError::Illegal(format!("role '{ADMIN}' is not permitted to create!")));
-        }
-        let insert = sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user);
-        self.add(insert).await
+        let add = async {
+            if !self.user_exists(user).await? {
+                return Err(ManageError::Illegal(format!("user '{user}' not found!")));
+            }
+            if role.trim_end().eq_ignore_ascii_case(ADMIN) {
+                return Err(ManageError::Illegal(format!("role '{ADMIN}' is not permitted to create!")));
+            }
+            self.add(sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user)).await
+        };
+        let added = add.await;
+        audit::changed("role.grant", format_args!("{role} to {user}"), added)
     }
 
     /// Takes a role from a user, or from everybody.
     ///
     /// # Errors
-    /// When it was not written.
+    /// When no administrator would be left, or it was not written.
     pub async fn delete_role(&self, role: &str, user: Option<&str>) -> Result<(), ManageError> {
-        let delete = match user {
-            None => sql("DELETE FROM roles WHERE role = ?").bind(role),
-            Some(user) => sql("DELETE FROM roles WHERE role = ? AND username = ?").bind(role).bind(user),
+        let delete = async {
+            let of_user = if user.is_some() { " AND username = ?" } else { "" };
+            let matched = |verb: &str, more: &str| {
+                sql(format!("{verb} FROM roles WHERE role = ?{of_user} AND {more}")).bind(role).bind_all(user)
+            };
+            // One statement, so that two administrators cannot remove each other. MySQL needs the derived table.
+            let others = format!(" OR EXISTS (SELECT 1 FROM ({ADMINS} AND u.username <> ?) admins)");
+            let is_allowed = format!("(role <> '{ADMIN}'{})", if user.is_some() { &*others } else { "" });
+            self.change(vec![matched("DELETE", &is_allowed).bind_all(user)]).await?;
+            match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
+                true => Err(ManageError::Illegal(format!(
+                    "role '{ADMIN}' is not permitted to delete: one administrator must stay"
+                ))),
+                false => Ok(()),
+            }
         };
-        Ok(self.change(delete).await?)
+        let deleted = delete.await;
+        audit::changed("role.revoke", format_args!("{role} from {}", user.unwrap_or("all users")), deleted)
     }
 
     /// Gives a role a permission.
@@ -236,12 +293,15 @@ impl Auth {
     /// # Errors
     /// A role without users.
     pub async fn add_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), ManageError> {
-        let found = self.database.query(sql("SELECT role FROM roles WHERE role = ? LIMIT 1").bind(role)).await?;
-        if found.is_empty() {
-            return Err(ManageError::Illegal(format!("role {role} not found!")));
-        }
-        let insert = sql("INSERT INTO permissions (role, resource, action) VALUES (?, ?, ?)");
-        self.add(insert.bind(role).bind(resource).bind(action)).await
+        let add = async {
+            if !self.finds(sql("SELECT role FROM roles WHERE role = ? LIMIT 1").bind(role)).await? {
+                return Err(ManageError::Illegal(format!("role {role} not found!")));
+            }
+            let insert = sql("INSERT INTO permissions (role, resource, action) VALUES (?, ?, ?)");
+            self.add(insert.bind(role).bind(resource).bind(action)).await
+        };
+        let added = add.await;
+        audit::changed("permission.grant", format_args!("{resource} ({action}) to {role}"), added)
     }
 
     /// Takes a permission from a role.
@@ -250,25 +310,34 @@ impl Auth {
     /// When it was not written.
     pub async fn delete_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), ManageError> {
         let delete = sql("DELETE FROM permissions WHERE role = ? AND resource = ? AND action = ?");
-        Ok(self.change(delete.bind(role).bind(resource).bind(action)).await?)
+        let deleted = self.change(vec![delete.bind(role).bind(resource).bind(action)]).await;
+        Ok(audit::changed("permission.revoke", format_args!("{resource} ({action}) from {role}"), deleted)?)
+    }
+
+    async fn need_user(&self, name: &str) -> Result<(), ManageError> {
+        let unknown = || ManageError::Illegal(format!("user {name} not exist!"));
+        self.user_exists(name).await?.then_some(()).ok_or_else(unknown)
+    }
+
+    async fn finds(&self, query: Statement) -> Result<bool, DatabaseError> {
+        Ok(!self.database.query(query).await?.is_empty())
     }
 
     async fn user_exists(&self, name: &str) -> Result<bool, DatabaseError> {
-        let found = self.database.query(sql("SELECT username FROM users WHERE username = ?").bind(name)).await?;
-        Ok(!found.is_empty())
+        self.finds(sql("SELECT username FROM users WHERE username = ?").bind(name)).await
     }
 
     /// Inserts a row unless it exists.
     async fn add(&self, insert: Statement) -> Result<(), ManageError> {
-        match self.change(insert).await {
+        match self.change(vec![insert]).await {
             Err(DatabaseError::Duplicate(_)) => Ok(()),
             done => Ok(done?),
         }
     }
 
     /// Writes, then refreshes the cache.
-    async fn change(&self, statement: Statement) -> Result<(), DatabaseError> {
-        self.database.write(vec![statement]).await?;
+    async fn change(&self, statements: Vec<Statement>) -> Result<(), DatabaseError> {
+        self.database.write(statements).await?;
         self.accounts.reload().await;
         Ok(())
     }

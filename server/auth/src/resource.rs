@@ -20,6 +20,16 @@ impl Action {
     }
 }
 
+/// The kinds of data in a namespace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Kind {
+    /// Configurations.
+    Config,
+    /// Services with their instances.
+    Service,
+}
+
 /// Prefix of resources for administrators only.
 pub const CONSOLE: &str = "console/";
 /// Data of all namespaces. In official nodes this resource guards SQL on the embedded database.
@@ -43,11 +53,37 @@ pub fn of_config(namespace: &str, group: &str, data_id: &str) -> String {
 }
 
 fn of(space: &str, group: &str, kind: &str, name: &str) -> String {
-    let space = namespace(space);
+    // The first colon ends the namespace, and the first slash the kind.
+    let space = namespace(space).replace(':', "%3A");
     match name {
         "" => format!("{space}:*:{kind}/*"),
-        _ => format!("{space}:{group}:{kind}/{name}"),
+        _ => format!("{space}:{}:{kind}/{name}", group.replace('/', "%2F")),
     }
+}
+
+/// Namespace, group, and kind with name. `None` for resources that are no service and no configuration.
+pub(crate) fn parts(resource: &str) -> Option<[&str; 3]> {
+    let (space, rest) = resource.split_once(':')?;
+    let (group, _) = rest.split_once('/')?.0.rsplit_once(':')?;
+    Some([space, group, rest.get(group.len() + 1..)?])
+}
+
+/// Whether the pattern of a permission covers a resource. Each of its three parts covers the same part of the name
+/// alone: groups and names may have colons, and `dev:A:*` must not open the group `A:x`.
+pub(crate) fn covers(pattern: &str, resource: &str) -> bool {
+    let (of_space, rest) = pattern.split_once(':').unwrap_or_default();
+    let mut colons = rest.split('/').next().unwrap_or_default().match_indices(':').peekable();
+    let (Some([space, group, name]), Some(_)) = (parts(resource), colons.peek()) else {
+        return is_match(pattern, resource);
+    };
+    is_match(of_space, space) && colons.any(|(at, _)| is_match(&rest[..at], group) && is_match(&rest[at + 1..], name))
+}
+
+/// Whether a pattern can cover anything of a kind, in one namespace or in any.
+pub(crate) fn reaches(pattern: &str, kind: Kind, space: Option<&str>) -> bool {
+    let of_space = pattern.split(':').next().unwrap_or_default();
+    let other_kind = if kind == Kind::Config { ":naming/" } else { ":config/" };
+    !of_space.contains('/') && !pattern.contains(other_kind) && space.is_none_or(|it| is_match(of_space, namespace(it)))
 }
 
 /// Whether a pattern, in which a star stands for any text, describes the whole name. Official nodes take the rest of a
@@ -74,6 +110,26 @@ mod tests {
         assert_eq!(of_config("dev", "G", "app.yaml"), "dev:G:config/app.yaml");
         assert_eq!(of_config("", "G", ""), ":*:config/*");
         assert_eq!(of_config("Public", "G", "a"), ":G:config/a");
+    }
+
+    #[test]
+    fn a_part_of_a_pattern_covers_only_its_part_of_a_name() {
+        for (pattern, resource, is_covered) in [
+            ("dev:A:*", of_config("dev", "A", "x:y"), true),
+            ("dev:A:*", of_config("dev", "A:x", "y"), false),
+            ("dev:A:x:*", of_config("dev", "A:x", "y"), true),
+            ("dev:A:*", of_service("dev:A", "B", "s"), false),
+            ("dev:A:naming/s*", of_service("dev", "A:naming/s", "other"), false),
+            ("*:A:*", of_config("dev", "B", "x:A:y"), false),
+            ("dev:*:config/a*", of_service("dev", "G", "x:config/a"), false),
+            ("dev:*:naming/providers:a.B:*", of_service("dev", "G", "providers:a.B:1:"), true),
+            ("dev:*", of_config("dev", "G", "a"), true),
+            ("*:config/a", of_config("dev", "G", "a"), true),
+            ("*", ADMIN.to_owned(), true),
+            ("*:*:*", ADMIN.to_owned(), false),
+        ] {
+            assert_eq!(covers(pattern, &resource), is_covered, "{pattern} {resource}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use tandem_common::settings::auth::SigningKey;
@@ -16,12 +16,33 @@ struct Header {
     alg: String,
 }
 
-#[derive(Serialize, Deserialize)]
-struct Claims {
+/// The content of a token. Official nodes write the first two claims, and ignore the others.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Claims {
     /// The user.
-    sub: String,
+    pub(crate) sub: String,
     /// Expiry time, seconds since the epoch.
-    exp: i64,
+    pub(crate) exp: i64,
+    /// The id of a login at the console.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sid: Option<String>,
+    /// Whether a stranger got the token with the default password, while nobody had to log in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) open: bool,
+    /// The [`Claims::seal`] by the user's password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pwd: Option<String>,
+}
+
+impl Claims {
+    /// A MAC of the other claims, whose key is a secret of the user. It proves a login without the key of the cluster,
+    /// and ends with the password.
+    pub(crate) fn seal(&self, secret: &[u8]) -> Option<String> {
+        let Claims { sub, exp, sid, open, .. } = self;
+        let mac =
+            Hmac::<Sha256>::new_from_slice(secret).ok()?.chain_update(serde_json::to_vec(&(sub, exp, sid, open)).ok()?);
+        Some(URL_SAFE_NO_PAD.encode(mac.finalize().into_bytes().get(..15)?))
+    }
 }
 
 /// Signs and checks tokens.
@@ -30,19 +51,28 @@ pub struct Tokens {
     key: SigningKey,
     /// Lifetime of new tokens.
     pub valid_seconds: i64,
+    /// Whether anybody can sign with the key.
+    pub(crate) is_key_public: bool,
 }
 
 impl Tokens {
     /// With this key.
     pub fn new(key: SigningKey, valid_seconds: i64) -> Self {
-        Tokens { key, valid_seconds }
+        Tokens { is_key_public: key.is_public(), key, valid_seconds }
     }
 
     /// A token for a user; `now` in milliseconds since the epoch.
     pub fn sign(&self, user: &str, now: i64) -> String {
-        let claims = Claims { sub: user.to_owned(), exp: (now / 1000).saturating_add(self.valid_seconds) };
-        // Two texts and a number always become JSON.
-        let claims = serde_json::to_vec(&claims).unwrap_or_default();
+        self.sign_claims(&self.new_claims(user, now))
+    }
+
+    pub(crate) fn new_claims(&self, user: &str, now: i64) -> Claims {
+        Claims { sub: user.to_owned(), exp: (now / 1000).saturating_add(self.valid_seconds), ..Claims::default() }
+    }
+
+    pub(crate) fn sign_claims(&self, claims: &Claims) -> String {
+        // Texts and numbers always become JSON.
+        let claims = serde_json::to_vec(claims).unwrap_or_default();
         let signed = format!("{}.{}", URL_SAFE_NO_PAD.encode(r#"{"alg":"HS256"}"#), URL_SAFE_NO_PAD.encode(claims));
         let signature = URL_SAFE_NO_PAD.encode(self.mac(&signed).finalize().into_bytes());
         format!("{signed}.{signature}")
@@ -53,10 +83,14 @@ impl Tokens {
     /// # Errors
     /// [`Denied::TokenExpired`] or [`Denied::TokenInvalid`].
     pub fn user(&self, token: &str, now: i64) -> Result<String, Denied> {
+        self.valid_claims(token, now).map(|claims| claims.sub)
+    }
+
+    pub(crate) fn valid_claims(&self, token: &str, now: i64) -> Result<Claims, Denied> {
         let claims = self.claims(token).ok_or(Denied::TokenInvalid)?;
         match now > claims.exp.saturating_mul(1000) {
             true => Err(Denied::TokenExpired),
-            false => Ok(claims.sub),
+            false => Ok(claims),
         }
     }
 
@@ -99,7 +133,6 @@ mod tests {
 
     #[test]
     fn tokens_of_later_versions_outlive_a_move() {
-        use hmac::KeyInit as _;
         let secret = [7; 64];
         let signed = |alg: &str| {
             [format!(r#"{{"alg":"{alg}"}}"#), r#"{"sub":"zoe","exp":9}"#.to_owned()]

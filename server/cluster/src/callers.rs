@@ -15,16 +15,17 @@
 //! everybody. An address identifies a host and not a process, so every process on the host of a member counts as that
 //! member.
 
-use std::collections::HashMap;
-use std::net::{IpAddr, Ipv4Addr};
+use std::collections::{HashMap, HashSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::RwLock;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
-use tandem_common::settings::auth::is_published;
+use tandem_common::settings::auth::{MEMBER, is_published};
 use tandem_common::settings::trusted::Trusted;
 use tandem_common::telemetry::logs::Seldom;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -50,7 +51,12 @@ const PROPERTY: &str = "tandem.peer.trusted";
 pub struct Callers {
     members: Arc<Members>,
     trusted: Trusted,
+    trusts_loopback: bool,
     identities: RwLock<Vec<(String, String)>>,
+    /// Whether anybody can make the header [`MEMBER`], which comes from the signing key.
+    is_key_public: AtomicBool,
+    /// The open connections that have shown the certificate of a member.
+    certified: RwLock<HashSet<SocketAddr>>,
     /// Addresses of the host names in the member list.
     resolved: RwLock<HashMap<String, Vec<IpAddr>>>,
     /// The gateway of this host, see [`Self::is_translated`].
@@ -66,13 +72,42 @@ impl Callers {
         Callers {
             members,
             trusted: settings.members.trusted.clone(),
+            trusts_loopback: true,
             identities: secret(settings.identities()).into(),
+            is_key_public: settings.auth.key.is_public().into(),
+            certified: RwLock::default(),
             resolved: RwLock::default(),
             gateway: RwLock::default(),
             is_in_pod: settings.members.is_in_pod,
             warning: Seldom::every(WARNING_PERIOD),
             questions: Arc::new(Semaphore::new(QUESTIONS_MAX)),
         }
+    }
+
+    /// The same, with or without the rights of an operator for this host.
+    pub fn trusting_loopback(self, trusts_loopback: bool) -> Self {
+        Callers { trusts_loopback, ..self }
+    }
+
+    /// Notes whether the signing key is one that everybody knows.
+    pub fn set_key_public(&self, is_public: bool) {
+        self.is_key_public.store(is_public, Ordering::Relaxed);
+    }
+
+    /// Notes that a connection has shown the certificate of a member, until the result is dropped.
+    pub fn certify(&self, peer: SocketAddr) -> Certified<'_> {
+        self.certified.write().insert(peer);
+        Certified(self, peer)
+    }
+
+    /// Whether a connection is secure enough for the messages of members.
+    pub fn may_be_member(&self, peer: SocketAddr) -> bool {
+        self.members.tls().is_none_or(|tls| !tls.is_required()) || self.certified.read().contains(&peer)
+    }
+
+    /// Whether the operator trusts every caller.
+    pub fn trusts_all(&self) -> bool {
+        self.trusted == Trusted::All
     }
 
     /// Replaces the headers by which members are known.
@@ -83,9 +118,11 @@ impl Callers {
     /// Whether an address is a member's, this host's or a trusted one.
     pub fn is_known(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
-        address.is_loopback()
+        // A standalone node lists itself.
+        let is_listed = || self.members.secret().is_none() && self.is_member(address);
+        address.is_loopback() && self.trusts_loopback
             || self.trusted.contains(address)
-            || self.members.secret().is_none() && self.is_member(address)
+            || !(address.is_loopback() && self.members.is_standalone()) && is_listed()
     }
 
     /// Whether the address belongs to a listed member.
@@ -114,15 +151,27 @@ impl Callers {
 
     /// Whether a request carries an identity that only members know. `header` finds a header of the request.
     pub fn has_identity<'a>(&self, header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
-        let is_sent =
-            |(name, value): &(String, String)| header(name).is_some_and(|sent| is_equal(sent, value.as_bytes()));
+        self.sends_identity(header, false)
+    }
+
+    fn sends_identity<'a>(&self, header: impl Fn(&str) -> Option<&'a [u8]>, is_from_member: bool) -> bool {
+        let counts = |name: &str| is_from_member || name != MEMBER || !self.is_key_public.load(Ordering::Relaxed);
+        let is_sent = |(name, value): &(String, String)| {
+            counts(name) && header(name).is_some_and(|sent| is_equal(sent, value.as_bytes()))
+        };
         self.identities.read().iter().any(is_sent)
     }
 
     /// Whether a request from this address carries an identity, or the proof of a member from DNS.
     pub fn has_secret<'a>(&self, address: IpAddr, header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
         let proof = self.members.secret().and_then(|secret| Some((secret, header(PROOF)?)));
-        proof.is_some_and(|(secret, proof)| secret.accepts(proof, address)) || self.has_identity(header)
+        // Members forward writes with the header of their key alone, also when that is public.
+        let is_from_member = self.is_key_public.load(Ordering::Relaxed)
+            && !self.members.is_standalone()
+            && header("x-forwarded-for").is_none()
+            && self.is_member(address);
+        proof.is_some_and(|(secret, proof)| secret.accepts(proof, address))
+            || self.sends_identity(header, is_from_member)
     }
 
     /// Logs that a caller was refused and which property would admit it, at most every 30 s.
@@ -184,6 +233,16 @@ impl Callers {
             }
             self.resolve().await;
         }
+    }
+}
+
+/// A connection that has shown the certificate of a member.
+#[derive(Debug)]
+pub struct Certified<'a>(&'a Callers, SocketAddr);
+
+impl Drop for Certified<'_> {
+    fn drop(&mut self) {
+        self.0.certified.write().remove(&self.1);
     }
 }
 

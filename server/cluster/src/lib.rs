@@ -9,11 +9,13 @@
 //! - [`readiness`]: when this node serves clients
 //! - [`phase`]: members that join or leave own no services
 //! - [`report`]: a report and its reply; [`reporter`]: sends reports to the other members and learns their state
+//! - `later_nacos`: members whose protocol this node does not speak
 //! - [`leave`]: announces departures to the other members
 //! - [`callers`]: tells members and operators from other callers; [`secret`]: the proofs of members from DNS
 
 pub mod callers;
 pub mod conf_syntax;
+mod later_nacos;
 pub mod leave;
 pub mod lookup;
 pub mod member;

@@ -29,6 +29,8 @@ pub const HAS_LOG: &str = "tandemLog";
 pub const DATA_FORMAT: &str = "tandemFormat";
 /// `extendInfo` key with the hash of a Tandem node's persistent data at the latest check.
 pub const DIGEST: &str = "tandemDigest";
+/// `extendInfo` key with the names of a Tandem node's alarms, separated by commas.
+pub const ALARMS: &str = "tandemAlarms";
 /// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
 pub const STREAM_VERSION: u32 = 5;
 /// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
@@ -36,7 +38,7 @@ pub const LATER_RULES_SINCE: u32 = 5;
 /// `extendInfo` key that orders the reports of one process: its start in ms since the epoch, and a counter.
 pub(crate) const REVISION: &str = "tandemRevision";
 const RAFT_PORT: &str = "raftPort";
-const VERSION: &str = "version";
+pub(crate) const VERSION: &str = "version";
 /// `extendInfo` key with the time of the last report. In the own entry of a node, the time of the last change of its
 /// properties.
 pub const LAST_REFRESH_TIME: &str = "lastRefreshTime";
@@ -184,6 +186,16 @@ impl Member {
     /// The newest version of the peer stream that the member speaks.
     pub fn stream_version(&self) -> Option<u32> {
         self.extend_text(TANDEM_STREAM).filter(|_| self.is_tandem())?.parse().ok().filter(|version| *version > 0)
+    }
+
+    /// Whether the member reports its alarms. Official nodes and releases up to ee24a25 do not.
+    pub fn has_alarms(&self) -> bool {
+        self.extend_text(ALARMS).is_some()
+    }
+
+    /// Whether the member reports the alarm of this name.
+    pub fn has_alarm(&self, name: &str) -> bool {
+        self.extend_text(ALARMS).is_some_and(|names| names.split(',').any(|it| it == name))
     }
 
     /// Whether a report is usable.

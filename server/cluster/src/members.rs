@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::{RwLock, RwLockWriteGuard};
 use serde_json::Value;
 use tandem_common::clock::now_ms;
+use tandem_common::peers::tls::PeerTls;
 use tandem_common::settings::Settings;
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -37,6 +38,7 @@ pub struct Members {
     ring: watch::Sender<Arc<Ring>>,
     phase: RwLock<Phase>,
     discovered: Option<Discovered>,
+    tls: Option<Arc<PeerTls>>,
 }
 
 impl Members {
@@ -64,7 +66,18 @@ impl Members {
             ring: watch::Sender::new(Arc::new(ring)),
             phase: RwLock::new(if settings.standalone { Phase::Serving } else { Phase::Joining }),
             discovered: Discovered::of(settings),
+            tls: None,
         }
+    }
+
+    /// The same, for members that call each other with these certificates.
+    pub fn with_tls(self, tls: Option<Arc<PeerTls>>) -> Self {
+        Members { tls, ..self }
+    }
+
+    /// The certificates of this member.
+    pub fn tls(&self) -> Option<&Arc<PeerTls>> {
+        self.tls.as_ref()
     }
 
     /// `ip:port` of this node.

@@ -24,7 +24,7 @@ use tracing::{debug, warn};
 use super::member::{Member, MemberState, Outcome};
 use super::members::Members;
 use super::phase::Phase;
-use super::report;
+use super::{later_nacos, report};
 
 /// Time between two reports of an official node.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -54,7 +54,7 @@ pub struct Reporter {
 impl Reporter {
     /// A reporter that sends nothing yet.
     pub fn new(members: Arc<Members>, settings: &Settings, tasks: Tasks) -> Self {
-        let http = PeerHttp::new(settings.members.timeout);
+        let http = PeerHttp::with_tls(settings.members.timeout, members.tls().cloned());
         Reporter { members, http, context_path: settings.context_path.as_str().into(), tasks }
     }
 
@@ -111,6 +111,25 @@ impl Reporter {
         self.members.enter(phase);
         let peers = self.members.peers().into_iter().filter(|peer| peer.state.is_healthy() && peer.phase().is_some());
         join_all(peers.map(async |peer| self.send(&peer.address, Some(TANDEM_PERIOD)).await)).await;
+    }
+
+    /// Learns what the members are that have not reported yet, within two seconds. It changes no state of a silent one.
+    pub async fn survey(&self) {
+        let peers = self.members.peers().into_iter().filter(|peer| !peer.has_reported());
+        join_all(peers.map(async |peer| {
+            let call = report::call(&self.members, &peer.address, &self.context_path);
+            let Ok((status, body)) = self.ask(call, Some(TANDEM_PERIOD)).await else { return };
+            let version = match report::replied(&self.members, &peer.address, status, &body) {
+                Outcome::Accepted => later_nacos::in_reply(&body),
+                _ => {
+                    let questions = later_nacos::questions(&peer.address, &self.context_path);
+                    let states = join_all(questions.map(|call| self.ask(call, Some(TANDEM_PERIOD)))).await;
+                    states.into_iter().flatten().find_map(|(_, body)| later_nacos::in_state(&body))
+                }
+            };
+            version.into_iter().for_each(|version| later_nacos::note(&self.members, peer.clone(), version));
+        }))
+        .await;
     }
 
     /// Sends reports at short intervals until the member has answered once.

@@ -37,6 +37,12 @@ impl ConfigKey {
         let mut parts = self.0.split('+').map(unescape);
         [(); 3].map(|()| parts.next().unwrap_or_default())
     }
+
+    /// The name that permissions must cover. Without a data id, that of all configurations of the namespace.
+    pub fn resource(&self) -> String {
+        let [data_id, group, tenant] = self.parts();
+        tandem_auth::resource::of_config(&tenant, &group, &data_id)
+    }
 }
 
 impl fmt::Display for ConfigKey {

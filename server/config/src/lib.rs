@@ -5,6 +5,7 @@
 //! changed here, or the consensus log or a member says so.
 //!
 //! # Layout
+//! - [`permitted`]: the service for one user; every adapter enters here
 //! - [`key`], [`validate`], [`aggregates`], [`file_type`]: names, rules and types
 //! - [`namespaces`]: the list of namespaces
 //! - [`publish`]: what clients publish
@@ -26,6 +27,7 @@ pub mod file_type;
 pub mod key;
 pub mod namespaces;
 pub mod notices;
+pub mod permitted;
 pub mod poll_time;
 pub mod polls;
 pub mod probe;
@@ -49,6 +51,7 @@ use tandem_common::budget::Budget;
 use tandem_common::peers::client::PeerClient;
 use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
+use tandem_common::telemetry::audit;
 use tandem_database::{Database, DatabaseError};
 use tokio::sync::Semaphore;
 use tracing::{debug, info};
@@ -187,6 +190,7 @@ impl Configs {
     /// Those of the database.
     pub async fn remove_ids(self: &Arc<Self>, ids: &[i64], source: &Source) -> Result<(), ConfigError> {
         for key in self.store.remove_ids(ids, source).await? {
+            audit::done("config.delete", key.resource());
             self.changed(&key, &Kind::Formal, source.now_ms).await;
         }
         Ok(())

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use tandem_common::clock::now_ms;
+use tandem_common::telemetry::audit;
 use tandem_database::{Database, DatabaseError, Row, sql};
+
+use crate::permitted::Permitted;
 
 /// Longest id.
 pub const ID_CHARS_MAX: usize = 128;
@@ -37,6 +40,14 @@ pub struct Detail {
 }
 
 /// The built-in namespace: without an id, and not in the table.
+impl Namespace {
+    /// Counts only the configurations that a user may read, and none for a caller that is not logged in.
+    pub fn count_for(&mut self, configs: Option<Permitted<'_>>) {
+        let tenant = tandem_auth::resource::namespace(&self.namespace);
+        self.config_count = configs.map_or(0, |configs| configs.count(tenant, self.config_count));
+    }
+}
+
 fn public(name: &str, configs: i64) -> Namespace {
     Namespace { namespace: "".into(), namespace_show_name: name.into(), quota: QUOTA, config_count: configs, kind: 0 }
 }
@@ -133,7 +144,8 @@ pub async fn create(
 ) -> Result<bool, DatabaseError> {
     let id = if id.is_empty() { random_id() } else { id.to_owned() };
     let is_legal = id.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'));
-    if !is_legal || id.len() > ID_CHARS_MAX {
+    // Permissions and clients take `Public` and `null` for the default namespace.
+    if !is_legal || tandem_auth::resource::namespace(&id) != id || id.len() > ID_CHARS_MAX {
         return Ok(false);
     }
     let insert = sql(
@@ -141,8 +153,8 @@ pub async fn create(
          VALUES (?, ?, ?, ?, ?, ?, ?)",
     );
     let now = now_ms();
-    let insert = insert.bind(PRODUCT).bind(id).bind(name).bind(description).bind("nacos").bind(now).bind(now);
-    match database.write(vec![insert]).await {
+    let insert = insert.bind(PRODUCT).bind(&id).bind(name).bind(description).bind("nacos").bind(now).bind(now);
+    match audit::changed("namespace.create", id, database.write(vec![insert]).await) {
         Err(DatabaseError::Duplicate(_)) => Ok(false),
         done => done.map(|_| true),
     }
@@ -156,7 +168,7 @@ pub async fn rename(database: &Database, id: &str, name: &str, description: Opti
     let update =
         sql("UPDATE tenant_info SET tenant_name = ?, tenant_desc = ?, gmt_modified = ? WHERE kp = ? AND tenant_id = ?");
     let update = update.bind(name).bind(description).bind(now_ms()).bind(PRODUCT).bind(id);
-    database.write(vec![update]).await.map(drop)
+    audit::changed("namespace.rename", id, database.write(vec![update]).await.map(drop))
 }
 
 /// Removes a namespace from the list, if there is one with this id. Configurations and services in the namespace stay,
@@ -166,7 +178,7 @@ pub async fn rename(database: &Database, id: &str, name: &str, description: Opti
 /// When it was not written.
 pub async fn remove(database: &Database, id: &str) -> Result<(), DatabaseError> {
     let delete = sql("DELETE FROM tenant_info WHERE kp = ? AND tenant_id = ?").bind(PRODUCT).bind(id);
-    database.write(vec![delete]).await.map(drop)
+    audit::changed("namespace.delete", id, database.write(vec![delete]).await.map(drop))
 }
 
 /// A random UUID (version 4).

@@ -55,7 +55,12 @@ impl Publication {
         validate::note("betaIps", Some(&self.beta_ips), 1024)
     }
 
-    fn special(&self) -> Option<Special> {
+    /// The configuration. Blanks around a data id mean nothing: members drop them when they tell each other.
+    pub(crate) fn key(&self) -> ConfigKey {
+        ConfigKey::new(java::trim(&self.data_id), &self.group, java::trim(&self.tenant))
+    }
+
+    pub(crate) fn special(&self) -> Option<Special> {
         match (java::is_blank(&self.beta_ips), java::is_blank(&self.tag)) {
             (false, _) => Some(Special::Beta(self.beta_ips.clone())),
             (true, false) => Some(Special::Tag(java::trim(&self.tag).to_owned())),
@@ -71,12 +76,11 @@ impl Configs {
     /// The official message for what is not allowed, and those of the database.
     pub async fn publish(self: &Arc<Self>, publication: &Publication, source: &Source) -> Result<(), ConfigError> {
         publication.check()?;
-        let Publication { data_id, group, tenant, formal, .. } = publication;
+        let Publication { data_id, formal, .. } = publication;
         if aggregates::is_aggregate(&self.cache, data_id) {
             return Err(ConfigError::Refused(format!("dataId:{data_id} is aggr")));
         }
-        // Blanks around a data id are allowed and mean nothing: members drop them when they tell each other.
-        let key = self.store.normal(&ConfigKey::new(java::trim(data_id), group, java::trim(tenant)));
+        let key = self.store.normal(&publication.key());
         let (store, special) = (&self.store, publication.special());
         let is_done = match (&special, &publication.replaces) {
             (None, None) => store.publish(&key, formal, source).await.map(|()| true)?,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use tandem_common::tasks;
+use tandem_common::telemetry::audit;
 use tandem_database::DatabaseError;
 
 use super::Configs;
@@ -112,6 +113,7 @@ impl Configs {
                 },
                 Err(error) => return Err(error.into()),
             }
+            audit::done("config.publish", key.resource());
             self.changed(&key, &super::notices::Kind::Formal, source.now_ms).await;
         }
         Ok(outcome)

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use tandem_auth::Denied;
 use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
+use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
 
 /// A request to one of the [`routes`](crate::routes).
@@ -74,6 +75,12 @@ impl From<ConfigError> for Failure {
             ConfigError::Illegal(message) | ConfigError::Refused(message) => Failure::new(400, message),
             ConfigError::Database(error) => error.into(),
         }
+    }
+}
+
+impl From<AccessError> for Failure {
+    fn from(error: AccessError) -> Self {
+        error.convert()
     }
 }
 

@@ -107,6 +107,9 @@ async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)
         Err(failure) => return (session::form(visit).await, Some(failure)),
     }
     if request.is_post && request.path == pages::LOGIN && visit.raw("do") == "logout" {
+        if let (Some(user), Ok(auth)) = (&visit.user, visit.host.auth()) {
+            auth.log_out(user).await;
+        }
         headers.push(cookie(request, session::COOKIE, "", 0));
         return (Reply::Go(String::new()), None);
     }
@@ -118,7 +121,11 @@ async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)
     let mut failure = None;
     if request.is_post {
         match pages::act(visit).await {
-            Ok(reply) => return (reply, None),
+            Ok(reply) => {
+                let renewed = session::after_own_password(visit).await;
+                headers.extend(renewed.map(|(token, seconds)| cookie(request, session::COOKIE, &token, seconds)));
+                return (reply, None);
+            }
             Err(rejected) => failure = Some(rejected),
         }
     }

@@ -3,9 +3,10 @@
 use minijinja::{Value, context};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tandem_auth::User;
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
+use tandem_config::permitted::Permitted;
 use tandem_config::store::write::Source;
 
 use crate::exchange::{Failure, Request};
@@ -100,7 +101,25 @@ impl<'a> Visit<'a> {
     }
 
     pub(crate) fn may(&self, resource: &str, action: Action) -> bool {
-        !self.request.needs_login || self.user.as_ref().is_some_and(|user| user.check(resource, action).is_ok())
+        !self.request.needs_login || self.user.as_ref().is_some_and(|user| user.may(resource, action))
+    }
+
+    /// Whether the user has this permission for some configurations of a namespace.
+    pub(crate) fn may_some_configs(&self, namespace: &str, action: Action) -> bool {
+        !self.request.needs_login
+            || self.user.as_ref().is_some_and(|it| it.may_some(Kind::Config, Some(namespace), action))
+    }
+
+    pub(crate) fn need_some_configs(&self, namespace: &str, action: Action) -> Result<(), Failure> {
+        match self.may_some_configs(namespace, action) {
+            true => Ok(()),
+            false => self.need(&resource::of_config(namespace, "", ""), action),
+        }
+    }
+
+    /// The configuration service for the user.
+    pub(crate) fn configs(&self) -> Result<Permitted<'_>, Failure> {
+        Ok(self.host.configs()?.for_user(self.checked_user()))
     }
 
     pub(crate) fn need(&self, resource: &str, action: Action) -> Result<(), Failure> {
@@ -108,7 +127,11 @@ impl<'a> Visit<'a> {
             Action::Read => self.say("You have no permission to read ", "没有读取权限："),
             Action::Write => self.say("You have no permission to change ", "没有修改权限："),
         };
-        if self.may(resource, action) { Ok(()) } else { Err(Failure::new(403, [what, resource].concat())) }
+        if self.may(resource, action) {
+            return Ok(());
+        }
+        tandem_auth::not_allowed(resource, action);
+        Err(Failure::new(403, [what, resource].concat()))
     }
 
     pub(crate) fn sees(&self, namespace: &str) -> bool {
@@ -139,7 +162,11 @@ impl<'a> Visit<'a> {
                 "请以已修改密码的管理员身份登录（tandem.auth.password），或在集群成员所在主机上访问。",
             ),
         };
-        if self.is_admin() { Ok(()) } else { Err(Failure::new(403, denied)) }
+        if self.is_admin() {
+            return Ok(());
+        }
+        tandem_auth::not_allowed(self.request.path, if self.request.is_post { Action::Write } else { Action::Read });
+        Err(Failure::new(403, denied))
     }
 
     pub(crate) fn asker(&self) -> Asker {

@@ -6,6 +6,7 @@
 //! - [`write`](mod@write): writes that find their owner, for adapters that have parsed their request
 //! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
 //! - [`overrides`]: an operator's changes to instances
+//! - [`permitted`]: what a user may read and change
 //! - `here`: the same writes at the owner
 //! - [`forward`]: what this node does after a write went to another member
 //! - [`v1`]: how a write travels to another member
@@ -13,6 +14,7 @@
 pub mod forward;
 mod here;
 pub mod overrides;
+pub mod permitted;
 mod registrations;
 pub mod rules;
 pub mod v1;

@@ -178,7 +178,12 @@ pub fn transaction(transaction: &Transaction) -> WriteRequest {
 /// The request that replaces the overrides of a service.
 pub fn overrides(id: &ServiceId, all: &Overrides) -> WriteRequest {
     let value = (!all.is_empty()).then(|| overrides::write(all));
-    for_tandem_members(of_tandem(RECORD, serde_json::json!([overrides::key(id), value]).to_string()))
+    record(&overrides::key(id), value.as_deref())
+}
+
+/// The request that stores or removes a record that official members must not get.
+pub(crate) fn record(key: &str, value: Option<&str>) -> WriteRequest {
+    for_tandem_members(of_tandem(RECORD, serde_json::json!([key, value]).to_string()))
 }
 
 /// The request that stores one persistent instance in the list of a service, or removes it.

@@ -8,6 +8,7 @@
 //! - [`replica`]: runs the state machine in a node, and mends what is damaged meanwhile
 //! - [`disk`]: log and snapshots at rest: reading, mending and replacing them
 //! - [`backup`]: all data in one file
+//! - [`cluster_id`]: which cluster a folder belongs to
 //! - [`entries`]: entries for the log, and what must never get into it
 //! - [`plan`]: the log entries that a write needs
 //! - [`persisted`]: the part of a service that the group keeps
@@ -17,6 +18,7 @@
 
 pub mod backup;
 pub mod before_jraft;
+pub mod cluster_id;
 pub mod disk;
 pub mod entries;
 pub mod member;

@@ -42,6 +42,9 @@ impl Check {
         println!("Mode:            {}", mode(&settings)?);
         println!("Authentication:  {}", settings.auth.scope());
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
+        let of_peers =
+            sources.safeguards()?.peer_tls.map(|tls| if tls.is_required() { "required" } else { "optional" });
+        println!("TLS of members:  {}", of_peers.unwrap_or("off"));
         println!("Storage:         {}", settings.storage.kind());
         let servers = Handle::current().block_on(examine(&settings.storage))?;
         for server in &servers {

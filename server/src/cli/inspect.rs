@@ -67,6 +67,7 @@ fn folder(path: &Path) -> anyhow::Result<Vec<String>> {
     println!("{}: data of format {format}", folder.path().display());
     println!("Last change: number {}, with a snapshot at number {}", salvage.last, salvage.snapshot());
     println!("Members, by Raft port: {}", voters.join(", ").escape_debug());
+    salvage.cluster()?.into_iter().for_each(|id| println!("Cluster: {id}"));
     let mut damage: Vec<_> = salvage.damage.iter().cloned().chain(salvage.loss()).collect();
     let source = Source::of_folder(&salvage, &StorageSettings::Embedded, &std::env::temp_dir());
     match source.context("the database cannot be put together; set TMPDIR to a folder with room for it")?.contents() {

@@ -2,7 +2,7 @@
 //! (docs/move-from-nacos.md, docs/backup.md).
 //!
 //! # Layout
-//! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`: a command each
+//! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`: a command each
 //! - `remote`: requests to a running node
 //! - `progress`: tells how far a long read or write is
 
@@ -13,6 +13,7 @@ mod migrate;
 mod progress;
 mod recover;
 mod remote;
+mod reset_password;
 mod restore;
 
 use std::collections::BTreeMap;
@@ -29,6 +30,44 @@ use tandem_persistent::disk::folder::Folder;
 use crate::{cli_probe, home};
 
 // The help text is that of the flags.
+#[allow(missing_docs, reason = "clap would show it")]
+#[derive(Debug, Parser)]
+#[command(name = "tandem-server", args_conflicts_with_subcommands = true)]
+#[non_exhaustive]
+pub struct CommandLine {
+    /// The flags of a node.
+    #[command(flatten)]
+    pub flags: Flags,
+    /// What to do instead of running a node.
+    #[command(subcommand)]
+    pub command: Option<AnyCommand>,
+}
+
+// `Command` is released as an exhaustive enum, so further commands are added here.
+#[allow(missing_docs, reason = "clap would show it")]
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum AnyCommand {
+    #[command(flatten)]
+    Released(Command),
+    /// Set a lost password, on the host of a running or stopped node
+    ResetPassword(reset_password::ResetPassword),
+}
+
+impl AnyCommand {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// One sentence with the way out.
+    pub fn run(self, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
+        match self {
+            AnyCommand::Released(command) => command.run(environment),
+            AnyCommand::ResetPassword(reset) => reset.run(environment).map(|()| ExitCode::SUCCESS),
+        }
+    }
+}
+
+// The command line with the commands of `Command` alone.
 #[allow(missing_docs, reason = "clap would show it")]
 #[derive(Debug, Parser)]
 #[command(name = "tandem-server", args_conflicts_with_subcommands = true)]

@@ -46,5 +46,5 @@ pub(super) fn say_next(former: Option<PathBuf>) {
     if let Some(former) = former {
         println!("Its former data is in {}.", former.display());
     }
-    println!("Start it standalone, or with other members that have no data/ yet: they get everything from it.");
+    println!("It is a new cluster. Start it first, standalone or with other members whose data/ you have moved away.");
 }

@@ -1,4 +1,9 @@
 //! A connected client. Its instances, subscriptions and listeners live as long as its connection.
+//!
+//! # Layout
+//! - `rights`: ends its pushes with the permissions of its user
+
+mod rights;
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
@@ -73,6 +78,7 @@ struct State {
     subscriptions: HashMap<ServiceId, (String, Option<AbortOnDropHandle<()>>)>,
     listeners: HashMap<ConfigKey, AbortOnDropHandle<()>>,
     watches: HashMap<Pattern, AbortOnDropHandle<()>>,
+    rights: rights::Rights,
     has_ended: bool,
 }
 
@@ -129,6 +135,7 @@ impl Client {
             subscriptions: HashMap::new(),
             listeners: HashMap::new(),
             watches: HashMap::new(),
+            rights: rights::Rights::default(),
             has_ended: false,
         };
         Arc::new(Client {
@@ -395,7 +402,11 @@ impl Client {
         if !is_node_stopping {
             let gone = published.into_iter().flat_map(|(id, keys)| keys.into_iter().map(move |key| (id.clone(), key)));
             let gone = gone.filter_map(|(id, key)| self.instances.let_go(&self.id, &id, &key).map(|it| (id, it)));
-            self.withdraw(gone.collect(), false).await;
+            let gone = gone.collect();
+            // A client that was sent away registers at another node. Until then its instances stay, or expire.
+            if self.node.shedding().is_none() {
+                self.withdraw(gone, false).await;
+            }
         }
     }
 }

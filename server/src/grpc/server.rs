@@ -81,6 +81,10 @@ fn serve_until(
             let clients = Arc::clone(&clients);
             async move { clients.watch().await }
         });
+        node.tasks.keep("rights and place of clients", {
+            let (clients, node) = (Arc::clone(&clients), Arc::clone(&node));
+            async move { clients.follow(&node).await }
+        });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
         let server = Arc::new(Server {

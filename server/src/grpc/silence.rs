@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use smol_str::SmolStr;
-use tandem_common::clock;
+use tandem_common::{clock, tasks};
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -20,6 +20,7 @@ use super::client::Client;
 use super::outbox::ACK_TIMEOUT;
 use super::requests;
 use crate::connections::{Connection, Connections};
+use crate::node::Node;
 
 /// Time between two looks at a client whose deadline is near.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -48,6 +49,22 @@ impl Clients {
         loop {
             clock::next_tick(PERIOD).await;
             self.due().iter().for_each(look);
+        }
+    }
+
+    /// For ever: ends pushes with the permissions of their users, and sends all clients away while the node is behind.
+    pub(super) async fn follow(&self, node: &Node) {
+        let mut reviewed = 0;
+        loop {
+            clock::next_tick(PERIOD).await;
+            let all = || self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect::<Vec<_>>();
+            let revision = node.auth().map_or(0, |auth| auth.revision());
+            if std::mem::replace(&mut reviewed, revision) != revision && node.needs_login() {
+                tasks::wait(|| all().iter().for_each(|client| client.review_rights()));
+            }
+            if node.shedding().is_some() {
+                all().iter().for_each(|client| client.reset(None));
+            }
         }
     }
 

@@ -43,7 +43,7 @@ impl Tls {
 
 /// Waits for the first byte of a connection, and completes the handshake if the client begins one.
 pub(super) async fn accept(stream: TcpStream, tls: Option<&Tls>) -> io::Result<Stream> {
-    match tls::accept(stream, tls.map(|tls| &tls.config)).await? {
+    match tls::accept(stream, tls.map(|tls| &tls.config), None).await? {
         Stream::Left(_) if tls.is_some_and(|tls| !tls.allows_plain_text) => Err(io::Error::other("TLS is required")),
         stream => Ok(stream),
     }

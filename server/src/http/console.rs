@@ -153,11 +153,10 @@ impl Host for Serving<'_> {
     }
 
     fn trouble(&self) -> Option<String> {
-        let of_replica = self.node.persistent.get().and_then(|member| member.trouble());
-        let of_database = || self.node.lacks_database().then(|| "the database does not respond".to_owned());
+        let alarms: Vec<_> = self.node.alarms().into_iter().map(|(_, why)| why).collect();
         let of_status =
             || (!self.node.is_ready()).then(|| format!("not ready, status {}", self.node.status.current().as_str()));
-        of_replica.or_else(of_database).or_else(of_status)
+        Some(alarms.join("; ")).filter(|alarms| !alarms.is_empty()).or_else(of_status)
     }
 
     fn clients(&self) -> Vec<Client> {
@@ -166,7 +165,7 @@ impl Host for Serving<'_> {
     }
 
     fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<(String, String)>> {
-        Box::pin(async { Ok(config_listener::listeners_of(self.node, key).await?.into_iter().collect()) })
+        Box::pin(async { Ok(config_listener::listeners_of(self.node, self.request, key).await?.into_iter().collect()) })
     }
 
     fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>> {

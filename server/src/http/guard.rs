@@ -1,21 +1,25 @@
 //! Checks permissions, like the official filter behind the annotation `@Secured` (compat/spec/config-auth-console.md
 //! §5). The check runs after routing, so that no other spelling of a path avoids it.
 //!
+//! The guard finds the user. The services then check its permission for what they touch ([`tandem_config::permitted`],
+//! [`tandem_naming_service::permitted`]). A single service is also checked here, before a write goes to its owner.
+//!
 //! Without `nacos.core.auth.enabled` clients need no permission, and operators are recognised by their address
 //! ([`tandem_cluster::callers`]). With `nacos.core.auth.admin.enabled` alone, only the API of clients is open.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::{self, Action, Kind};
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::budget::Asker;
 use tandem_common::java;
-use tandem_config::key::ConfigKey;
+use tandem_common::telemetry::audit;
+use tandem_config::permitted::Permitted;
 use tandem_naming::model::validate;
 
 use super::content_type::{self, Accept};
 use super::request::{Params, Request};
-use super::response::{JSON, Response};
+use super::response::{ApiError, JSON, Response};
 use super::routes::{Caller, Family, Route};
 use super::{cors, error_page, later};
 use crate::node::Node;
@@ -49,10 +53,10 @@ pub enum Resource {
 }
 
 impl Resource {
-    /// The name that permissions must match.
-    fn name(self, params: &Params) -> String {
+    /// The name that permissions must match. `None` if only the service knows what is touched.
+    fn name(self, params: &Params) -> Option<String> {
         let param = |name| params.get(name).map(java::trim).unwrap_or_default();
-        match self {
+        Some(match self {
             Resource::Service => {
                 // The group is part of the name by now, as controllers see it.
                 let name = param("serviceName");
@@ -62,23 +66,15 @@ impl Resource {
             Resource::LegacyService => {
                 resource::of_service(&params.optional("namespaceId", ""), "DEFAULT_GROUP", param("dom"))
             }
-            Resource::Config => {
-                let param = |name| params.get_joined(name).map(java::trim).unwrap_or_default();
-                resource::of_config(param("tenant"), param("group"), param("dataId"))
-            }
             Resource::NamedService => {
                 let [namespace, group, name] = later::service_names(params);
                 resource::of_service(namespace, group, name)
             }
-            Resource::Services => resource::of_service(later::text(params, "namespaceId"), "", ""),
-            Resource::NamedConfig(group) => {
-                let [namespace, group, data_id] = ["namespaceId", group, "dataId"].map(|it| later::text(params, it));
-                resource::of_config(namespace, group, data_id)
-            }
-            Resource::Configs => resource::of_config(later::text(params, "namespaceId"), "", ""),
-            Resource::FoundConfigs | Resource::FoundServices | Resource::Everything => resource::ADMIN.to_owned(),
+            Resource::Everything => resource::ADMIN.to_owned(),
             Resource::Named(name) => name.to_owned(),
-        }
+            Resource::Config | Resource::NamedConfig(_) | Resource::Configs | Resource::FoundConfigs => return None,
+            Resource::Services | Resource::FoundServices => return None,
+        })
     }
 
     /// Whether members may access the data for their clients, after checking the permission themselves.
@@ -116,12 +112,17 @@ pub(super) fn refusal(status: u16, message: &str, route: &Route, request: &Reque
 }
 
 async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), Denied> {
-    request.is_member = route.caller != Caller::Client && speaks_as_member(node, request);
+    let is_secure = node.callers.may_be_member(request.peer);
+    request.is_member = match route.caller {
+        Caller::Client => false,
+        Caller::Member => is_secure && speaks_as_member(node, request),
+        Caller::Operator => speaks_as_member(node, request),
+    };
     let is_stranger = route.caller == Caller::Operator && !request.is_member;
     if !node.needs_operator_login() || !node.needs_login() && is_of_clients(route, &request.params) {
         if is_stranger && !is_administrator(node, request).await {
             node.callers.log_stranger(request.peer.ip(), route.path);
-            return Err(Denied::NotAllowed);
+            return Err(tandem_auth::not_allowed(route.path, Action::Write));
         }
         return Ok(());
     }
@@ -130,16 +131,17 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
         None if is_stranger => Guard { resource: Resource::Everything, action: Action::Write },
         None => return Ok(()),
     };
-    if resource.is_for_members() && node.callers.has_secret(request.peer.ip(), |name| request.headers.get(name)) {
+    if resource.is_for_members() && is_secure && has_secret(node, request) {
         return Ok(());
     }
     // A node alone has no members, so a call from its own host is that of a client.
     let is_between_members = route.caller == Caller::Member && !node.settings.standalone;
-    if (is_between_members || resource == Resource::Everything) && speaks_as_member(node, request) {
+    let is_open_to_members = if is_between_members { is_secure } else { resource == Resource::Everything };
+    if is_open_to_members && speaks_as_member(node, request) {
         return Ok(());
     }
     let name = resource.name(&request.params);
-    if name.is_empty() {
+    if name.as_deref() == Some("") {
         return Err(Denied::NoResource);
     }
     if route.family == Family::Prometheus
@@ -148,9 +150,18 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
         request.params.set("username", name);
         request.params.set("password", password);
     }
-    let user = user(node, request).await?;
-    if !matches!(resource, Resource::FoundConfigs | Resource::FoundServices) {
-        user.check(&name, action)?;
+    let user = user(node, request).await.inspect_err(|_| {
+        if !has_credentials(request) {
+            audit::denied("request", route.path, "no credentials");
+        }
+    })?;
+    match (name, resource) {
+        (Some(name), _) => user.check(&name, action)?,
+        (None, Resource::Config | Resource::NamedConfig(_) | Resource::Configs) => {
+            user.check_some(Kind::Config, None, action)?;
+        }
+        (None, _) if !user.exists() => return Err(tandem_auth::not_allowed(route.path, action)),
+        (None, _) => {}
     }
     request.user = Some(user);
     Ok(())
@@ -178,20 +189,34 @@ fn is_of_clients(route: &Route, params: &Params) -> bool {
 }
 
 impl Request {
-    /// Checks the permission for a configuration that the parameters do not name, or for all of a namespace when the
-    /// data id is empty.
-    pub(super) fn check(&self, key: &ConfigKey, action: Action) -> Result<(), Denied> {
-        let Some(user) = &self.user else { return Ok(()) };
-        let [data_id, group, tenant] = key.parts();
-        user.check(&resource::of_config(&tenant, &group, &data_id), action)
+    /// The configuration service for the user of this request.
+    pub(super) fn configs<'a>(&'a self, node: &'a Node) -> Result<Permitted<'a>, ApiError> {
+        Ok(node.configs()?.for_user(self.user.as_ref()))
     }
 }
 
-/// Whether a request comes from a member or an operator. The address is no proof when a page of another site sends the
-/// request from an operator's browser.
+/// Whether a request comes from a member or an operator. The address is no proof when a proxy has passed the request on,
+/// or when a page of another site sends it from an operator's browser.
 pub(super) fn speaks_as_member(node: &Node, request: &Request) -> bool {
+    let is_by_address = || node.callers.is_known(request.peer.ip()) && !cors::is_cross_origin(request);
+    has_secret(node, request) || is_by_address() && (!is_proxied(request) || node.callers.trusts_all())
+}
+
+fn has_secret(node: &Node, request: &Request) -> bool {
     node.callers.has_secret(request.peer.ip(), |name| request.headers.get(name))
-        || (node.callers.is_known(request.peer.ip()) && !cors::is_cross_origin(request))
+}
+
+fn is_proxied(request: &Request) -> bool {
+    const OF_PROXIES: [&str; 7] = [
+        "x-forwarded-for",
+        "forwarded",
+        "x-real-ip",
+        "via",
+        "x-forwarded-host",
+        "x-forwarded-proto",
+        "x-forwarded-port",
+    ];
+    OF_PROXIES.iter().any(|name| request.headers.get(name).is_some())
 }
 
 /// Whether an administrator is logged in although nobody has to. The default password proves nothing.
@@ -201,17 +226,24 @@ async fn is_administrator(node: &Node, request: &Request) -> bool {
 
 /// The user of a request, by a token in a header or parameter, or by name and password.
 pub(super) async fn user(node: &Node, request: &Request) -> Result<User, Denied> {
+    // Boxed, so that requests without a login need no room for it.
+    Box::pin(node.auth()?.identify(credentials(request, speaks_as_member(node, request)))).await
+}
+
+fn credentials(request: &Request, is_operator: bool) -> Credentials<'_> {
     let given = |name| request.params.get(name).filter(|text| !java::is_blank(text));
     let bearer = request.header("authorization").strip_prefix("Bearer ").filter(|token| !java::is_blank(token));
-    let address = request.peer.ip();
-    let credentials = Credentials {
+    Credentials {
         token: bearer.or_else(|| given("accessToken")),
         login: request.params.get("username").zip(request.params.get("password")),
-        asker: Asker { address, is_member: false },
-        is_operator: speaks_as_member(node, request),
-    };
-    // Boxed, so that requests without a login need no room for it.
-    Box::pin(node.auth()?.identify(credentials)).await
+        asker: Asker { address: request.peer.ip(), is_member: false },
+        is_operator,
+    }
+}
+
+fn has_credentials(request: &Request) -> bool {
+    let Credentials { token, login, .. } = credentials(request, false);
+    token.is_some() || login.is_some()
 }
 
 #[cfg(test)]
@@ -225,13 +257,11 @@ mod tests {
             (Resource::Service, vec![("namespaceId", " dev "), ("serviceName", "G@@s")], "dev:G:naming/s"),
             (Resource::Service, vec![("namespaceId", "public")], ":*:naming/*"),
             (Resource::LegacyService, vec![("dom", "s"), ("groupName", "G")], ":DEFAULT_GROUP:naming/s"),
-            (Resource::Config, vec![("tenant", "Public"), ("group", "G"), ("dataId", "d")], ":G:config/d"),
-            (Resource::Config, vec![("tenant", "dev"), ("dataId", "")], "dev:*:config/*"),
             (Resource::Named(""), vec![], ""),
         ] {
             let mut given = Params::default();
             params.iter().for_each(|(name, value)| given.set(*name, *value));
-            assert_eq!(resource.name(&given), name);
+            assert_eq!(resource.name(&given).as_deref(), Some(name));
         }
     }
 }

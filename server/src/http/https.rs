@@ -1,4 +1,4 @@
-//! TLS on the HTTP port. Members call each other in plain text all the same, as on the port for Raft.
+//! TLS on the HTTP port. Members call it in plain text all the same, or with [their own TLS](tandem_common::peers::tls).
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub(super) fn is_of_member(node: &Node, router: &Router, head: &Head, peer: IpAd
         head.headers.text("user-agent").is_some_and(|agent| agent.starts_with("Nacos-Server") || agent == OWN_AGENT);
     let is_for_members = !node.settings.standalone && path.is_some_and(|path| router.is_for_members(path));
     let is_proved = || node.members.secret().is_some() && node.callers.has_secret(peer, |name| head.headers.get(name));
-    (node.callers.is_known(peer) || is_proved()) && (is_signed || is_for_members)
+    (peer.to_canonical().is_loopback() || node.callers.is_known(peer) || is_proved()) && (is_signed || is_for_members)
 }
 
 /// Tomcat's response to plain text at a port with TLS.

@@ -13,10 +13,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::Method;
 use smol_str::SmolStr;
+use tandem_cluster::member::Outcome;
 use tandem_common::java;
 use tandem_common::limits::Limits;
 use tandem_common::tasks;
-use tandem_common::telemetry::metrics;
+use tandem_common::telemetry::{audit, metrics};
 use tandem_naming::model::validate;
 
 use super::api::health;
@@ -28,7 +29,7 @@ use super::forward::{self, Filtered};
 pub use super::released::run;
 use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
-use super::routes::{Family, Found, Route, Router};
+use super::routes::{Caller, Family, Found, Route, Router};
 use super::streams::Upload;
 use super::{console, console_files, cors, error_page, firewall, guard, later};
 use crate::node::Node;
@@ -45,7 +46,18 @@ pub fn handle<'a>(
 }
 
 /// Answers a request with its body, or with an upload that still arrives.
-pub(super) async fn handle_with(
+pub(super) fn handle_with<'a>(
+    node: &'a Arc<Node>,
+    router: &'a Router,
+    parts: Head,
+    body: (Bytes, Option<Upload>),
+    peer: SocketAddr,
+) -> impl Future<Output = Response> + 'a {
+    let forwarded_for = SmolStr::from(parts.headers.text("x-forwarded-for").unwrap_or_default());
+    node.audit().scope("http", Some(peer.ip()), &forwarded_for, stages(node, router, parts, body, peer))
+}
+
+async fn stages(
     node: &Arc<Node>,
     router: &Router,
     parts: Head,
@@ -151,11 +163,39 @@ pub(super) async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> 
 }
 
 async fn serve(node: &Arc<Node>, route: &Route, request: &Request, accept: Accept<'_>) -> Response {
-    match call(node, route, request).await {
-        Ok(response) => negotiate(response, accept),
-        Err(error) if error.status == 403 => guard::refusal(403, &error.causes.concat(), route, request),
-        Err(error) => error_page::of_error(&error, accept),
+    let called = call(node, route, request).await;
+    if route.caller == Caller::Operator && request.method != Method::GET && !request.path.contains("/auth") {
+        let _ = audit::changed("operator.command", format_args!("{} {}", route.method, route.path), outcome(&called));
     }
+    match called {
+        Ok(response) => sandboxed(negotiate(response, accept)),
+        Err(error) if error.status == 403 => guard::refusal(403, &error.causes.concat(), route, request),
+        Err(error) => sandboxed(error_page::of_error(&error, accept)),
+    }
+}
+
+/// Whether a command succeeded. Some endpoints respond with 200, and have their failure in the body.
+fn outcome(called: &Result<Response, ApiError>) -> Result<(), String> {
+    let response = called.as_ref().map_err(|error| error.causes.join("; "))?;
+    let is_plain_success = response.status == 200 && !response.body.starts_with(b"{");
+    match Outcome::of_answer(response.status, &response.body) == Outcome::Accepted || is_plain_success {
+        true => Ok(()),
+        false => Err(String::from_utf8_lossy(&response.body).into_owned()),
+    }
+}
+
+/// Keeps a browser from running a response as a page of this node. Users choose the type of a configuration, and a
+/// browser's `Accept` makes HTML of texts that repeat their parameters. The node's own pages have their own policy.
+fn sandboxed(mut response: Response) -> Response {
+    const POLICY: &str = "content-security-policy";
+    let is_page = response.content_type.as_deref().is_some_and(|kind| kind.contains("html") || kind.contains("xml"));
+    // A text without markup runs nothing, and keeps the official headers: Java's HTTP client accepts HTML first.
+    let is_page = is_page && response.body.contains(&b'<');
+    if is_page && !response.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(POLICY)) {
+        response.headers.push((POLICY, "sandbox; default-src 'none'".to_owned()));
+        response.headers.push(("x-content-type-options", "nosniff".to_owned()));
+    }
+    response
 }
 
 /// Writes an answer that contains all data of the node. Clients get such answers one at a time: a few of them at once

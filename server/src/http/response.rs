@@ -10,6 +10,7 @@ use serde::Serialize;
 use tandem_auth::Denied;
 use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
+use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
 use tandem_naming_service::rules::Rejection;
@@ -120,6 +121,12 @@ impl From<ConfigError> for ApiError {
             ConfigError::Refused(message) => ApiError::internal(message),
             ConfigError::Database(error) => error.into(),
         }
+    }
+}
+
+impl From<AccessError> for ApiError {
+    fn from(error: AccessError) -> Self {
+        error.convert()
     }
 }
 

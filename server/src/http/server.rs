@@ -89,10 +89,11 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         debug!(%peer, "connection refused: too many connections");
         return;
     };
-    let stream = match &server.https {
-        None => Stream::Left(stream),
-        Some(https) => {
-            let handshake = timeout(limits.pace.grace, tls::accept(stream, Some(&https.0)));
+    let stream = match (server.https.as_ref().map(|https| &https.0), server.node.members.tls().map(|it| &**it)) {
+        (None, None) => Stream::Left(stream),
+        (https, of_members) => {
+            let limit = if https.is_some() { limits.pace.grace } else { limits.idle };
+            let handshake = timeout(limit, tls::accept(stream, https, of_members));
             // Boxed, so that connections keep no room for it.
             match Box::pin(stop.run_until_cancelled(handshake)).await {
                 Some(Ok(Ok(stream))) => stream,
@@ -100,6 +101,7 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
             }
         }
     };
+    let _certified = tls::is_of_member(&stream).then(|| server.node.callers.certify(peer));
     let lacks_tls = server.https.is_some() && matches!(stream, Stream::Left(_));
     let mut connection = Connection::new(stream, limits, stop);
     match serve_requests(&mut connection, &server, asker, peer, lacks_tls).await {
@@ -182,7 +184,7 @@ async fn serve_requests(
             response = error_page::tomcat(503);
         }
         // A client that connects anew reaches another node.
-        form.keep_alive &= !node.is_leaving();
+        form.keep_alive &= !node.is_leaving() && (asker.is_member || node.shedding().is_none());
         if !connection.answer(&response, form).await? {
             return Ok(());
         }

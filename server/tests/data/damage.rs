@@ -164,7 +164,7 @@ fn a_running_node_alone_in_48_ways() {
 fn in_a_cluster(way: Way, stream: u64) {
     let (mut nodes, mut random) = (cluster(), random(stream));
     let right = prepare(&mut nodes);
-    for at in sweep::sample(0..12, 3, &mut random) {
+    for at in sweep::sample(0..13, 3, &mut random) {
         let member = random.random_range(0..3);
         let is_running = at < 2 || (at + stream as usize).is_multiple_of(2);
         if !is_running {
@@ -173,7 +173,7 @@ fn in_a_cluster(way: Way, stream: u64) {
             start_cluster(&mut nodes);
         }
         let all = targets(&nodes[member].data());
-        assert_eq!(all.len(), 12, "{all:?}");
+        assert_eq!(all.len(), 13, "{all:?}");
         let what = damage(&all[at], way, &mut random);
         if is_running {
             nodes[member].until(&what, |node| is_right(node, &right, &what));
@@ -196,16 +196,16 @@ fn in_a_cluster(way: Way, stream: u64) {
 }
 
 #[test]
-fn a_cluster_heals_12_missing_files() {
+fn a_cluster_heals_13_missing_files() {
     in_a_cluster(Missing, 4);
 }
 
 #[test]
-fn a_cluster_heals_12_files_that_are_cut_short() {
+fn a_cluster_heals_13_files_that_are_cut_short() {
     in_a_cluster(CutShort, 5);
 }
 
 #[test]
-fn a_cluster_heals_12_changed_files() {
+fn a_cluster_heals_13_changed_files() {
     in_a_cluster(BitChanged, 6);
 }

@@ -5,10 +5,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
+mod access;
+mod audit;
 mod backup;
+mod clients;
 mod console;
 mod damage;
 mod databases;
+mod health;
 mod https;
 mod later;
 mod layouts;
@@ -17,7 +21,12 @@ mod mending;
 mod migrate;
 mod moving;
 mod node;
+mod oversized;
+mod peer_tls;
+mod reach;
 mod relay;
 mod settings;
 mod size;
+mod slips;
+mod upgrade;
 mod versions;

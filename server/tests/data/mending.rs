@@ -4,15 +4,9 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use tandem_raft::snapshot::Archive;
 
 use super::node::{Node, cluster, files, standalone, start_cluster};
-
-fn limit_files(node: &Node, bytes: Option<u64>) {
-    let pid = Pid::from_child(&node.process.as_ref().unwrap().0);
-    prlimit(Some(pid), Resource::Fsize, Rlimit { current: bytes, maximum: None }).unwrap();
-}
 
 /// Changes a text wherever it stands below a folder, and leaves no other trace, as a failing disk does.
 fn rot(folder: &Path, from: &[u8], to: &[u8]) {
@@ -42,11 +36,11 @@ fn a_member_with_a_full_disk_is_unready_and_catches_up_later() {
         other.publish("app", "old");
         full.until_serves("app", "old");
         // The database reaches this limit before the log does.
-        limit_files(full, files(&full.data().join("database")).values().map(|it| it.len() as u64).max());
+        full.limit_files(files(&full.data().join("database")).values().map(|it| it.len() as u64).max());
         other.publish("app", "new");
         full.until("it is unready", |node| !node.is_ready() && node.metric("tandem_storage_healthy") == Some(0.0));
         assert_eq!((full.read("app").0, full.get("/v1/console/health/liveness").0), (503, 200));
-        limit_files(full, None);
+        full.limit_files(None);
         full.until_serves("app", "new");
     }
 }
@@ -185,6 +179,7 @@ fn a_damaged_majority_never_begins_empty() {
     }
     nodes.iter_mut().for_each(Node::kill);
     nodes[0].run(&["recover"]);
+    nodes[1..].iter().for_each(|node| fs::remove_dir_all(node.data()).unwrap());
     start_cluster(&mut nodes);
     nodes.iter().for_each(|node| node.until_serves("app", "kept-AAAA"));
 }

@@ -3,7 +3,7 @@
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::ports;
 
-use super::node::{Node, cluster, list_members, standalone, start_cluster};
+use super::node::{Node, cluster, files, list_members, standalone, start_cluster};
 
 /// The flags for a MySQL database of its own on this server.
 pub(super) fn on_mysql(server: &MariaDb, database: &str) -> Vec<String> {
@@ -31,7 +31,14 @@ fn a_cluster_moves_to_other_addresses() {
     assert!(nodes[0].tool(&["recover"]).1.contains("stop it first"));
     nodes[0].kill();
     nodes[0].run(&["recover"]);
-    // The others may keep their data.
+    nodes[0].start().until_it_leads();
+    for node in &mut nodes[1..] {
+        let before = files(&node.folder());
+        let said = node.refusal().unwrap();
+        assert!(said.contains("data of another cluster") && files(&node.folder()) == before, "{said}");
+        let way_out = said.split('`').find(|part| part.starts_with("mv ")).unwrap();
+        assert!(std::process::Command::new("sh").args(["-c", way_out]).status().unwrap().success());
+    }
     start_cluster(&mut nodes);
     nodes.iter().for_each(|node| node.until("it has everything", |node| node.answers(0..1) == right));
     nodes[0].kill();

@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{fmt, fs};
 
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use tandem_persistent::disk::folder::Folder;
 use tandem_test_support::process::{Process, ports};
 use tandem_test_support::wait::{PATIENCE, until, until_ok};
 use tempfile::TempDir;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
+pub(super) const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 
 pub(super) struct Node {
@@ -21,6 +22,9 @@ pub(super) struct Node {
     pub(super) home: TempDir,
     pub(super) port: u16,
     pub(super) flags: Vec<String>,
+    pub(super) program: PathBuf,
+    /// Where it listens. Members know it as 127.0.0.1 in any case.
+    pub(super) address: &'static str,
 }
 
 /// Exit code and output of a command.
@@ -97,7 +101,12 @@ pub(super) fn standalone_with(flags: Vec<String>) -> Node {
 impl Node {
     pub(super) fn new() -> Self {
         let [port] = ports();
-        Node { process: None, home: tempfile::tempdir().unwrap(), port, flags: Vec::new() }
+        let (home, program) = (tempfile::tempdir().unwrap(), PROGRAM.into());
+        Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1" }
+    }
+
+    pub(super) fn with(flags: &[&str]) -> Self {
+        Node { flags: flags.iter().map(ToString::to_string).collect(), ..Node::new() }
     }
 
     /// Starts it as a member if it has a member list, with an empty log.
@@ -107,7 +116,8 @@ impl Node {
         let log = fs::File::create(self.home.path().join("log")).unwrap();
         // A limit on the size of files then acts like a full disk.
         let child = Command::new("sh")
-            .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, PROGRAM, "--ip", "127.0.0.1", "--address", "127.0.0.1"])
+            .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, text(&self.program)])
+            .args(["--ip", "127.0.0.1", "--address", self.address])
             .args(["--mode", mode, "--port", &self.port.to_string(), "--home", text(self.home.path())])
             .args(["-Dmanagement.endpoints.web.exposure.include=*", "-Dtandem.grpc=false"])
             .args(&self.flags)
@@ -258,6 +268,28 @@ impl Node {
 
     pub(super) fn metric(&self, name: &str) -> Option<f64> {
         self.get("/actuator/prometheus").1.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    }
+
+    pub(super) fn has_alarm(&self, name: &str) -> bool {
+        self.metric(&format!("tandem_alarm{{name=\"{name}\"}}")) == Some(1.0)
+    }
+
+    pub(super) fn leads(&self) -> bool {
+        self.metric(r#"nacos_monitor{module="naming",name="leaderStatus"}"#) == Some(1.0)
+    }
+
+    /// For a restored node, which is ready only with a second member.
+    pub(super) fn until_it_leads(&self) {
+        self.until("it leads", Node::leads);
+    }
+
+    /// Makes every write past these bytes of a file fail, as on a full disk.
+    pub(super) fn limit_files(&self, bytes: Option<u64>) {
+        prlimit(Some(self.pid()), Resource::Fsize, Rlimit { current: bytes, maximum: None }).unwrap();
+    }
+
+    pub(super) fn pid(&self) -> Pid {
+        Pid::from_child(&self.process.as_ref().unwrap().0)
     }
 
     /// Writes something of every kind, under names with this number.

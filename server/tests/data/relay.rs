@@ -1,4 +1,4 @@
-//! A TCP relay before a database, which can stand for a host that hangs and is then replaced.
+//! A TCP relay before a database or a member, which can stand for a host that hangs and is then replaced.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -6,19 +6,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
+use parking_lot::Mutex;
+
 pub(super) struct Relay {
     port: u16,
     /// Odd while the host hangs. A connection passes bytes only in the even era in which it began.
     era: Arc<AtomicUsize>,
+    clients: Arc<Mutex<Vec<TcpStream>>>,
 }
 
 impl Relay {
     pub(super) fn open(port: u16, to: u16) -> Self {
+        Relay::between(port, ("127.0.0.1", to))
+    }
+
+    pub(super) fn between(port: u16, to: (&'static str, u16)) -> Self {
         let (listener, era) = (TcpListener::bind(("127.0.0.1", port)).unwrap(), Arc::new(AtomicUsize::new(0)));
-        let shared = Arc::clone(&era);
+        let clients = Arc::new(Mutex::new(Vec::new()));
+        let (shared, accepted) = (Arc::clone(&era), Arc::clone(&clients));
         thread::spawn(move || {
             for client in listener.incoming().flatten().take_while(|_| shared.load(SeqCst) != usize::MAX) {
-                let Ok(server) = TcpStream::connect(("127.0.0.1", to)) else { continue };
+                let Ok(server) = TcpStream::connect(to) else { continue };
+                accepted.lock().push(client.try_clone().unwrap());
                 let (back, born) = ((server.try_clone().unwrap(), client.try_clone().unwrap()), shared.load(SeqCst));
                 for (from, to) in [(client, server), back] {
                     let era = Arc::clone(&shared);
@@ -26,12 +35,18 @@ impl Relay {
                 }
             }
         });
-        Relay { port, era }
+        Relay { port, era, clients }
     }
 
     /// Begins or ends the hang. The connections of its time never get a byte again.
     pub(super) fn switch(&self) {
         self.era.fetch_add(1, SeqCst);
+    }
+
+    /// Ends the hang as a firewall does: the connections that have lost bytes are closed.
+    pub(super) fn reset(&self) {
+        self.switch();
+        self.clients.lock().drain(..).for_each(|client| _ = client.shutdown(Shutdown::Both));
     }
 }
 

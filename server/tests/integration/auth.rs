@@ -160,6 +160,15 @@ pub(crate) async fn replay(storage: StorageSettings) {
                 let answer: Value = serde_json::from_str(&answer.body).unwrap();
                 tokens.insert(*name, answer["accessToken"].as_str().unwrap().to_owned());
             }
+            // A new password ends the tokens of its user (A11).
+            let params = texts(&case["params"], &tokens);
+            let param = |wanted: &str| params.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str());
+            if let (Some(user), Some(password), 200) = (param("username"), param("newPassword"), answer.status()) {
+                let login = format!("POST /nacos/v1/auth/login?username={user}&password={password}");
+                let login: Value = serde_json::from_str(&server.send(&login, &[], "").await.body).unwrap();
+                let token = login["accessToken"].as_str().unwrap().to_owned();
+                tokens.insert(if user == "nacos" { "admin" } else { "user" }, token);
+            }
             if let Some((_, status, row)) = KEPT.iter().find(|(kept, ..)| *kept == id) {
                 assert_eq!(answer.status(), *status, "{id} ({row}): {}", answer.body);
                 continue;
@@ -205,12 +214,12 @@ const OFFICIAL: &[(&str, &str, Resource, Action)] = {
         ("DELETE", "/v1/ns/service", Service, Write),
         ("GET", "/v1/ns/service", Service, Read),
         ("PUT", "/v1/ns/service", Service, Write),
-        ("GET", "/v1/ns/service/list", Service, Read),
-        ("GET", "/v1/ns/service/names", Service, Read),
+        ("GET", "/v1/ns/service/list", Resource::Services, Read),
+        ("GET", "/v1/ns/service/names", Resource::Services, Read),
         ("GET", "/v1/ns/service/subscribers", Service, Read),
         ("PUT", "/v1/ns/cluster", Service, Write),
         ("GET", "/v1/ns/catalog/service", Service, Read),
-        ("GET", "/v1/ns/catalog/services", Service, Read),
+        ("GET", "/v1/ns/catalog/services", Resource::Services, Read),
         ("GET", "/v1/ns/catalog/instances", Service, Read),
         ("PUT", "/v1/ns/health", Named(""), Write),
         ("PUT", "/v1/ns/health/instance", Named(""), Write),
@@ -253,6 +262,8 @@ const OFFICIAL: &[(&str, &str, Resource, Action)] = {
 const CLOSED_HERE: &[(&str, &str, Resource, Action)] = &[
     ("GET", "/v1/ns/api/srvIPXT", Resource::LegacyService, Action::Read),
     ("GET", "/v1/ns/api/clientBeat", Resource::LegacyService, Action::Write),
+    ("GET", "/v1/ns/catalog/rt/service", Resource::Service, Action::Read),
+    ("PUT", "/v1/ns/service/checksum", Resource::Service, Action::Read),
     ("GET", "/v1/ns/api/allDomNames", Resource::Everything, Action::Read),
     ("GET", "/v1/ns/instance/statuses", Resource::Everything, Action::Read),
     ("GET", "/v1/ns/api/statuses", Resource::Everything, Action::Read),
@@ -522,9 +533,11 @@ fn no_log_has_a_password_or_a_token() {
     });
     let ask = |line: &str| process::ask(port, line).unwrap_or_default();
     until("the node is ready", || ask("GET /nacos/v1/console/health/readiness").0 == 200);
-    let token = token(port, "nacos", "nacos").unwrap();
+    let first = token(port, "nacos", "nacos").unwrap();
+    let change = format!("PUT /nacos/v1/auth/users?username=nacos&newPassword=changed-word&accessToken={first}");
+    assert_eq!(ask(&change).0, 200);
+    let token = token(port, "nacos", "changed-word").unwrap();
     for line in [
-        format!("PUT /nacos/v1/auth/users?username=nacos&newPassword=changed-word&accessToken={token}"),
         format!("POST /nacos/v1/auth/users?username=u&password=first-word&accessToken={token}"),
         format!("GET /nacos/v1/ns/instance/list?serviceName=s&accessToken={token}"),
         "GET /nacos/v1/ns/instance/list?serviceName=s&username=nacos&password=changed-word".to_owned(),

@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::headers::PeerHeaders;
+use super::tls::PeerTls;
 use super::transport::{self, ANSWER_BYTES_MAX, AnswerBody, Call, PeerError, PeerHttp, too_large};
 use super::{forward_request, read_json};
 use crate::telemetry::metrics;
@@ -124,6 +125,11 @@ impl PeerClient {
     /// Calls members where `locate` finds them, and not by their names. DNS may still have a former address.
     pub fn locating(self, locate: Option<Locate>) -> Self {
         PeerClient { locate, ..self }
+    }
+
+    /// Calls members with these certificates.
+    pub fn with_tls(self, tls: Option<Arc<PeerTls>>) -> Self {
+        PeerClient { http: PeerHttp::with_tls(CONNECT_TIMEOUT, tls), ..self }
     }
 
     /// Replaces the headers by which members know this node.

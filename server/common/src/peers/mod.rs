@@ -5,12 +5,15 @@
 //! - [`client`]: one function per call, to members only
 //! - [`headers`]: the headers of each kind of call, and the version that this node reports
 //! - `forward_request`: forwards a client's request to the owner
+//! - [`connector`], [`tls`]: connections, and the certificates of members
 //! - [`transport`]: connections, timeouts and errors
 
 pub mod client;
+pub mod connector;
 mod forward_request;
 pub mod headers;
 pub mod link;
+pub mod tls;
 pub mod transport;
 
 pub use transport::PeerError;

@@ -1,17 +1,20 @@
 //! HTTP calls with exactly the given headers. General-purpose clients add some of their own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, Method, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body as _, Incoming};
-use hyper_util::client::legacy::connect::{HttpConnector, capture_connection};
+use hyper_util::client::legacy::connect::capture_connection;
 use hyper_util::client::legacy::{Client, Error, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::connector::Connector;
+use super::tls::PeerTls;
 #[cfg(feature = "simulation")]
 use crate::simulation;
 
@@ -74,18 +77,19 @@ pub enum AnswerBody {
 /// here, and only here.
 #[derive(Debug, Clone)]
 pub struct PeerHttp {
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: Client<Connector, Full<Bytes>>,
     connect_timeout: Duration,
 }
 
 impl PeerHttp {
     /// A client with this timeout for connecting.
     pub fn new(connect_timeout: Duration) -> Self {
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(connect_timeout));
-        connector.set_nodelay(true);
-        #[cfg(target_os = "linux")]
-        connector.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX));
+        PeerHttp::with_tls(connect_timeout, None)
+    }
+
+    /// The same, with the certificates of this member.
+    pub fn with_tls(connect_timeout: Duration, tls: Option<Arc<PeerTls>>) -> Self {
+        let connector = Connector::new(connect_timeout, tls).giving_up_after(UNACKNOWLEDGED_MAX);
         let client = Client::builder(TokioExecutor::new())
             .pool_idle_timeout(POOL_IDLE)
             .pool_timer(hyper_util::rt::TokioTimer::new())

@@ -20,14 +20,14 @@ pub(super) const ENABLED: &str = "nacos.core.auth.enabled";
 pub(super) const ADMIN_ENABLED: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
 const KEY: &str = "nacos.core.auth.default.token.secret.key";
 const NEW_KEY: &str = "make a key with `openssl rand -base64 32` and set the same one at all members";
-/// The key in the examples of 2.x and 3.x.
-const EXAMPLE_KEY: &str = "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=";
+/// The beginnings of the keys in the examples of 2.x and 3.x, as text or in Base64. People lengthen them with digits.
+const EXAMPLE_KEYS: [&str; 2] = ["ThisIsMyCustomSecretKey0123456", "SecretKey01234567890123456789012"];
 /// The key of the official package. Everybody can sign tokens with it.
 const PUBLISHED_KEY: &str = "SecretKey012345678901234567890123456789012345678901234567890123456789";
 /// Values of the identity in the official image, chart and examples.
 const PUBLISHED_IDENTITIES: [&str; 5] = ["security", "nil", "example", "nacos", "2xxx"];
 /// Header that proves the knowledge of the key to other members.
-const MEMBER: &str = "tandem-member";
+pub const MEMBER: &str = "tandem-member";
 
 /// The settings that official nodes reload while they run, and this node too.
 #[derive(Clone)]
@@ -134,6 +134,12 @@ impl SigningKey {
         Self::parse(text).is_some_and(|other| other.secret == self.secret)
     }
 
+    /// Whether the key is from an official example, so that anybody can sign with it.
+    pub fn is_public(&self) -> bool {
+        let text = LENIENT.encode(&self.secret);
+        EXAMPLE_KEYS.iter().any(|start| self.secret.starts_with(start.as_bytes()) || text.starts_with(start))
+    }
+
     /// A new computation with this key.
     pub fn mac(&self) -> Hmac<Sha256> {
         self.mac.clone()
@@ -215,7 +221,9 @@ pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
     }
     let what = match key(layers)? {
         Err(wrong) => format!("{wrong}, so tokens are valid only at this node and until it restarts"),
-        Ok(key) if key.is(EXAMPLE_KEY) => "is that of the official examples, so everybody can make tokens".to_owned(),
+        Ok(key) if key.is_public() => {
+            "is that of the official examples, so everybody can make tokens with the permissions of any user".to_owned()
+        }
         Ok(_) => return Ok(None),
     };
     Ok(Some(Note::Warning(format!("{KEY} {what}: {NEW_KEY}"))))

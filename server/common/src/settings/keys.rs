@@ -188,6 +188,14 @@ pub const KEYS: &[(&str, Use)] = &[
              all: everybody, as on official nodes [none]",
         ),
     ),
+    ("tandem.peer.trust-loopback", Honoured("callers on the node's own host count as operators [true]")),
+    ("tandem.peer.tls.mode", Honoured("TLS between members: off, optional or required [required if a file is named]")),
+    ("tandem.peer.tls.certificate", Honoured("PEM file with the certificate chain of this member")),
+    ("tandem.peer.tls.private-key", Honoured("PEM file with the unencrypted key of that certificate")),
+    ("tandem.peer.tls.ca", Honoured("PEM file with the authorities that issue the certificates of members")),
+    ("tandem.audit.dir", Honoured("folder of the audit log, absolute or below the home [logs]")),
+    ("tandem.audit.max-size-mb", Honoured("disk space of the audit log, MiB; 0 switches it off [100]")),
+    ("tandem.history.max-versions", Honoured("former versions that are kept of each configuration; 0 for all [0]")),
     (
         "tandem.auth.password",
         Honoured(
@@ -284,13 +292,13 @@ pub const NEWER_NAMES: &[(&str, &str)] = &[
     ("nacos.core.protocol.distro.data.verify_interval_ms", "nacos.core.protocol.distro.data.verify.intervalMs"),
 ];
 
-const PEER_TLS: &str = "members talk to each other without TLS: protect their network, and remove the key";
+const PEER_TLS: &str = "members have TLS by tandem.peer.tls.*: set those keys, and remove this one";
 
 /// Switches that prevent the start when they are on, with the reason.
 pub const NOT_OFFERED: &[(&str, &str)] = &[("nacos.remote.peer.rpc.tls.enableTls", PEER_TLS), ("tls.enable", PEER_TLS)];
 
 /// The beginnings of the keys about storage, authentication and TLS.
-const CRITICAL: [&str; 13] = [
+const CRITICAL: [&str; 14] = [
     "db.",
     "embeddedStorage",
     "spring.datasource",
@@ -299,6 +307,7 @@ const CRITICAL: [&str; 13] = [
     "nacos.core.auth",
     "nacos.auth",
     "tandem.auth",
+    "tandem.peer.tls",
     "spring.security",
     "server.ssl",
     "nacos.remote.server.rpc.tls",

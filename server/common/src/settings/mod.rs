@@ -14,6 +14,7 @@
 //! - `notes`: names what has no effect
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
+//! - [`safeguards`]: TLS between members, the audit log, the bound on history
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
 //!
@@ -32,6 +33,7 @@ pub mod layers;
 mod notes;
 pub mod properties;
 mod read;
+pub mod safeguards;
 mod self_ip;
 pub mod sources;
 pub mod storage;

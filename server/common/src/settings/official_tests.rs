@@ -164,7 +164,7 @@ fn a_critical_setting_that_is_not_honoured_prevents_the_start() {
         ("spring.datasource.url=jdbc:mysql://h/d", "", "remove it"),
         ("spring.sql.init.platform=oracle", "", "mysql, postgresql, or derby"),
         ("nacos.core.auth.system.type=ldap", "", "no LDAP"),
-        ("nacos.remote.peer.rpc.tls.enableTls=true", "", "without TLS"),
+        ("nacos.remote.peer.rpc.tls.enableTls=true", "", "tandem.peer.tls"),
         ("server.ssl.enabled=true", "", "key-store or certificate is not set"),
         ("server.ssl.key-store=classpath:a.p12", "", "no class path"),
         ("server.ssl.bundle=web", "", "remove it"),

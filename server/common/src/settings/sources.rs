@@ -8,6 +8,7 @@ use super::files::Files;
 use super::flags::Flags;
 use super::keys::{self, Use};
 use super::layers::{Found, Layers, SettingsError, masked};
+use super::safeguards::{self, Safeguards};
 use super::{Settings, environment, notes, read};
 
 /// All sources of one node at one moment.
@@ -41,6 +42,14 @@ impl Sources {
     /// As [`Settings::load`].
     pub fn settings(&self) -> Result<Settings, SettingsError> {
         read::settings(self.home.clone(), &self.layers)
+    }
+
+    /// The settings that protect the cluster and its data.
+    ///
+    /// # Errors
+    /// As [`Settings::load`], also for an unusable certificate.
+    pub fn safeguards(&self) -> Result<Safeguards, SettingsError> {
+        safeguards::read(&self.home, &self.layers)
     }
 
     /// The settings that a running node applies.

@@ -33,6 +33,12 @@ const MEMBERS: &str = "tandem_members";
 const STORAGE_HEALTHY: &str = "tandem_storage_healthy";
 const STORAGE_REPAIRS: &str = "tandem_storage_repairs_total";
 const STORAGE_CHECKS: &str = "tandem_storage_checks_total";
+const READY: &str = "tandem_ready";
+const ALARM: &str = "tandem_alarm";
+const DISK_AVAILABLE: &str = "tandem_disk_available_bytes";
+const DISK_SIZE: &str = "tandem_disk_size_bytes";
+const LOGINS: &str = "tandem_logins_total";
+const AUDIT_LOST: &str = "tandem_audit_records_lost_total";
 
 /// Upper bounds of the buckets of all histograms, seconds. Requests take about a millisecond, replication a few, and a
 /// dead peer seconds.
@@ -116,6 +122,15 @@ fn describe() {
     describe_gauge!(MEMBERS, "Members by state, as this node sees them");
     describe_gauge!(STORAGE_HEALTHY, "1 while this node applies the changes of persistent data");
     describe_counter!(STORAGE_REPAIRS, "Damaged or differing persistent data that was replaced, by what it was");
+    describe_gauge!(READY, "1 while this node should get new clients");
+    describe_gauge!(ALARM, "1 while this node has the alarm of this name");
+    describe_gauge!(DISK_AVAILABLE, "Free space on the disk of the data folder");
+    describe_gauge!(DISK_SIZE, "Size of the disk of the data folder");
+    describe_counter!(LOGINS, "Checks of a password, by result");
+    describe_counter!(AUDIT_LOST, "Records that could not be written to the audit log");
+    // A counter that appears with its first event would hide that event from `increase`.
+    counter!(AUDIT_LOST).increment(0);
+    ["ok", "denied"].into_iter().for_each(|result| counter!(LOGINS, "result" => result).increment(0));
     describe_counter!(STORAGE_CHECKS, "Comparisons of this node's persistent data with that of the other members");
     for what in REPAIRS {
         counter!(STORAGE_REPAIRS, "what" => what).absolute(0);
@@ -260,6 +275,29 @@ pub fn repaired(what: Repair) {
 /// Counts a comparison of replicas.
 pub fn compared(is_equal: bool) {
     counter!(STORAGE_CHECKS, "result" => if is_equal { "equal" } else { "different" }).increment(1);
+}
+
+/// Whether this node is ready, and each alarm with whether it is raised.
+pub fn health(is_ready: bool, alarms: impl IntoIterator<Item = (&'static str, bool)>) {
+    gauge!(READY).set(f64::from(u8::from(is_ready)));
+    for (name, is_raised) in alarms {
+        gauge!(ALARM, "name" => name).set(f64::from(u8::from(is_raised)));
+    }
+}
+
+/// Free space and size of the disk of the data folder, bytes.
+pub fn disk(available: u64, size: u64) {
+    gauge!(DISK_AVAILABLE).set(available as f64);
+    gauge!(DISK_SIZE).set(size as f64);
+}
+
+/// A password was checked.
+pub fn login(is_accepted: bool) {
+    counter!(LOGINS, "result" => if is_accepted { "ok" } else { "denied" }).increment(1);
+}
+
+pub(super) fn audit_record_lost() {
+    counter!(AUDIT_LOST).increment(1);
 }
 
 /// Counts a beat.

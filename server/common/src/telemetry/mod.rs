@@ -1,10 +1,12 @@
 //! Log and metrics of a node.
 //!
 //! # Layout
+//! - [`audit`]: who did what, in files of their own
 //! - [`logs`]: structured log on standard output
 //! - [`metrics`]: figures for Prometheus
 //! - `process`: figures of the process
 
+pub mod audit;
 mod log_targets;
 pub mod logs;
 pub mod metrics;

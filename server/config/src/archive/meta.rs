@@ -74,7 +74,12 @@ impl Layout {
     /// Parses the entry.
     pub(super) fn read(self, bytes: &[u8]) -> Result<Meta, String> {
         let text = text::decode(bytes).map_err(|error| error.to_string())?;
+        let count = match self {
+            Layout::V1 => text.lines().filter(|line| !line.trim().is_empty()).count(),
+            Layout::V2 => text.matches("dataId:").count(),
+        };
         match self {
+            _ if count > ARCHIVE_ENTRIES_MAX => Err(super::too_large()),
             Layout::V1 => applications(&text).map(Meta::V1),
             Layout::V2 => items(&text).map(Meta::V2),
         }

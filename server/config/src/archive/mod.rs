@@ -7,11 +7,13 @@
 //! nodes ignore.
 //!
 //! # Layout
+//! - `directory`: the limits that hold before anything is unpacked
 //! - `meta`: the metadata in both official layouts
 //! - `names`: the names of entries, as people's tools write them
 //! - `unpack`: checks and reads an archive
 //! - here: writes one
 
+mod directory;
 mod meta;
 mod names;
 mod unpack;

@@ -1,8 +1,5 @@
 //! The names of entries, as the tools of Windows, macOS and Unix write them.
 
-use std::collections::HashSet;
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
-
 use encoding_rs::GBK;
 
 /// Files that file managers put into folders.
@@ -36,21 +33,4 @@ pub(super) fn top_folder<'a>(names: &[&'a str]) -> &'a str {
     let shortest =
         in_folders.clone().map(|name| above_group(name).unwrap_or_default()).min_by_key(|folder| folder.len());
     shortest.filter(|folder| in_folders.all(|name| name.starts_with(folder))).unwrap_or_default()
-}
-
-/// The names that the directory of an archive has twice. The library shows only the last of such entries.
-pub(super) fn repeated(archive: &mut (impl Read + Seek), directory: u64) -> io::Result<Vec<String>> {
-    archive.seek(SeekFrom::Start(directory))?;
-    let (mut input, mut head) = (BufReader::new(archive), [0; 46]);
-    let (mut seen, mut repeated) = (HashSet::new(), Vec::new());
-    while input.read_exact(&mut head).is_ok() && head.starts_with(b"PK\x01\x02") {
-        let [name, extra, comment] = [28, 30, 32].map(|at| u16::from_le_bytes([head[at], head[at + 1]]));
-        let mut name = vec![0; name.into()];
-        input.read_exact(&mut name)?;
-        input.seek_relative(i64::from(extra) + i64::from(comment))?;
-        if let Some(name) = seen.replace(name).filter(|name| !name.ends_with(b"/")) {
-            repeated.push(String::from_utf8_lossy(&name).into_owned());
-        }
-    }
-    Ok(repeated)
 }

@@ -12,11 +12,13 @@ use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX, CONTENT_BYTE
 use zip::ZipArchive;
 
 use super::meta::{Layout, Meta};
-use super::{Findings, Imported, KEY_COMMENT, Refusal, Unusable, names};
+use super::{Findings, Imported, KEY_COMMENT, Refusal, Unusable, directory, names};
 use crate::error::ConfigError;
 use crate::validate;
 
-/// Maximum bytes of the entry with the metadata.
+/// Maximum bytes of the entry with the metadata: a base, a share for each file of the archive, and the most.
+const META_BYTES_BASE: usize = 8 * 1024 * 1024;
+const META_BYTES_PER_FILE: usize = 2 * 1024;
 const META_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// The configurations of an archive, one after the other.
@@ -117,12 +119,10 @@ type Files = Vec<(usize, String)>;
 
 /// Opens an archive, and lists the entries that are no folders.
 fn files<R: Read + Seek>(input: R, faults: &mut Faults) -> Result<(ZipArchive<R>, Files), Unusable> {
-    let archive = ZipArchive::new(input).map_err(|_| Unusable::Empty)?;
-    let (directory, mut input) = (archive.central_directory_start(), archive.into_inner());
-    for name in names::repeated(&mut input, directory).map_err(|_| Unusable::Empty)? {
+    let ((mut archive, repeated), mut files) = (directory::open(input)?, Vec::new());
+    for name in repeated {
         faults.add(Unusable::Name, &name, "the archive has it twice");
     }
-    let (mut archive, mut files) = (ZipArchive::new(input).map_err(|_| Unusable::Empty)?, Vec::new());
     for at in 0..archive.len() {
         let entry = match archive.by_index_raw(at) {
             Ok(entry) => entry,
@@ -154,9 +154,10 @@ fn meta<R: Read + Seek>(archive: &mut ZipArchive<R>, files: &Files) -> Result<(O
     let Some((at, folder, layout)) = found.filter(|(_, folder, _)| folder.is_empty() || has_groups(folder)) else {
         return Ok((None, names::top_folder(&names).to_owned(), Meta::V1(HashMap::new())));
     };
-    let read = bytes(archive, at, META_BYTES_MAX).and_then(|(bytes, _)| match bytes.len() {
-        ..=META_BYTES_MAX => layout.read(&bytes),
-        _ => Err(format!("it has more than {} MiB", META_BYTES_MAX >> 20)),
+    let bytes_max = (META_BYTES_BASE + META_BYTES_PER_FILE * files.len()).min(META_BYTES_MAX);
+    let read = bytes(archive, at, bytes_max).and_then(|found| match found {
+        Some((bytes, _)) => layout.read(&bytes),
+        None => Err(format!("it has more than {} MiB", bytes_max >> 20)),
     });
     read.map(|meta| (Some(at), folder.to_owned(), meta)).map_err(|reason| {
         let mut findings = Findings::default();
@@ -184,12 +185,10 @@ fn with_content<R: Read + Seek>(
     config: Imported,
     total: &mut u64,
 ) -> Result<Imported, (Unusable, String)> {
-    let read = bytes(archive, at, CONTENT_BYTES_MAX);
+    let read = bytes(archive, at, CONTENT_BYTES_MAX).map_err(|reason| (Unusable::Empty, reason));
+    let read = read.and_then(|found| found.ok_or_else(|| (Unusable::LargeContent, validate::too_large())));
     *total += read.as_ref().map_or(CONTENT_BYTES_MAX, |(content, _)| content.len()) as u64;
-    let (content, comment) = read.map_err(|reason| (Unusable::Empty, reason))?;
-    if content.len() > CONTENT_BYTES_MAX {
-        return Err((Unusable::LargeContent, validate::too_large()));
-    }
+    let (content, comment) = read?;
     let content = String::from_utf8(content).map_err(|error| {
         let line =
             error.as_bytes().iter().take(error.utf8_error().valid_up_to()).filter(|byte| **byte == b'\n').count();
@@ -198,16 +197,20 @@ fn with_content<R: Read + Seek>(
     Ok(Imported { content, data_key: comment.strip_prefix(KEY_COMMENT).map(str::to_owned), ..config })
 }
 
-/// The comment of an entry, and its bytes up to one more than `bytes_max`. The sizes in the directory may be wrong.
+/// The bytes of an entry, and its comment. `None` if it has more than `bytes_max`.
 fn bytes<R: Read + Seek>(
     archive: &mut ZipArchive<R>,
     at: usize,
     bytes_max: usize,
-) -> Result<(Vec<u8>, String), String> {
+) -> Result<Option<(Vec<u8>, String)>, String> {
     let entry = archive.by_index(at).map_err(|error| format!("it cannot be read: {error}"))?;
-    let (comment, mut bytes) = (entry.comment().to_owned(), Vec::new());
-    entry.take(bytes_max as u64 + 1).read_to_end(&mut bytes).map_err(|error| format!("it is damaged: {error}"))?;
-    Ok((bytes, comment))
+    let Some(size) = usize::try_from(entry.size()).ok().filter(|size| *size <= bytes_max) else { return Ok(None) };
+    let (comment, mut bytes) = (entry.comment().to_owned(), Vec::with_capacity(size + 1));
+    entry.take(size as u64 + 1).read_to_end(&mut bytes).map_err(|error| format!("it is damaged: {error}"))?;
+    match bytes.len() <= size {
+        true => Ok(Some((bytes, comment))),
+        false => Err("it is damaged: it is larger than the directory says".to_owned()),
+    }
 }
 
 /// The rules of a publication, with the lengths of the official columns.

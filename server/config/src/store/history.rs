@@ -146,6 +146,18 @@ impl Store {
         }
         Ok(())
     }
+
+    /// Removes all but the latest `kept` entries of a configuration, a part of them at a time.
+    pub(crate) async fn trim_history(&self, key: &ConfigKey, kept: u32) -> Result<(), DatabaseError> {
+        let (condition, values) = self.any_spelling(key);
+        let statement = |verb: &str| sql(format!("{verb} FROM his_config_info WHERE {condition}")).bind_all(&values);
+        let beyond = statement("SELECT nid").and(" ORDER BY nid DESC LIMIT ? OFFSET ?").bind(i64::from(i32::MAX));
+        let beyond = self.database.query(beyond.bind(i64::from(kept))).await?;
+        for newest in beyond.rchunks(CLEAN_MAX as usize).filter_map(<[Row]>::first) {
+            self.database.write(vec![statement("DELETE").and(" AND nid <= ?").bind(newest.integer("nid")?)]).await?;
+        }
+        Ok(())
+    }
 }
 
 /// A time as Jackson writes it.

@@ -56,6 +56,10 @@ impl Store {
         self.database.revision()
     }
 
+    pub(crate) fn is_untouched(&self) -> bool {
+        self.database.is_untouched()
+    }
+
     fn layout(&self) -> &Layout {
         self.database.layout()
     }

@@ -156,21 +156,62 @@ fn optional(row: &Row, column: &str) -> Result<Option<String>, DatabaseError> {
     Ok(row.optional(column)?.map(|text| text.to_string()))
 }
 
+fn order(is_by_name: bool) -> &'static str {
+    if is_by_name { "ORDER BY a.data_id, a.group_id, a.tenant_id" } else { "ORDER BY a.id" }
+}
+
 impl Store {
     /// A page of the configurations that a search finds; pages count from 1.
     ///
     /// # Errors
     /// Those of the database.
     pub async fn search(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>, DatabaseError> {
+        self.search_among(search, None, page, size).await
+    }
+
+    /// Ids and names of all that a search finds, in the order of names or of creation.
+    pub(crate) async fn keys(
+        &self,
+        search: Search<'_>,
+        is_by_name: bool,
+    ) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
+        let ((condition, bind), order) = (search.condition(self.layout()), order(is_by_name));
+        let text = format!("SELECT id, data_id, group_id, tenant_id FROM config_info a {condition} {order}");
+        self.database.query(bind(sql(text))).await?.iter().map(|row| Ok((row.integer("id")?, self.key(row)?))).collect()
+    }
+
+    /// A page of a search. `ids` is that page, if the caller has chosen its configurations already.
+    async fn page<T>(
+        &self,
+        (columns, is_by_name): (&str, bool),
+        (search, ids): (Search<'_>, Option<Page<i64>>),
+        (page, size): (i32, i32),
+        read: impl Fn(&Row) -> Result<T, DatabaseError>,
+    ) -> Result<Page<T>, DatabaseError> {
+        let ((condition, bind), order) = (search.condition(self.layout()), order(is_by_name));
+        let select = |what: &str, rest: &str| bind(sql(format!("SELECT {what} FROM config_info a {condition} {rest}")));
+        let Some(Page { total_count, page_number, pages_available, page_items: ids }) = ids else {
+            return self.database.page(select("count(*) AS total", ""), select(columns, order), page, size, read).await;
+        };
+        let mut page_items = Vec::new();
+        for ids in ids.chunks(PART_IDS) {
+            let rows = select(columns, &format!("AND a.id IN ({}) {order}", placeholders(ids.len())));
+            for row in &self.database.query(rows.bind_all(ids.iter().copied())).await? {
+                page_items.push(read(row)?);
+            }
+        }
+        Ok(Page { total_count, page_number, pages_available, page_items })
+    }
+
+    pub(crate) async fn search_among(
+        &self,
+        search: Search<'_>,
+        ids: Option<Page<i64>>,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<Listed>, DatabaseError> {
         let layout = self.layout();
-        let (condition, bind) = search.condition(layout);
-        let count = format!("SELECT count(*) AS total FROM config_info a {condition}");
-        // As there, patterns are looked up in the index of names.
-        let order = if search.is_blur { "a.data_id, a.group_id, a.tenant_id" } else { "a.id" };
-        let rows = format!(
-            "SELECT a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.md5, a.type FROM config_info a \
-             {condition} ORDER BY {order}"
-        );
+        let columns = "a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.md5, a.type";
         let has_type = !search.is_blur && search.config_tags.is_empty();
         let listed = |row: &Row| {
             Ok(Listed {
@@ -186,7 +227,8 @@ impl Store {
                 encrypted_data_key: String::new(),
             })
         };
-        self.database.page(bind(sql(count)), bind(sql(rows)), page, size, listed).await
+        // As there, patterns are looked up in the index of names.
+        self.page((columns, search.is_blur), (search, ids), (page, size), listed).await
     }
 
     /// The same without contents, in the order of creation.
@@ -194,9 +236,17 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn summaries(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>, DatabaseError> {
-        let (condition, bind) = search.condition(self.layout());
-        let select = |what: &str| bind(sql(format!("SELECT {what} FROM config_info a {condition}")));
-        let rows = select("id, data_id, group_id, tenant_id, app_name, md5, type, TO_MILLIS(gmt_modified) AS modified");
+        self.summaries_among(search, None, page, size).await
+    }
+
+    pub(crate) async fn summaries_among(
+        &self,
+        search: Search<'_>,
+        ids: Option<Page<i64>>,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<Summary>, DatabaseError> {
+        let columns = "id, data_id, group_id, tenant_id, app_name, md5, type, TO_MILLIS(gmt_modified) AS modified";
         let summary = |row: &Row| {
             Ok(Summary {
                 id: row.integer("id")?,
@@ -207,7 +257,7 @@ impl Store {
                 modified_ms: row.integer("modified")?,
             })
         };
-        self.database.page(select("count(*) AS total"), rows.and(" ORDER BY a.id"), page, size, summary).await
+        self.page((columns, false), (search, ids), (page, size), summary).await
     }
 
     /// The configurations of a namespace whose content has exactly this text.
@@ -308,11 +358,24 @@ impl Store {
     /// # Errors
     /// If it is more than an archive may hold, and those of the database.
     pub async fn export_parts(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>, DatabaseError> {
+        self.export_parts_among(ids, search, None).await
+    }
+
+    /// The same, without the configurations that `among` lacks. It is sorted.
+    pub(crate) async fn export_parts_among(
+        &self,
+        ids: &[i64],
+        search: Search<'_>,
+        among: Option<Vec<i64>>,
+    ) -> Result<Vec<Vec<i64>>, DatabaseError> {
         let found = chosen("a.id, octet_length(a.content) AS bytes", ids, search, self.layout())?;
         let found = self.database.query(found.and(" LIMIT ?").bind(ARCHIVE_ENTRIES_MAX as i64 + 1)).await?;
         let (mut parts, mut of_part, mut of_all) = (Vec::<Vec<i64>>::new(), 0, 0);
         for row in &found {
             let (id, bytes) = (row.integer("id")?, row.integer("bytes")?.unsigned_abs());
+            if among.as_ref().is_some_and(|among| among.binary_search(&id).is_err()) {
+                continue;
+            }
             match parts.last_mut().filter(|part| part.len() < PART_IDS && of_part < PART_BYTES) {
                 Some(part) => part.push(id),
                 None => {

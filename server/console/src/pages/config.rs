@@ -1,8 +1,7 @@
 //! One configuration: its content and beta release, its history, and its listeners.
 
 use minijinja::{Value, context};
-use tandem_auth::resource::{self, Action};
-use tandem_common::clock::now_ms;
+use tandem_auth::resource::Action;
 use tandem_config::key::ConfigKey;
 use tandem_config::store::history::Change;
 use tandem_config::store::write::Special;
@@ -18,15 +17,10 @@ use crate::visit::{ROWS, Visit, encode};
 /// Maximum characters of a content on its page. The editor and the export have all of it.
 const SHOWN_CHARS_MAX: usize = 500_000;
 
-pub(super) fn resource_of(key: &ConfigKey) -> String {
-    let [data_id, group, namespace] = key.parts();
-    resource::of_config(&namespace, &group, &data_id)
-}
-
 /// The configuration that the parameters name, if the user has this permission for it.
 pub(super) fn key(visit: &Visit<'_>, action: Action) -> Result<ConfigKey, Failure> {
     let key = ConfigKey::new(visit.text("dataId"), visit.text("group"), visit.namespace());
-    visit.need(&resource_of(&key), action)?;
+    visit.need(&key.resource(), action)?;
     validate::tenant(visit.namespace())?;
     validate::names(visit.text("dataId"), visit.text("group"))?;
     Ok(key)
@@ -41,7 +35,7 @@ pub(super) fn query(key: &ConfigKey) -> String {
 /// The values for the heading and the tabs.
 pub(super) fn heading(visit: &Visit<'_>, key: &ConfigKey) -> Value {
     let [data_id, group, _] = key.parts();
-    context! { data_id, group, at => query(key), may_write => visit.may(&resource_of(key), Action::Write) }
+    context! { data_id, group, at => query(key), may_write => visit.may(&key.resource(), Action::Write) }
 }
 
 pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
@@ -66,7 +60,7 @@ pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     if let Some(question) = ask_first(visit, "Delete this configuration?", "删除此配置？", vec![title(&key)]) {
         return Ok(question);
     }
-    visit.host.configs()?.remove(&key, &visit.source()).await?;
+    visit.configs()?.remove(&key, &visit.source()).await?;
     Ok(Reply::Go(format!("history?{}&done=deleted", query(&key))))
 }
 
@@ -77,7 +71,7 @@ pub(super) async fn stop_beta(visit: &Visit<'_>) -> Outcome {
     {
         return Ok(question);
     }
-    visit.host.configs()?.remove_special(&key, &Special::Beta(String::new()), now_ms()).await?;
+    visit.configs()?.remove_special(&key, &Special::Beta(String::new())).await?;
     done(visit, "saved")
 }
 

@@ -8,7 +8,6 @@ use tandem_auth::resource::{self, Action};
 use tandem_common::tasks;
 use tandem_config::key::ConfigKey;
 
-use super::config::resource_of;
 use super::{Outcome, Reply, ask_first, done, is_found, namespaces};
 use crate::exchange::Failure;
 use crate::visit::{ROWS, Visit, encode};
@@ -59,11 +58,11 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
         context! {
             data_id, group, key => key.as_str(), kind => item.file_type.as_deref().unwrap_or_default(),
             modified => item.formal.as_ref().map(|formal| formal.modified_ms), has_beta => item.beta.is_some(),
-            may_write => visit.may(&resource_of(key), Action::Write),
+            may_write => visit.may(&key.resource(), Action::Write),
         }
     };
     let rows = found.iter().skip((visit.page() - 1) * ROWS).take(ROWS).map(row).collect();
-    let may_write = visit.may(&resource::of_config(namespace, "", ""), Action::Write);
+    let may_write = visit.may_some_configs(namespace, Action::Write);
     Ok(Reply::Page("configs", context! { list => visit.list(rows, found.len()), may_write }))
 }
 
@@ -72,7 +71,7 @@ pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>
     let checked = |text: &str| {
         let [data_id, group, _] = ConfigKey::of_text(text).parts();
         let key = ConfigKey::new(&data_id, &group, visit.namespace());
-        visit.need(&resource_of(&key), action).map(|()| key)
+        visit.need(&key.resource(), action).map(|()| key)
     };
     (1..=ROWS).filter_map(|row| visit.given(&format!("pick{row}"))).map(checked).collect()
 }
@@ -84,7 +83,7 @@ pub(super) fn title(key: &ConfigKey) -> String {
 }
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
-    let (keys, configs) = (picked(visit, Action::Write)?, visit.host.configs()?);
+    let (keys, configs) = (picked(visit, Action::Write)?, visit.configs()?);
     if keys.is_empty() {
         return Err(visit.invalid("Select the configurations to delete.", "请先选择要删除的配置。"));
     }

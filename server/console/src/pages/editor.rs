@@ -10,10 +10,10 @@
 
 use minijinja::{Value, context};
 use tandem_auth::resource::Action;
-use tandem_common::clock::now_ms;
 use tandem_common::tasks;
 use tandem_config::error::ConfigError;
 use tandem_config::key::ConfigKey;
+use tandem_config::permitted::AccessError;
 use tandem_config::publish::{Publication, STALE_MD5};
 use tandem_config::releases::md5;
 use tandem_config::store::search::{Detail, Listed};
@@ -178,7 +178,7 @@ pub(super) async fn publish(visit: &Visit<'_>) -> Outcome {
     if draft.checked().is_some_and(|checked| checked.is_err()) && visit.given("despite").is_none() {
         return Err(visit.invalid("The content has a syntax error.", "内容存在语法错误。"));
     }
-    let (key, configs, stored) = (config::key(visit, Action::Write)?, visit.host.configs()?, draft.stored.as_ref());
+    let (key, configs, stored) = (config::key(visit, Action::Write)?, visit.configs()?, draft.stored.as_ref());
     let ([data_id, group, tenant], [kind, desc, app, tags]) = (key.parts(), draft.notes.clone());
     let exists = if draft.beta_addresses.is_empty() { stored.is_some() } else { draft.beta.is_some() };
     let formal = Formal {
@@ -206,11 +206,11 @@ pub(super) async fn publish(visit: &Visit<'_>) -> Outcome {
         formal,
     };
     match configs.publish(&publication, &visit.source()).await {
-        Err(ConfigError::Refused(why)) if why == STALE_MD5 => return show(visit).await,
+        Err(AccessError::Config(ConfigError::Refused(why))) if why == STALE_MD5 => return show(visit).await,
         published => published?,
     }
     if visit.text("from") == "promote" && draft.beta_addresses.is_empty() {
-        configs.remove_special(&key, &Special::Beta(String::new()), now_ms()).await?;
+        configs.remove_special(&key, &Special::Beta(String::new())).await?;
     }
     Ok(Reply::Go(format!("config?{}&done=published", config::query(&key))))
 }

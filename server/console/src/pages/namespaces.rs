@@ -6,7 +6,6 @@ use std::sync::Arc;
 use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action};
 use tandem_config::namespaces;
-use tandem_naming::registry::Registry;
 
 use super::{Outcome, Reply, ask_first, done, is_found};
 use crate::exchange::Failure;
@@ -59,14 +58,15 @@ pub(crate) async fn choices(visit: &Visit<'_>) -> Value {
     choices.into_iter().map(|(id, name)| context! { id, name }).collect()
 }
 
-fn services_in(registry: &Registry, id: &str) -> usize {
-    registry.namespace(in_registry(id)).map_or(0, |services| services.len())
+fn services_in(visit: &Visit<'_>, id: &str) -> usize {
+    let services = visit.host.registry().namespace(in_registry(id)).unwrap_or_default();
+    services.iter().filter(|service| visit.may(&super::services::resource_of(service.id()), Action::Read)).count()
 }
 
 pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     let (mut all, search) = (visible(visit).await?, visit.search("q")?.to_lowercase());
     let row = |it: &Namespace, configs: usize| {
-        let services = services_in(visit.host.registry(), &it.id);
+        let services = services_in(visit, &it.id);
         context! { id => &it.id, name => &it.name, description => &it.description, is_created => it.is_created, configs, services }
     };
     let edited = all.iter().find(|it| it.is_created && *it.id == *visit.raw("edit")).map(|it| row(it, 0));
@@ -74,7 +74,7 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     let mut configs = BTreeMap::new();
     for key in visit.host.configs().map(|configs| configs.cache.keys()).unwrap_or_default() {
         let [_, _, namespace] = key.parts();
-        *configs.entry(namespace).or_default() += 1;
+        *configs.entry(namespace).or_default() += usize::from(visit.may(&key.resource(), Action::Read));
     }
     let rows = visit.on_page(&all).map(|it| row(it, configs.get(&*it.id).copied().unwrap_or(0))).collect();
     let may_write = visit.may(RESOURCE, Action::Write);
@@ -96,9 +96,8 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
     }
     let name = visit.field("name", ["The name", "名称"], 1, 128)?;
     let description = Some(visit.field("description", ["The description", "描述"], 0, 256)?);
-    let is_reserved = resource::namespace(id) != id;
     match action {
-        "create" if !is_reserved && namespaces::create(database, id, name, description).await? => {}
+        "create" if namespaces::create(database, id, name, description).await? => {}
         "create" => {
             let english = "The ID is taken, or it is not made of at most 128 letters, digits, - and _.";
             return Err(visit.invalid(english, "ID 已被占用，或不是由最多 128 个字母、数字、- 和 _ 组成。"));

@@ -19,7 +19,7 @@ use crate::visit::{ROWS, Visit, encode};
 const METADATA_MAX: usize = 50;
 const METADATA_CHARS_MAX: usize = 500;
 
-fn resource_of(id: &ServiceId) -> String {
+pub(super) fn resource_of(id: &ServiceId) -> String {
     resource::of_service(&id.namespace, group_of(&id.name), name_of(&id.name))
 }
 

@@ -1,7 +1,8 @@
 //! Login, the first password, and a user's own password.
 
 use minijinja::context;
-use tandem_auth::{Credentials, DEFAULT_USER, Denied};
+use tandem_auth::passwords::TOO_MANY_GUESSES;
+use tandem_auth::{Credentials, DEFAULT_USER, Denied, User};
 
 use super::{Outcome, Reply, done};
 use crate::exchange::Failure;
@@ -23,7 +24,7 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
         if let (Some(token), Ok(auth)) = (visit.cookie(COOKIE), host.auth()) {
             visit.user = match auth.identify(credentials(visit, Some(token), None)).await {
                 Err(failed @ Denied::Failed(_)) if visit.request.needs_login => return Err(failed.into()),
-                user => user.ok(),
+                user => user.ok().filter(User::exists),
             };
         }
         return Ok(None);
@@ -41,11 +42,24 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
     let wrong = visit.say("The user name or the password is wrong.", "用户名或密码错误。");
     let user = match auth.identify(credentials(visit, None, Some((name, visit.raw("login_password"))))).await {
         Err(Denied::UnknownUser) => return Err(Failure::new(403, wrong)),
+        Err(Denied::Failed(why)) if why == TOO_MANY_GUESSES => {
+            let later = visit.say("Too many wrong passwords. Try again later.", "密码错误次数过多，请稍后再试。");
+            return Err(Failure::new(429, later));
+        }
         user => user?,
     };
-    let token = auth.token(&user);
+    let token = auth.session(&user);
     visit.user = Some(user);
     Ok(Some(token))
+}
+
+/// A new password ends the login in which it was set. Returns the token of the next one, and its seconds.
+pub(crate) async fn after_own_password(visit: &Visit<'_>) -> Option<(String, i64)> {
+    let (auth, user, password) = (visit.host.auth().ok()?, visit.user.as_ref()?, visit.given("password")?);
+    if auth.renewed(user).is_some() {
+        return None;
+    }
+    Some(auth.session(&auth.identify(credentials(visit, None, Some((&user.name, password)))).await.ok()?))
 }
 
 /// The login form. It offers to set the first password while there is none.

@@ -1,4 +1,5 @@
-//! Import, export and clone of configurations. Without a selection, export and clone take the whole namespace.
+//! Import, export and clone of configurations. Without a selection, export and clone take all that the user may read
+//! in the namespace.
 
 use minijinja::value::Serde;
 use minijinja::{Value, context};
@@ -19,7 +20,7 @@ use crate::visit::{ROWS, Visit};
 pub(super) fn form(visit: &Visit<'_>, result: Value) -> Outcome {
     let (namespace, is_import) = (visit.need_namespace()?, visit.request.path == IMPORT);
     if is_import {
-        visit.need(&resource::of_config(namespace, "", ""), Action::Write)?;
+        visit.need_some_configs(namespace, Action::Write)?;
     }
     let picks: Value =
         picked(visit, Action::Read)?.iter().map(|key| context! { key => key.as_str(), title => title(key) }).collect();
@@ -37,7 +38,7 @@ fn result(mut data: serde_json::Value) -> Value {
 async fn ids(visit: &Visit<'_>) -> Result<Vec<i64>, Failure> {
     let (keys, mut ids) = (picked(visit, Action::Read)?, Vec::new());
     if keys.is_empty() {
-        visit.need(&resource::of_config(visit.namespace(), "", ""), Action::Read)?;
+        visit.need_some_configs(visit.namespace(), Action::Read)?;
     }
     for key in &keys {
         let id = visit.host.configs()?.store.detail(key).await?.and_then(|detail| detail.id.parse::<i64>().ok());
@@ -54,13 +55,13 @@ pub(super) async fn export(visit: &Visit<'_>) -> Outcome {
 }
 
 pub(super) async fn import(visit: &Visit<'_>) -> Outcome {
-    visit.need(&resource::of_config(visit.namespace(), "", ""), Action::Write)?;
+    visit.need_some_configs(visit.namespace(), Action::Write)?;
     form(visit, result(visit.host.import(visit.checked_user()).await?))
 }
 
 pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
-    let (target, configs) = (resource::namespace(visit.text("to")), visit.host.configs()?);
-    visit.need(&resource::of_config(target, "", ""), Action::Write)?;
+    let (target, configs) = (resource::namespace(visit.text("to")), visit.configs()?);
+    visit.need_some_configs(target, Action::Write)?;
     let (ids, group) = (ids(visit).await?, visit.field("to_group", ["The group", "分组"], 0, 128)?);
     let policy = Policy::named(visit.text("policy")).ok_or_else(|| visit.unknown_action())?;
     if !namespaces::exists(visit.host.database()?, target).await? {
@@ -77,9 +78,9 @@ pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
         (key, Formal { content, app_name: Some(app_name), file_type, desc, data_key, ..Formal::default() })
     };
     let (search, mut all) = (Search { tenant: visit.namespace(), ..Search::default() }, Transferred::default());
-    let _turn = configs.transfers.acquire().await;
-    for part in configs.store.export_parts(&ids, search).await? {
-        let copies = configs.store.export(&part, search).await?.into_iter().map(copy).collect();
+    let _turn = visit.host.configs()?.transfers.acquire().await;
+    for part in configs.export_parts(&ids, search).await? {
+        let copies = configs.export(&part).await?.into_iter().map(copy).collect();
         let Transferred { written, skipped, failed, left } = configs.transfer(copies, policy, &visit.source()).await?;
         (all.written, all.skipped, all.failed) = (all.written + written, all.skipped + skipped, failed);
         all.left.extend(left);

@@ -142,7 +142,18 @@ pub fn services_page(
     registry: &Registry,
     query: &ServicesQuery<'_>,
 ) -> Result<(Vec<Arc<Service>>, usize), NamingError> {
-    let Some(mut services) = registry.namespace(query.namespace) else { return Ok((Vec::new(), 0)) };
+    page_of(registry.namespace(query.namespace), query)
+}
+
+/// As [`services_page`], among these services. `None` stands for an unknown namespace.
+///
+/// # Errors
+/// As there.
+pub fn page_of(
+    services: Option<Vec<Arc<Service>>>,
+    query: &ServicesQuery<'_>,
+) -> Result<(Vec<Arc<Service>>, usize), NamingError> {
+    let Some(mut services) = services else { return Ok((Vec::new(), 0)) };
     if !tandem_common::java::is_blank(query.search) {
         let pattern: Vec<String> = tandem_common::java::split(query.search, "@@")
             .into_iter()

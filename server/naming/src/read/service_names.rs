@@ -41,8 +41,15 @@ pub struct Names {
 /// # Errors
 /// When the selector or the size of the page is invalid.
 pub fn page(registry: &Registry, query: Query<'_>) -> Result<Names, NamingError> {
-    let Query { namespace, group, selector, page, size } = query;
-    let mut services = registry.namespace(namespace).unwrap_or_default();
+    page_of(registry.namespace(query.namespace).unwrap_or_default(), query)
+}
+
+/// As [`page`], among these services of the namespace.
+///
+/// # Errors
+/// As there.
+pub fn page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, NamingError> {
+    let Query { group, selector, page, size, .. } = query;
     if services.is_empty() {
         return Ok(Names::default());
     }

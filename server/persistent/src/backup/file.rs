@@ -7,16 +7,23 @@
 //! {"sha256":"… of all lines before …"}
 //! ```
 
+use std::fmt;
 use std::io::{BufRead, Read as _, Write};
 
 use anyhow::{Context as _, bail, ensure};
-use serde::{Deserialize, Serialize};
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 use tandem_database::Value;
 use tandem_raft::format::{self, Format};
 
 /// Maximum bytes of a line. It is twice what the largest configuration can take.
 const LINE_BYTES_MAX: u64 = 128 * 1024 * 1024;
+/// Maximum bytes of a line that is no row.
+const MARK_BYTES_MAX: u64 = 64 * 1024;
+/// Maximum number of values in a row. The widest table has 20 columns.
+const COLUMNS_MAX: usize = 256;
 /// How the first line begins.
 const MAGIC: &[u8] = br#"{"tandemBackup":"#;
 
@@ -102,11 +109,37 @@ fn cell(value: &Value) -> Cell<'_> {
     }
 }
 
-fn value(json: serde_json::Value) -> anyhow::Result<Value> {
-    match json {
-        serde_json::Value::Null => Ok(Value::Null),
-        serde_json::Value::String(text) => Ok(text.into()),
-        other => other.as_i64().map(Value::Integer).context("a value is neither a text nor a whole number"),
+/// The values of a line. A generic JSON tree would take forty times the bytes of a line full of small values.
+#[derive(Default)]
+struct Row(Vec<Value>);
+
+impl<'de> Deserialize<'de> for Row {
+    fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
+        json.deserialize_seq(Row::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Row {
+    type Value = Row;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "at most {COLUMNS_MAX} values")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut cells: A) -> Result<Row, A::Error> {
+        while let Some(cell) = cells.next_element::<&RawValue>()? {
+            if self.0.len() == COLUMNS_MAX {
+                return Err(A::Error::invalid_length(COLUMNS_MAX + 1, &self));
+            }
+            self.0.push(match cell.get() {
+                "null" => Value::Null,
+                text if text.starts_with('"') => serde_json::from_str::<String>(text).map_err(A::Error::custom)?.into(),
+                other => Value::Integer(
+                    other.parse().map_err(|_| A::Error::custom("a value is neither a text nor a whole number"))?,
+                ),
+            });
+        }
+        Ok(self)
     }
 }
 
@@ -116,8 +149,10 @@ pub(super) fn read(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<He
     let (mut sum, mut line, mut header) = (Sha256::new(), Vec::new(), None);
     for number in 1u64.. {
         line.clear();
-        input.take(LINE_BYTES_MAX).read_until(b'\n', &mut line)?;
+        let bytes_max = if input.fill_buf()?.starts_with(b"[") { LINE_BYTES_MAX } else { MARK_BYTES_MAX };
+        input.take(bytes_max).read_until(b'\n', &mut line)?;
         ensure!(line.len() as u64 != LINE_BYTES_MAX, "line {number} has more than {} MiB", LINE_BYTES_MAX >> 20);
+        ensure!(line.len() as u64 != bytes_max, "it is damaged at line {number}, which is too long");
         ensure!(line.ends_with(b"\n"), "it is cut short at line {number}");
         let damaged = || format!("it is damaged at line {number}");
         match &header {
@@ -128,9 +163,8 @@ pub(super) fn read(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<He
                 header = Some(Header::deserialize(first).with_context(damaged)?);
             }
             Some(_) if line.starts_with(b"[") => {
-                let cells: Vec<serde_json::Value> = serde_json::from_slice(&line).with_context(damaged)?;
-                let values: anyhow::Result<Vec<_>> = cells.into_iter().map(value).collect();
-                take(Piece::Row(&values.with_context(damaged)?)).with_context(|| format!("at line {number}"))?;
+                let Row(values) = serde_json::from_slice(&line).with_context(damaged)?;
+                take(Piece::Row(&values)).with_context(|| format!("at line {number}"))?;
             }
             Some(_) => match serde_json::from_slice(&line).with_context(damaged)? {
                 Mark::Table { table, columns } => take(Piece::Table(&table, &columns))?,

@@ -33,6 +33,7 @@ use crate::disk::salvage::Salvage;
 use crate::member::GroupMember;
 use crate::replica::DatabaseView;
 use crate::state::KeyValues;
+use crate::writer::notes::is_note;
 
 /// The table with the naming data. Its keys and values are those of official members (compat/spec/jraft.md §7). Both
 /// are in base64 where one is not UTF-8.
@@ -119,7 +120,7 @@ impl Source {
 
     fn give(&mut self, take: Take<'_>) -> anyhow::Result<()> {
         take(Piece::Table(NAMING, &NAMING_COLUMNS.map(str::to_owned)))?;
-        for (key, value) in &self.naming {
+        for (key, value) in self.naming.iter().filter(|(key, _)| !is_note(key)) {
             take(Piece::Row(&match (std::str::from_utf8(key), std::str::from_utf8(value)) {
                 (Ok(key), Ok(value)) => [key.into(), value.into(), false.into()],
                 _ => [STANDARD.encode(key).into(), STANDARD.encode(value).into(), true.into()],

@@ -1,7 +1,7 @@
 //! The folder with log and snapshots. It is never removed: a new one takes its place, and it stays beside that.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -14,13 +14,17 @@ use tandem_raft::store::Journal;
 use tandem_raft::{Configuration, Index, PeerId, SnapshotMeta, Term, private};
 
 use super::snapshots::{self, DATABASE_FILE};
+use crate::cluster_id::{self, ClusterId};
 use crate::entries::GROUP;
 use crate::state::KeyValues;
+use crate::writer::notes;
 
 /// Peer name of a node that no other calls: a standalone one without a usable address, or a seed.
 pub(crate) const ANY_NAME: &str = "127.0.0.1:7848";
 /// The file by which `tandem-server backup` finds the running node.
 const PORT: &str = "port";
+/// The file with the id of the cluster.
+const CLUSTER: &str = "cluster";
 /// The reason for which a node sets its folder aside by itself, and how many such folders it keeps.
 const RELOAD: &str = "reload";
 const RELOADS_KEPT: usize = 2;
@@ -85,12 +89,24 @@ impl Folder {
         fs::write(self.0.join(PORT), port.to_string())
     }
 
+    /// The id of the cluster that it belongs to. Snapshots and log have it as well, so a damaged file is no loss.
+    pub fn cluster(&self) -> Option<ClusterId> {
+        ClusterId::parse(&fs::read(self.0.join(CLUSTER)).ok()?).filter(ClusterId::is_named).filter(|_| self.exists())
+    }
+
+    pub(crate) fn note_cluster(&self, id: &ClusterId) -> io::Result<()> {
+        let unfinished = self.0.join(CLUSTER).with_extension("unfinished");
+        let mut file = private::create(&unfinished)?;
+        writeln!(file, "{id}").and_then(|()| file.sync_all())?;
+        rename(&unfinished, &self.0.join(CLUSTER))
+    }
+
     /// The file that says why the data here differs from that of the other members, if it does.
     pub(crate) fn difference(&self) -> PathBuf {
         self.0.join("differs")
     }
 
-    /// Makes this folder that of a group of one with the state that `fill` returns. `fill` gets the path for the embedded
+    /// Makes this folder that of a new cluster of one with the state that `fill` returns. `fill` gets the path for the embedded
     /// database. Returns where the former folder is now. After an error of `fill` nothing has changed.
     pub(crate) fn seed(
         &self,
@@ -100,15 +116,17 @@ impl Folder {
         ensure!(!self.is_in_use(), "a node runs in {}: stop it first", self.0.display());
         let new = Folder(self.0.with_extension("unfinished"));
         let _ = fs::remove_dir_all(&new.0);
-        new.fill(fill).inspect_err(|_| drop(fs::remove_dir_all(&new.0)))?;
+        new.fill(&ClusterId::seeded_by(reason), fill).inspect_err(|_| drop(fs::remove_dir_all(&new.0)))?;
         let finished = rename(&new.0, &self.seeded()).and_then(|()| self.take_seed(reason));
         finished.with_context(|| format!("cannot replace {}", self.0.display()))
     }
 
-    fn fill(&self, fill: impl FnOnce(&Path) -> anyhow::Result<Seed>) -> anyhow::Result<()> {
+    fn fill(&self, id: &ClusterId, fill: impl FnOnce(&Path) -> anyhow::Result<Seed>) -> anyhow::Result<()> {
         private::folder(&self.0).with_context(|| format!("cannot make {}", self.0.display()))?;
         let database = self.0.join(DATABASE_FILE);
-        let Seed { naming, format, entry: (last_included_index, last_included_term), term } = fill(&database)?;
+        let Seed { mut naming, format, entry: (last_included_index, last_included_term), term } = fill(&database)?;
+        naming.insert(notes::key(cluster_id::NOTE).into(), id.to_string().into());
+        self.note_cluster(id)?;
         let me = PeerId::parse(ANY_NAME);
         let meta =
             SnapshotMeta { last_included_index, last_included_term, configuration: Configuration::of(me.clone()) };

@@ -14,6 +14,8 @@ use tandem_raft::{Configuration, Index};
 use super::folder::{Folder, Seed};
 use super::replay::{self, Replayed};
 use super::snapshots;
+use crate::cluster_id::{self, ClusterId};
+use crate::writer::notes;
 
 /// The usable part of a folder. No node can start in it while this exists.
 #[derive(Debug)]
@@ -99,11 +101,22 @@ impl Salvage {
     /// As [`Salvage::of`].
     pub fn outline(&self) -> Result<Outline, StoreError> {
         let state = self.replay(None)?;
-        let (has_database, has_naming) = (state.has_database, !state.naming.is_empty());
+        let (has_database, has_naming) = (state.has_database, state.naming.keys().any(|key| !notes::is_note(key)));
         Ok(Outline { voters: state.meta.configuration, has_data: has_database || has_naming, has_database })
     }
 
-    /// Makes the folder that of a cluster of one with this data. Returns where the former folder is now.
+    /// The id of the cluster that the folder belongs to.
+    ///
+    /// # Errors
+    /// As [`Salvage::of`].
+    pub fn cluster(&self) -> Result<Option<ClusterId>, StoreError> {
+        if let Some(id) = self.folder.cluster() {
+            return Ok(Some(id));
+        }
+        Ok(self.replay(None)?.naming.get(notes::key(cluster_id::NOTE).as_bytes()).and_then(|id| ClusterId::parse(id)))
+    }
+
+    /// Makes the folder that of a new cluster of one with this data. Returns where the former folder is now.
     ///
     /// # Errors
     /// If nothing is left, or the disk fails.

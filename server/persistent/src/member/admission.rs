@@ -5,20 +5,29 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tandem_cluster::callers::Callers;
 use tandem_cluster::members::Members;
+use tandem_common::peers::connector::Connector;
+use tandem_common::peers::tls::PeerTls;
 use tandem_raft::core::PeerId;
 use tandem_raft::driver::RaftGroup;
-use tandem_raft::transport::client::{Directory, RaftClient};
-use tandem_raft::transport::server::Admission;
+use tandem_raft::transport::client::{Caller, Directory, RaftClient};
+use tandem_raft::transport::server::{Admission, Handshake};
+use tokio::net::TcpStream;
+use tonic::transport::{Channel, Endpoint};
 
+use super::identity::Identity;
 use super::{PORT_OFFSET, listed};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct OfMembers {
     pub(super) callers: Arc<Callers>,
     pub(super) members: Arc<Members>,
     pub(super) group: Arc<RaftGroup>,
+    pub(super) identity: Arc<Identity>,
 }
 
 impl Admission for OfMembers {
@@ -45,14 +54,46 @@ impl Admission for OfMembers {
         admitted
     }
 
+    fn admits_cluster(&self, cluster: &[u8], replicates: bool) -> bool {
+        self.identity.admits(cluster, replicates)
+    }
+
     fn knows(&self, peer: &PeerId) -> bool {
         listed(&self.members).contains(peer)
     }
 }
 
 /// The client for the raft ports of these members.
-pub(super) fn client(members: &Arc<Members>) -> RaftClient {
+pub(super) fn client(members: &Arc<Members>, identity: Option<Arc<Identity>>) -> RaftClient {
     RaftClient::new(members.secret().map(|_| Arc::new(Places(Arc::clone(members))) as _))
+        .calling_as(Arc::new(ThisMember { identity, tls: members.tls().cloned() }))
+}
+
+/// Begins a connection to the raft port of a member with certificates.
+pub(super) fn handshake(tls: Arc<PeerTls>, stream: TcpStream) -> Handshake {
+    Box::pin(async move {
+        stream.set_nodelay(true)?;
+        Ok(Box::new(tls.accept(stream).await?) as _)
+    })
+}
+
+#[derive(Debug)]
+struct ThisMember {
+    identity: Option<Arc<Identity>>,
+    tls: Option<Arc<PeerTls>>,
+}
+
+impl Caller for ThisMember {
+    fn cluster(&self) -> Option<String> {
+        Some(self.identity.as_ref()?.id()?.to_string())
+    }
+
+    fn channel(&self, endpoint: Endpoint) -> Channel {
+        match self.tls.clone() {
+            Some(tls) => endpoint.connect_with_connector_lazy(Connector::new(CONNECT_TIMEOUT, Some(tls))),
+            None => endpoint.connect_lazy(),
+        }
+    }
 }
 
 #[derive(Debug)]

@@ -2,7 +2,8 @@
 //!
 //! | finding | the node |
 //! |---|---|
-//! | it applies no entries | is not ready meanwhile, and lets another member lead |
+//! | it applies no entries | lets another member lead |
+//! | it has the data of another cluster (`identity`) | stops |
 //! | log and snapshots are damaged | starts again, which mends them (`stored`); alone, it makes a snapshot of what it serves |
 //! | its state differs from the others' (`comparison`) | starts again, and gets all data from the leader |
 //! | an entry or a snapshot is of a newer release | stops |
@@ -37,7 +38,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Time after a check until it is repeated for a member that reports no hash of it. Doubled each time.
 const REPEAT: Duration = Duration::from_secs(3);
 /// Longest wait for the group, which may have lost its majority.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Time between two attempts at a snapshot of what a node alone serves.
 const RESCUE_PERIOD: Duration = Duration::from_secs(60);
 
@@ -78,6 +79,10 @@ impl GroupMember {
         loop {
             clock::next_tick(PERIOD).await;
             let is_alone = members.peers().is_empty();
+            if !is_alone {
+                self.name_cluster().await;
+                self.reason_to_stop().into_iter().for_each(|why| tasks.fail(why));
+            }
             match (self.group.condition(), self.replica.lost_history()) {
                 (Condition::NotUnderstood(why), _) => tasks.fail(why),
                 (Condition::Failed(why), _) => restart(why),

@@ -14,6 +14,7 @@
 //! - `care`: watches over the replica while the node runs
 //! - `comparison`: whether the replica differs from those of the others
 //! - [`formats`]: which data formats the members can apply
+//! - [`identity`]: keeps the data of different clusters apart
 //! - `carry_over`: turns the log of a standalone node into that of a cluster member
 //! - [`maintenance`]: operator commands: leadership transfer, snapshot, other voters
 //! - `admission`: access to the raft port
@@ -26,6 +27,7 @@ mod carry_over;
 mod comparison;
 pub mod formats;
 mod founding;
+pub mod identity;
 mod leaving;
 pub mod maintenance;
 mod membership;
@@ -61,6 +63,7 @@ use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use self::formats::Formats;
+use self::identity::Identity;
 pub use self::stored::Stored;
 use super::before_jraft::{BeforeJraft, Blocked};
 use super::disk::folder::Folder;
@@ -100,6 +103,7 @@ pub struct GroupMember {
     pub(crate) replica: Arc<Replica>,
     formats: Arc<Formats>,
     folder: Folder,
+    identity: Arc<Identity>,
     /// Why the node must start again.
     restart: OnceLock<String>,
     /// Set once all committed entries were applied here.
@@ -134,7 +138,9 @@ impl GroupMember {
         let Dependencies { settings, members, callers, registry, switches, before_jraft, database } = dependencies;
         let Stored { me, folder, store, archive } = stored;
         let (store, archive) = (Arc::new(store), Arc::new(archive));
-        let client = Arc::new(admission::client(members));
+        let has_log = members.own().is_some_and(|own| own.has_log() == Some(true));
+        let identity = Arc::new(Identity::new(folder.clone(), Arc::clone(members)));
+        let client = Arc::new(admission::client(members, Some(Arc::clone(&identity))));
         let initial = match settings.standalone {
             true => Configuration::of([me.clone()]),
             false => Configuration::default(),
@@ -195,21 +201,27 @@ impl GroupMember {
             replica,
             formats,
             folder,
+            identity,
             restart: OnceLock::new(),
             has_caught_up: OnceLock::new(),
         });
+        this.learn_identity(has_log);
         if let Some(listener) = listener {
             let application = Arc::new(NacosCalls(Arc::clone(&this.writer)));
             let admission = admission::OfMembers {
                 callers: Arc::clone(callers),
                 members: Arc::clone(members),
                 group: Arc::clone(&this.group),
+                identity: Arc::clone(&this.identity),
             };
             let server = RaftServer::new([Arc::clone(&this.group)], readers, application, Arc::new(admission));
             let server = Arc::new(server);
-            let stopping = tasks.stopping();
+            let (stopping, tls) = (tasks.stopping(), members.tls().cloned());
             tasks.keep_until_done("raft port", async move {
-                let connection = |stream, peer, stop| server.connection(stream, peer, stop);
+                let connection = |stream, peer, stop| match tls.clone() {
+                    Some(tls) => server.connection_after(admission::handshake(tls, stream), peer, stop),
+                    None => server.connection(stream, peer, stop),
+                };
                 listener::serve(listener, CONNECTIONS_MAX, DRAIN_MAX, stopping, connection).await;
             });
         }
@@ -251,7 +263,12 @@ impl GroupMember {
                         tracing::info!("this node has persistent data and waits until another member has a copy of it");
                     }
                 }
-                Ok(_) => break status.consensus_is_ready(),
+                // `care` stops the node.
+                Ok(_) if self.reason_to_stop().is_some() => {}
+                Ok(_) => {
+                    self.announce_serving();
+                    break status.consensus_is_ready();
+                }
                 Err(error) => tracing::debug!(%error, "the data of the group is not applied here yet"),
             }
             if matches!(self.before_jraft.blocked(), Some(Blocked::TooOld { .. })) {
@@ -278,6 +295,11 @@ impl GroupMember {
         }
     }
 
+    /// Whether this node knows a leader.
+    pub fn has_leader(&self) -> bool {
+        self.group.status().leader.is_some()
+    }
+
     /// Whether the group has a record of the service.
     pub fn holds(&self, id: &ServiceId) -> bool {
         self.writer.holds(id)
@@ -291,6 +313,11 @@ fn peer_of(ip: &str, http_port: i32) -> Option<PeerId> {
 /// The raft peer of a member. `None` if its HTTP port is too small for the offset.
 pub fn peer_of_member(member: &Member) -> Option<PeerId> {
     peer_of(&member.ip, member.port)
+}
+
+/// The leader that a Tandem member reports. Official members go on reporting one that is gone.
+pub fn leader_of(member: &Member) -> Option<&str> {
+    member.extend_info.get(RAFT_META_DATA).filter(|_| member.is_tandem())?["metaDataMap"][GROUP]["leader"].as_str()
 }
 
 fn listed(members: &Members) -> Vec<PeerId> {

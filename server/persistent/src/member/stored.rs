@@ -26,7 +26,7 @@ use tracing::{error, warn};
 
 use super::carry_over::carry_over;
 use super::membership::leader;
-use super::{admission, listed, peer_of};
+use super::{admission, identity, listed, peer_of};
 use crate::disk::folder::{ANY_NAME, Folder};
 use crate::disk::open::open;
 use crate::disk::salvage::Salvage;
@@ -56,9 +56,13 @@ impl Stored {
     /// As [`Stored::open`]. It also reaches members from DNS, if damaged files must be got from their leader.
     ///
     /// # Errors
-    /// As there.
+    /// As there, and if the folder belongs to another cluster than the members that have reported.
     pub async fn open_among(settings: &Settings, members: &Arc<Members>) -> anyhow::Result<Self> {
-        Stored::open_with(settings, members, &admission::client(members)).await
+        let (folder, listed) = (Folder::of_home(&settings.home), Arc::clone(members));
+        if let Some(why) = spawn_blocking(move || identity::obstacle(&folder, &listed)).await? {
+            bail!(why);
+        }
+        Stored::open_with(settings, members, &admission::client(members, None)).await
     }
 
     async fn open_with(settings: &Settings, members: &Members, client: &RaftClient) -> anyhow::Result<Self> {

@@ -65,14 +65,19 @@ pub fn unpack(archive: impl Read + Seek) -> io::Result<KeyValues> {
     let mut zip = ZipArchive::new(archive)?;
     let mut held = KeyValues::new();
     let mut left = BYTES_MAX;
+    let too_large = || io::Error::new(io::ErrorKind::InvalidData, "it unpacks to more than any cluster holds");
+    if zip.decompressed_size().is_some_and(|bytes| bytes >= BYTES_MAX.into()) {
+        return Err(too_large());
+    }
     for at in 0..zip.len() {
         let mut file = zip.by_index(at)?;
         let key = file.name_raw().rsplit(|byte| matches!(byte, b'/' | b'\\')).next().map(Bytes::copy_from_slice);
         let Some(key) = key.filter(|key| !key.is_empty()) else { continue };
         let mut value = Vec::new();
-        left -= file.by_ref().take(left).read_to_end(&mut value)? as u64;
-        if left == 0 {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it unpacks to more than any cluster holds"));
+        let size = file.size();
+        left = left.checked_sub(size).ok_or_else(too_large)?;
+        if file.by_ref().take(size + 1).read_to_end(&mut value)? as u64 > size {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "a file is larger than the directory says"));
         }
         held.insert(key, value.into());
     }

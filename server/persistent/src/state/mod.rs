@@ -85,6 +85,13 @@ impl NamingData {
         self.table.read().get(key.as_bytes())
     }
 
+    /// The records whose keys begin with these bytes, which no key of a list does.
+    pub(crate) fn starting_with(&self, beginning: &[u8]) -> Vec<(Bytes, Bytes)> {
+        let table = self.table.read();
+        let found = table.held.range(Bytes::copy_from_slice(beginning)..).take_while(|it| it.0.starts_with(beginning));
+        found.map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
     /// Whether a key has a value.
     pub fn contains(&self, key: &str) -> bool {
         self.table.read().held.contains_key(key.as_bytes())

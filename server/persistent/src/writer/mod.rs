@@ -12,10 +12,12 @@
 //! - `single_instances`: writes that cost one instance, and not its whole list
 //! - `remote_writes`: writes and reads that other members send to this node as the leader
 //! - `service_lock`: one change of a service at a time
+//! - `notes`: records of Tandem itself
 //! - `overrides`: an operator's changes to instances
 //! - `transactions`: changes of the embedded database
 
 pub mod consensus;
+pub(crate) mod notes;
 mod overrides;
 mod remote_writes;
 mod service_lock;

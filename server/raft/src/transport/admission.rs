@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
 use tokio::time::{Sleep, sleep};
 
 use crate::core::PeerId;
@@ -30,6 +29,13 @@ const HANDSHAKE_BYTES: usize = 24 + 9;
 
 /// The header with a proof of membership.
 pub(super) const PROOF: &str = "tandem-proof";
+/// The header with the id of the caller's cluster.
+pub(super) const CLUSTER: &str = "tandem-cluster";
+
+/// A connection, in plain text or with TLS.
+pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
 /// Tells members from other callers.
 pub trait Admission: Send + Sync {
@@ -39,6 +45,11 @@ pub trait Admission: Send + Sync {
     /// Whether a call is admitted, by its address and the proof that it carries.
     fn admits_call(&self, address: IpAddr, _proof: Option<&[u8]>) -> bool {
         self.admits(address)
+    }
+
+    /// Whether a call from the cluster with this id is admitted. `replicates` means that it brings entries or a snapshot.
+    fn admits_cluster(&self, _cluster: &[u8], _replicates: bool) -> bool {
+        true
     }
 
     /// Whether a peer that is not in the group yet may lead it.
@@ -82,30 +93,23 @@ impl Drop for Place {
     }
 }
 
-/// A connection that is closed at once if there are too many, and after [`HANDSHAKE_MAX`] without a handshake.
-#[derive(Debug)]
+/// A connection that is closed after [`HANDSHAKE_MAX`] without a handshake.
 pub(super) struct Admitted {
-    stream: TcpStream,
-    place: Option<Place>,
+    stream: Box<dyn Duplex>,
+    _place: Place,
     /// The timeout of the handshake, and the bytes that are still missing.
     handshake: Option<(Pin<Box<Sleep>>, usize)>,
 }
 
 impl Admitted {
-    pub(super) fn new(stream: TcpStream, place: Option<Place>) -> Self {
-        Admitted { stream, place, handshake: Some((Box::pin(sleep(HANDSHAKE_MAX)), HANDSHAKE_BYTES)) }
+    pub(super) fn new(stream: Box<dyn Duplex>, place: Place) -> Self {
+        Admitted { stream, _place: place, handshake: Some((Box::pin(sleep(HANDSHAKE_MAX)), HANDSHAKE_BYTES)) }
     }
 }
 
 impl AsyncRead for Admitted {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if this.place.is_none() {
-            return Poll::Ready(Err(io::Error::new(
-                io::ErrorKind::QuotaExceeded,
-                "too many connections of its address",
-            )));
-        }
         let before = buf.filled().len();
         let read = Pin::new(&mut this.stream).poll_read(cx, buf);
         if let Some((due, missing)) = &mut this.handshake {

@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
-use super::admission::PROOF;
+use super::admission::{CLUSTER, PROOF};
 use super::wire::{GetLeaderRequest, GetLeaderResponse};
 
 const GET_LEADER: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$GetLeaderRequest/_call";
@@ -34,17 +34,32 @@ pub trait Directory: std::fmt::Debug + Send + Sync {
     fn find(&self, endpoint: &str) -> Option<(String, String)>;
 }
 
+/// How this member appears to its peers.
+pub trait Caller: std::fmt::Debug + Send + Sync {
+    /// The id of its cluster, which every call carries.
+    fn cluster(&self) -> Option<String>;
+
+    /// A channel that connects when it is first used.
+    fn channel(&self, endpoint: Endpoint) -> Channel;
+}
+
 /// Calls to raft ports. Connections are kept.
 #[derive(Debug, Default)]
 pub struct RaftClient {
     channels: Mutex<HashMap<String, Channel>>,
     directory: Option<Arc<dyn Directory>>,
+    caller: Option<Arc<dyn Caller>>,
 }
 
 impl RaftClient {
     /// A client that calls peers where the directory finds them, and by their names without one.
     pub fn new(directory: Option<Arc<dyn Directory>>) -> Self {
-        RaftClient { channels: Mutex::default(), directory }
+        RaftClient { channels: Mutex::default(), directory, caller: None }
+    }
+
+    /// The same client, which calls as this member.
+    pub fn calling_as(self, caller: Arc<dyn Caller>) -> Self {
+        RaftClient { caller: Some(caller), ..self }
     }
 
     /// Asks a peer (`ip:raftPort`) for the leader of a group. `None` if the peer knows no leader.
@@ -71,6 +86,9 @@ impl RaftClient {
         let timeout = timeout + TIME_PER_MIB * mebibytes;
         let answer = async {
             let mut request = Request::new(message);
+            if let Some(Ok(cluster)) = self.caller.as_ref().and_then(|it| it.cluster()).map(TryInto::try_into) {
+                request.metadata_mut().insert(CLUSTER, cluster);
+            }
             let mut grpc = Grpc::new(match &self.directory {
                 None => self.channel(peer)?,
                 Some(directory) => {
@@ -99,7 +117,11 @@ impl RaftClient {
         }
         let endpoint = Endpoint::from_shared(format!("http://{peer}"))
             .map_err(|error| Status::invalid_argument(format!("{peer} is no address: {error}")))?;
-        let channel = endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true).connect_lazy();
+        let endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
+        let channel = match &self.caller {
+            Some(caller) => caller.channel(endpoint),
+            None => endpoint.connect_lazy(),
+        };
         if channels.len() >= CHANNELS_MAX {
             channels.clear();
         }

@@ -26,8 +26,8 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-pub use super::admission::Admission;
-use super::admission::{Admitted, PROOF, Places};
+pub use super::admission::{Admission, Duplex};
+use super::admission::{Admitted, CLUSTER, PROOF, Places};
 use super::frame::{self, Answer, Code, Failure};
 use super::{CLI, MESSAGE_BYTES_MAX, METHOD, RAFT};
 use crate::driver::RaftGroup;
@@ -57,6 +57,9 @@ pub trait Application: Send + Sync {
 
 /// The answer to a call of the application. An error if its message could not be parsed.
 pub type ApplicationCall = BoxFuture<'static, Result<Vec<u8>, prost::DecodeError>>;
+
+/// The beginning of a connection. It must end in limited time.
+pub type Handshake = BoxFuture<'static, std::io::Result<Box<dyn Duplex>>>;
 
 /// The server behind the raft port.
 pub struct RaftServer {
@@ -89,7 +92,20 @@ impl RaftServer {
         peer: SocketAddr,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
-        Box::pin(connection(Arc::clone(self), stream, peer, stop))
+        if let Err(error) = stream.set_nodelay(true) {
+            debug!(%error, "cannot switch off Nagle's algorithm");
+        }
+        self.connection_after(Box::pin(async { Ok(Box::new(stream) as _) }), peer, stop)
+    }
+
+    /// As [`RaftServer::connection`], for the connection that a handshake such as that of TLS makes.
+    pub fn connection_after(
+        self: &Arc<Self>,
+        handshake: Handshake,
+        peer: SocketAddr,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(connection(Arc::clone(self), handshake, peer, stop))
     }
 
     /// Checks after the end of a connection whether the leaders still run, and reports those that do not. Otherwise their
@@ -107,6 +123,13 @@ impl RaftServer {
                 group.ended(leader);
             }
         }
+    }
+
+    /// Official members and earlier releases name no cluster.
+    fn is_of_this_cluster(&self, request: &http::Request<Incoming>) -> bool {
+        let message = request.uri().path().strip_prefix(RAFT).and_then(|rest| rest.strip_suffix(METHOD));
+        let replicates = matches!(message, Some("AppendEntriesRequest" | "InstallSnapshotRequest"));
+        request.headers().get(CLUSTER).is_none_or(|id| self.admission.admits_cluster(id.as_bytes(), replicates))
     }
 
     /// Handles a message. The returned future does not delay later messages.
@@ -174,12 +197,14 @@ impl Line {
     }
 }
 
-async fn connection(server: Arc<RaftServer>, stream: TcpStream, peer: SocketAddr, stop: CancellationToken) {
-    if let Err(error) = stream.set_nodelay(true) {
-        debug!(%error, "cannot switch off Nagle's algorithm");
-    }
-    let place = server.places.take(peer.ip(), server.admission.admits(peer.ip()));
-    let stream = Admitted::new(stream, place);
+async fn connection(server: Arc<RaftServer>, handshake: Handshake, peer: SocketAddr, stop: CancellationToken) {
+    let Some(place) = server.places.take(peer.ip(), server.admission.admits(peer.ip())) else {
+        return debug!(%peer, "too many connections of its address");
+    };
+    let stream = match handshake.await {
+        Ok(stream) => Admitted::new(stream, place),
+        Err(error) => return debug!(%peer, %error, "handshake failed"),
+    };
     let (line, called) = (Line::default(), Arc::clone(&server));
     let service = service_fn(move |request: http::Request<Incoming>| {
         // This is called in the order in which the streams were opened.
@@ -190,7 +215,8 @@ async fn connection(server: Arc<RaftServer>, stream: TcpStream, peer: SocketAddr
             // before.
             let proof = request.headers().get(PROOF).map(http::HeaderValue::as_bytes);
             let answered = match server.admission.admits_call(peer.ip(), proof) {
-                true => serve(&server, request, before, done).await,
+                true if server.is_of_this_cluster(&request) => serve(&server, request, before, done).await,
+                true => Err(Failure(Code::PermissionDenied, "the caller has the data of another cluster".to_owned())),
                 false => Err(Failure(Code::PermissionDenied, format!("{} is not a member", peer.ip()))),
             };
             Ok::<_, Infallible>(answered.unwrap_or_else(|failure| frame::failure(&failure)))

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tandem_auth::User;
 use tandem_auth::resource::{self, Action};
 use tandem_common::clock::now_ms;
 use tandem_common::java;
@@ -86,32 +87,28 @@ impl Asked {
         validate::names(&self.data_id, &self.group)?;
         Ok(ConfigKey::new(java::trim(&self.data_id), &self.group, self.tenant()))
     }
-
-    fn resource(&self) -> String {
-        resource::of_config(&self.tenant, &self.group, java::trim(&self.data_id))
-    }
 }
 
 pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
     if client.node.has_stale_configs() {
-        return Err(Refusal::answer(SERVER_ERROR, "this node cannot apply changes at the moment"));
+        return Err(Refusal::answer(SERVER_ERROR, "this node is behind the other members; use another one"));
     }
     let configs = client.node.configs.get().filter(|_| client.node.serves_configs());
     configs.ok_or_else(|| Refusal::answer(SERVER_ERROR, "this node serves no configurations"))
 }
 
-fn source(request: &Request<'_>, user: Option<String>) -> Source {
-    Source { address: request.about.address.clone(), user, now_ms: now_ms() }
+fn source(request: &Request<'_>, user: Option<&User>) -> Source {
+    Source { address: request.about.address.clone(), user: user.map(|it| it.name.clone()), now_ms: now_ms() }
 }
 
 /// `ConfigQueryRequest`.
 pub(super) async fn query(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&fields.resource(), Action::Read).await?;
+    let user = request.user().await?;
     validate::tag(&fields.tag)?;
     let preferred_tag = request.headers.get(PREFERRED_TAG).map_or("", String::as_str);
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
-    let served = configs(request.client)?.read(&fields.key()?, reader).await?;
+    let served = configs(request.client)?.for_user(user.as_ref()).read(&fields.key()?, reader).await?;
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
@@ -134,7 +131,7 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
 /// `ConfigPublishRequest`. With `casMd5` only if the present content has this MD5.
 pub(super) async fn publish(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    let user = request.permit(&fields.resource(), Action::Write).await?;
+    let user = request.user().await?;
     fields.check_spelling()?;
     let additions = fields.additions.unwrap_or_default();
     let publication = Publication {
@@ -157,19 +154,19 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
         },
     };
     publication.check().map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?;
-    configs(request.client)?.publish(&publication, &source(&request, user)).await?;
+    configs(request.client)?.for_user(user.as_ref()).publish(&publication, &source(&request, user.as_ref())).await?;
     Ok(success())
 }
 
 /// `ConfigRemoveRequest`.
 pub(super) async fn remove(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    let user = request.permit(&fields.resource(), Action::Write).await?;
+    let user = request.user().await?;
     validate::tag(&fields.tag)?;
-    let (key, configs) = (fields.key()?, configs(request.client)?);
+    let (key, configs) = (fields.key()?, configs(request.client)?.for_user(user.as_ref()));
     match java::trim(&fields.tag) {
-        "" => configs.remove(&key, &source(&request, user)).await?,
-        tag => configs.remove_special(&key, &Special::Tag(tag.to_owned()), now_ms()).await?,
+        "" => configs.remove(&key, &source(&request, user.as_ref())).await?,
+        tag => configs.remove_special(&key, &Special::Tag(tag.to_owned())).await?,
     }
     Ok(success())
 }
@@ -216,12 +213,9 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
             client.ignore(&named);
             continue;
         }
-        if let Some(user) = &user {
-            let resource = resource::of_config(&context.tenant, &context.group, &context.data_id);
-            user.check(&resource, Action::Read)?;
-        }
         let tenant = resource::namespace(java::trim(&context.tenant));
         let key = ConfigKey::new(&context.data_id, &context.group, tenant);
+        configs.for_user(user.as_ref()).check(&key, Action::Read)?;
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the sums are compared, so that no change falls between the two.
         let address = request.about.address.clone();

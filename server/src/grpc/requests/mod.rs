@@ -15,7 +15,9 @@ use serde::de::{Deserializer, Error, SeqAccess, Visitor};
 use tandem_auth::resource::Action;
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::java::jackson::{self, Jackson, Lenient};
+use tandem_common::telemetry::audit;
 use tandem_config::error::ConfigError;
+use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
 use tandem_naming::json::JsonBuffer;
@@ -130,6 +132,12 @@ impl From<ConfigError> for Refusal {
     }
 }
 
+impl From<AccessError> for Refusal {
+    fn from(error: AccessError) -> Self {
+        error.convert()
+    }
+}
+
 impl From<DatabaseError> for Refusal {
     fn from(error: DatabaseError) -> Self {
         ConfigError::from(error).into()
@@ -173,21 +181,25 @@ impl Request<'_> {
             asker: self.client.asker,
             is_operator: false,
         };
-        Ok(Some(node.auth()?.identify(credentials).await?))
+        if credentials.token.is_none() && credentials.login.is_none() {
+            audit::denied("request", "gRPC", "no credentials");
+        }
+        let user = node.auth()?.identify(credentials).await?;
+        self.client.logged_in(&user);
+        Ok(Some(user))
     }
 
-    /// Checks the permission for a resource, if callers must log in. Returns the name of the user.
-    async fn permit(&self, resource: &str, action: Action) -> Result<Option<String>, Refusal> {
-        let Some(user) = self.user().await? else { return Ok(None) };
-        user.check(resource, action)?;
-        Ok(Some(user.name))
+    /// Checks the permission for a resource, if callers must log in.
+    async fn permit(&self, resource: &str, action: Action) -> Result<(), Refusal> {
+        Ok(self.user().await?.map_or(Ok(()), |user| user.check(resource, action))?)
     }
 }
 
 /// Answers a request. Returns the type of the answer, and its JSON.
 pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'static str, Vec<u8>) {
     let kind = ANSWERS.iter().find(|(request, _)| *request == received.kind).map(|(_, answer)| *answer);
-    match dispatch(client, received, kind.is_some()).await {
+    let work = dispatch(client, received, kind.is_some());
+    match client.node.audit().scope("grpc", Some(client.asker.address), "", work).await {
         Ok(mut json) => {
             json.raw("}");
             (kind.unwrap_or("ErrorResponse"), json.into_bytes())
@@ -209,7 +221,11 @@ pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'stat
 
 async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> Answer {
     if !client.node.serves_clients() {
-        return Err(Refusal::port(INVALID_SERVER_STATUS, "Server is starting,please try later."));
+        let why = client.node.shedding().map(|why| format!("Use another server: {why}"));
+        return Err(Refusal::port(
+            INVALID_SERVER_STATUS,
+            why.as_deref().unwrap_or("Server is starting,please try later."),
+        ));
     }
     let kind = received.kind.as_str();
     if kind == "ServerCheckRequest" {

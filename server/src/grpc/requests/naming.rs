@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use smol_str::SmolStr;
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::Action;
 use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, InstanceId, ServiceId};
 use tandem_naming::read::service_info::{self, InfoQuery};
 use tandem_naming::read::service_names::{self, Query};
+use tandem_naming_service::permitted;
 use tandem_naming_service::rules::{self, Rejection};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -55,8 +56,12 @@ impl Asked {
     /// The service, after the check of the permission for it.
     async fn service(&self, request: &Request<'_>, action: Action) -> Result<ServiceId, Refusal> {
         let (namespace, group) = (rules::namespace(&self.namespace), rules::group(&self.group_name));
-        request.permit(&resource::of_service(namespace, group, java::trim(&self.service_name)), action).await?;
-        Ok(request.client.node.naming.service(namespace, group, &self.service_name)?)
+        let user = request.user().await?;
+        Ok(permitted::checked(
+            user.as_ref(),
+            request.client.node.naming.service(namespace, group, &self.service_name)?,
+            action,
+        )?)
     }
 }
 
@@ -184,7 +189,7 @@ pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
 /// `ServiceListRequest`.
 pub(super) async fn list(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
-    request.permit(&resource::of_service(rules::namespace(&fields.namespace), "", ""), Action::Read).await?;
+    let user = request.user().await?;
     let query = Query {
         namespace: rules::namespace(&fields.namespace),
         group: rules::group(&fields.group_name),
@@ -192,7 +197,8 @@ pub(super) async fn list(request: Request<'_>) -> Answer {
         page: fields.page,
         size: fields.page_size,
     };
-    let found = service_names::page(&request.client.node.registry, query)?;
+    let services = request.client.node.naming.readable(user.as_ref(), query.namespace)?;
+    let found = service_names::page_of(services.unwrap_or_default(), query)?;
     let mut json = success();
     json.raw(",\"count\":").int(found.count.into()).raw(",\"serviceNames\":").array(&found.names, |json, name| {
         json.string(name);

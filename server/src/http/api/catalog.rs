@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use tandem_auth::resource::Action;
 use tandem_common::java;
 use tandem_naming::error::NamingError;
 use tandem_naming::json::JsonBuffer;
+use tandem_naming::model::{Service, ServiceId};
 use tandem_naming::read::catalog::{self, ServicesQuery};
 use tandem_naming::read::view::clusters_in_order;
+use tandem_naming_service::permitted::checked;
 
 use crate::http::guard::Resource;
 use crate::http::params::absent_primitive;
@@ -18,11 +21,17 @@ use crate::node::Node;
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     vec![
-        Route::local("GET", "/v1/ns/catalog/services", services).reads(Resource::Service).reading_all(),
+        Route::local("GET", "/v1/ns/catalog/services", services).reads(Resource::Services).reading_all(),
         Route::local("GET", "/v1/ns/catalog/service", service).reads(Resource::Service),
         Route::local("GET", "/v1/ns/catalog/instances", instances).reads(Resource::Service),
-        Route::local("GET", "/v1/ns/catalog/rt/service", response_times),
+        Route::local("GET", "/v1/ns/catalog/rt/service", response_times).reads(Resource::Service),
     ]
+}
+
+/// The service of this name in the namespace of a request, if the user may read it.
+fn find(node: &Node, request: &Request, name: &str) -> Result<Option<Arc<Service>>, ApiError> {
+    let id = ServiceId::new(request.params.spring_optional("namespaceId", "public"), name);
+    Ok(node.registry.get(&checked(request.user.as_ref(), id, Action::Read)?))
 }
 
 fn services<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -38,15 +47,16 @@ fn services<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             if java::is_blank(name) && java::is_blank(group) { String::new() } else { format!("{group}@@{name}") };
         let namespace = params.spring_optional("namespaceId", "public");
         let mut query = ServicesQuery { namespace, page, size, search: &search, ..ServicesQuery::default() };
+        let readable = node.naming.readable(request.user.as_ref(), namespace)?;
         if with_instances {
             // Here pages count from 0, and the other filters are ignored.
-            let (services, _) = catalog::services_page(&node.registry, &query)?;
+            let (services, _) = catalog::page_of(readable, &query)?;
             return Ok(Response::json_text(catalog::services_with_instances_json(&services)));
         }
         query.page = page.wrapping_sub(1);
         query.instance = params.spring_optional("instance", "");
         query.only_filled = only_filled;
-        let (services, total) = catalog::services_page(&node.registry, &query)?;
+        let (services, total) = catalog::page_of(readable, &query)?;
         Ok(Response::json_text(catalog::services_json(&services, total)))
     })
 }
@@ -57,9 +67,7 @@ fn service<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let Some(name) = params.get("serviceName") else {
             return Err(ApiError { status: 500, causes: Vec::new() });
         };
-        let service = node
-            .registry
-            .find(params.spring_optional("namespaceId", "public"), name)
+        let service = find(node, request, name)?
             .ok_or_else(|| NamingError::not_found(format!("service {name} is not found!")))?;
         Ok(Response::json_text(catalog::catalog_service(&service)))
     })
@@ -72,9 +80,7 @@ fn instances<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let cluster = params.spring_required("clusterName")?;
         let page = params.spring_required_int("pageNo")?;
         let size = params.spring_required_int("pageSize")?;
-        let service = node
-            .registry
-            .find(params.spring_optional("namespaceId", "public"), name)
+        let service = find(node, request, name)?
             .ok_or_else(|| NamingError::not_found(format!("serivce {name} is not found!")))?;
         let state = service.read();
         if !state.clusters.contains_key(cluster) {
@@ -90,10 +96,7 @@ fn response_times<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
         let name = params.required("serviceName")?;
-        let service = node
-            .registry
-            .find(params.spring_optional("namespaceId", "public"), &name)
-            .ok_or_else(|| ApiError::illegal("request service doesn't exist"))?;
+        let service = find(node, request, &name)?.ok_or_else(|| ApiError::illegal("request service doesn't exist"))?;
         let state = service.read();
         let normalized = node.switches.get().tcp_health_params.max;
         let mut json = JsonBuffer::new();

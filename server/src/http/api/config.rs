@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use http::Method;
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
 use tandem_config::archive::Layout;
@@ -13,7 +13,6 @@ use tandem_config::key::ConfigKey;
 use tandem_config::notices::Kind;
 use tandem_config::publish::Publication;
 use tandem_config::releases::Reader;
-use tandem_config::store::search::Search;
 use tandem_config::store::write::{Formal, Source, Special};
 use tandem_config::{Configs, Served, validate};
 use time::OffsetDateTime;
@@ -106,7 +105,7 @@ fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
                 data_key: given("encryptedDataKey").filter(|key| !java::is_blank(key)),
             },
         };
-        node.configs()?.publish(&publication, &source(request)).await?;
+        request.configs(node)?.publish(&publication, &source(request)).await?;
         Ok(Response::json_text("true"))
     })
 }
@@ -117,26 +116,21 @@ fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if params.get("delType") == Some("ids") {
             let absent = || ApiError::internal("Required List parameter 'ids' is not present");
             let ids = params.spring_numbers("ids")?.ok_or_else(absent)?;
-            if request.user.is_some() && !ids.is_empty() {
-                for config in node.configs()?.store.export(&ids, Search::default()).await? {
-                    request.check(&config.key, Action::Write)?;
-                }
-            }
-            node.configs()?.remove_ids(&ids, &source(request)).await?;
+            request.configs(node)?.remove_ids(&ids, &source(request)).await?;
             return success(true);
         }
         let key = key(params)?;
         if params.get("beta") == Some("true") {
-            node.configs()?.remove_special(&key, &Special::Beta(String::new()), now_ms()).await?;
+            request.configs(node)?.remove_special(&key, &Special::Beta(String::new())).await?;
             return with_status(200, 200, "stop beta ok", Some(true));
         }
         let tag = params.spring_optional("tag", "");
         validate::tag(tag)?;
         match java::is_blank(tag) {
-            true => node.configs()?.remove(&key, &source(request)).await?,
+            true => request.configs(node)?.remove(&key, &source(request)).await?,
             false => {
                 let tag = Special::Tag(java::trim(tag).to_owned());
-                node.configs()?.remove_special(&key, &tag, now_ms()).await?;
+                request.configs(node)?.remove_special(&key, &tag).await?;
             }
         }
         Ok(Response::json_text("true"))
@@ -164,7 +158,7 @@ fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let (address, preferred_tag) = (request.client_address(), request.header("vipserver-tag"));
         let reader = Reader { address: &address, tag: java::trim(tag), preferred_tag };
         let configs = node.configs()?;
-        let served = configs.read(&key, reader).await?;
+        let served = request.configs(node)?.read(&key, reader).await?;
         // As there: pieces when the content comes right from the embedded database, as a file otherwise.
         let is_direct = node.settings.standalone && !configs.is_shared() && request.method != Method::HEAD;
         Ok(answer(served, !tag.is_empty(), is_direct))
@@ -221,7 +215,7 @@ impl Node {
     pub fn configs(&self) -> Result<&Arc<Configs>, ApiError> {
         let unavailable = |why: &str| ApiError { status: 503, causes: vec![why.to_owned()] };
         if self.has_stale_configs() {
-            return Err(unavailable("this node cannot apply changes at the moment; its log says why"));
+            return Err(unavailable("this node is behind the other members; its log says why"));
         }
         self.configs.get().ok_or_else(|| unavailable("this node still loads its configurations"))
     }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tandem_auth::resource::Action;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
+use tandem_config::key::ConfigKey;
 use tandem_config::store::capacity::{Limits, Owner};
-use tandem_config::store::history::Change;
 
 use super::config::key;
 use super::config_list::{no_page, object_or_nothing};
@@ -40,33 +40,24 @@ fn integer(request: &Request, name: &str) -> Result<Option<i32>, ApiError> {
     Ok(number.map(|number| i32::try_from(number).unwrap_or(i32::MAX)))
 }
 
-/// A change that was found by an id, if the user may read its configuration.
-fn found(request: &Request, change: Option<Change>) -> Result<Response, ApiError> {
-    if let Some(change) = &change {
-        request.check(&change.key(), Action::Read)?;
-    }
-    object_or_nothing(change)
-}
-
 fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let store = &node.configs()?.store;
+        let configs = request.configs(node)?;
         if request.params.get("search") != Some("accurate") {
-            return found(request, store.change_with_content(required_long(request, "nid")?).await?);
+            return object_or_nothing(configs.change(required_long(request, "nid")?).await?);
         }
         let key = key(&request.params)?;
-        request.check(&key, Action::Read)?;
         let page = integer(request, "pageNo")?.unwrap_or(1);
         let size = integer(request, "pageSize")?.unwrap_or(100).min(PAGE_MAX);
         if page <= 0 || size <= 0 {
             return Err(ApiError::illegal(no_page()));
         }
-        Response::json(&store.changes(&key, page, size).await?)
+        Response::json(&configs.changes(&key, page, size).await?)
     })
 }
 
 fn previous<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async { found(request, node.configs()?.store.latest_change(required_long(request, "id")?).await?) })
+    Box::pin(async { object_or_nothing(request.configs(node)?.latest_change(required_long(request, "id")?).await?) })
 }
 
 /// `GET capacity`, of a namespace or a group. A request that names neither is refused.
@@ -79,6 +70,9 @@ fn capacity<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             (None, None) => return with_status(400, 400, "参数group和tenant不能同时为空", None::<()>),
             (None, Some(_)) => return with_status(400, 400, "tenant不能为空字符串", None::<()>),
         };
+        // A capacity counts the configurations of a whole namespace, or those of a group in the default one.
+        let tenant = if let Owner::Tenant(tenant) = &owner { tenant } else { "" };
+        request.configs(node)?.check(&ConfigKey::new("", "", tenant), Action::Read)?;
         match node.configs()?.store.capacity(&owner, now_ms()).await? {
             Some(capacity) => success(capacity),
             None => with_status(500, 500, "there is no such capacity", None::<()>),

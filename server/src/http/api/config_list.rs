@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use tandem_auth::resource::Action;
 use tandem_config::store::search::{Detail, Search};
 
 use super::config::key;
@@ -38,12 +37,12 @@ pub(super) fn no_page() -> String {
 
 /// `show=all`
 pub(super) fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async { object_or_nothing(node.configs()?.store.detail(&key(&request.params)?).await?) })
+    Box::pin(async { object_or_nothing(request.configs(node)?.detail(&key(&request.params)?).await?) })
 }
 
 fn catalog<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let detail = node.configs()?.store.detail(&key(&request.params)?).await?;
+        let detail = request.configs(node)?.detail(&key(&request.params)?).await?;
         Response::json(&RestResult { code: 200, message: None, data: detail.map(Detail::notes) })
     })
 }
@@ -51,7 +50,7 @@ fn catalog<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 /// `beta=true`. The message is that of another endpoint, there as well.
 pub(super) fn beta<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let found = node.configs()?.store.beta(&key(&request.params)?).await?;
+        let found = request.configs(node)?.beta(&key(&request.params)?).await?;
         with_status(200, 200, "stop beta ok", found)
     })
 }
@@ -75,11 +74,7 @@ pub(super) fn search<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
             let outer = format!("serialize page error, dataId={}, group={}", search.data_id, search.group);
             return Err(ApiError { status: 500, causes: vec![outer, no_page()] });
         }
-        let configs = node.configs()?;
-        let _turn = configs.lists.acquire().await;
-        let mut found = configs.store.search(search, page, size).await?;
-        // A pattern may find more than the permission for its text allows.
-        found.page_items.retain(|config| request.check(&config.key(), Action::Read).is_ok());
-        Response::json(&found)
+        let _turn = node.configs()?.lists.acquire().await;
+        Response::json(&request.configs(node)?.search(search, page, size).await?)
     })
 }

@@ -54,7 +54,7 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let sent = probe::read(request.params.get("Listening-Configs").unwrap_or_default())?;
         let (probe, spellings) = Spellings::take(configs, sent);
         for key in probe.keys() {
-            request.check(key, Action::Read)?;
+            request.configs(node)?.check(key, Action::Read)?;
         }
         let (address, tag) = (request.client_address(), request.header("vipserver-tag").to_owned());
         if request.headers.get("long-pulling-timeout").is_none() {
@@ -196,7 +196,12 @@ fn key(request: &Request) -> Result<ConfigKey, ApiError> {
 }
 
 /// The clients that listen to a configuration at any member.
-pub(in crate::http) async fn listeners_of(node: &Node, key: &ConfigKey) -> Result<Listeners, ApiError> {
+pub(in crate::http) async fn listeners_of(
+    node: &Node,
+    request: &Request,
+    key: &ConfigKey,
+) -> Result<Listeners, ApiError> {
+    request.configs(node)?.check(key, Action::Read)?;
     let ([data_id, group, tenant], configs) = (key.parts(), node.configs()?);
     let mut query = format!("dataId={}&group={}", encode(&data_id), encode(&group));
     if !java::is_blank(&tenant) {
@@ -206,7 +211,7 @@ pub(in crate::http) async fn listeners_of(node: &Node, key: &ConfigKey) -> Resul
 }
 
 fn of_config<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async { told(Some(200), listeners_of(node, &key(request)?).await?, 16) })
+    Box::pin(async { told(Some(200), listeners_of(node, request, &key(request)?).await?, 16) })
 }
 
 fn own_of_config<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -233,7 +238,7 @@ pub(in crate::http) async fn listened_by(node: &Node, request: &Request, tenant:
         true => all || key.matches('+').count() < 2,
         false => key.contains(tenant),
     });
-    listeners.retain(|key, _| request.check(&ConfigKey::of_text(key), Action::Read).is_ok());
+    listeners.retain(|key, _| configs.for_user(request.user.as_ref()).may_read(&ConfigKey::of_text(key)));
     Ok(listeners)
 }
 

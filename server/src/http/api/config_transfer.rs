@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::io::{self, BufReader, Cursor, Read, Seek};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -108,14 +108,13 @@ pub(in crate::http) async fn archive(
     search: Search<'_>,
     layout: Layout,
 ) -> Result<Response, ApiError> {
-    let configs = node.configs()?;
-    let _turn = configs.lists.acquire().await;
+    let configs = request.configs(node)?;
+    let _turn = node.configs()?.lists.acquire().await;
     let in_memory = node.settings.limits.client_body_bytes;
     let mut packer =
         Packer::in_layout(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
-    for ids in configs.store.export_parts(ids, search).await? {
-        let found = configs.store.export(&ids, search).await?;
-        found.iter().try_for_each(|config| request.check(&config.key, Action::Read))?;
+    for ids in configs.export_parts(ids, search).await? {
+        let found = configs.export(&ids).await?;
         tasks::wait(|| packer.add(&found)).map_err(unwritable)?;
     }
     let (body, download) = match packer.finish().map_err(unwritable)?.into_inner() {
@@ -182,19 +181,27 @@ async fn import_file(
     let policy = policy(params.spring_optional("policy", ""))?;
     let Some(file) = file else { return transferred(NO_DATA.0, NO_DATA.1, json!({})) };
     let (configs, tenant) = (node.configs()?, plain_tenant(params.spring_optional(namespace, "")));
-    request.check(&ConfigKey::new("", "", tenant), Action::Write)?;
+    let permitted = request.configs(node)?;
+    permitted.check_some(tenant, Action::Write)?;
     if !namespaces::exists(node.database()?, tenant).await? {
         return refused(NO_NAMESPACE);
     }
     let _turn = configs.transfers.acquire().await;
     let stored = |config: Imported| (ConfigKey::new(&config.data_id, &config.group, tenant), Formal::from(config));
+    // The whole archive is checked before any of it is written.
+    let denied = OnceLock::new();
     let fit = |config| {
         let (key, formal) = stored(config);
+        if denied.get().is_none() {
+            permitted.check(&key, Action::Write).unwrap_or_else(|error| _ = denied.set(error));
+        }
         configs.store.check_fit(&key, &formal)
     };
-    let mut unpacker = match tasks::wait(|| Unpacker::checked(file, &fit)) {
-        Ok(unpacker) => unpacker,
-        Err(refusal) => return refused_archive(&refusal),
+    let checked = tasks::wait(|| Unpacker::checked(file, &fit));
+    let mut unpacker = match (denied.into_inner(), checked) {
+        (Some(denied), _) => return Err(denied.into()),
+        (None, Ok(unpacker)) => unpacker,
+        (None, Err(refusal)) => return refused_archive(&refusal),
     };
     let skipped = std::mem::take(&mut unpacker.skipped);
     let unreadable = |_| ConfigError::Refused("the archive cannot be read any more".to_owned());
@@ -259,18 +266,16 @@ pub(in crate::http) async fn clone_into(
     if chosen.is_empty() {
         return refused(NOTHING_CHOSEN);
     }
-    let configs = node.configs()?;
+    let configs = request.configs(node)?;
+    configs.check_some(tenant, Action::Write)?;
     if !namespaces::exists(node.database()?, tenant).await? {
         return refused(NO_NAMESPACE);
     }
     let ids: Vec<_> = chosen.iter().map(|chosen| chosen.id).collect();
-    let _turn = configs.transfers.acquire().await;
-    let found = configs.store.export(&ids, Search::default()).await?;
+    let _turn = node.configs()?.transfers.acquire().await;
+    let found = configs.export(&ids).await?;
     if found.is_empty() {
         return refused(NO_DATA);
-    }
-    for config in &found {
-        request.check(&config.key, Action::Read)?;
     }
     let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
     let clones = found.into_iter().map(|config| {

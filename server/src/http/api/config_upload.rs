@@ -10,7 +10,6 @@ use tandem_auth::resource::Action;
 use tandem_common::limits::ARCHIVE_BYTES_MAX;
 use tandem_common::tasks;
 use tandem_config::archive;
-use tandem_config::key::ConfigKey;
 
 use super::config::plain_tenant;
 use crate::http::request::{Params, Request};
@@ -32,7 +31,7 @@ pub(super) async fn receive(
     (params, namespace): (&mut Params, &str),
 ) -> Result<Option<File>, ApiError> {
     if let Some(namespace) = params.get(namespace) {
-        request.check(&ConfigKey::new("", "", plain_tenant(namespace)), Action::Write)?;
+        request.configs(node)?.check_some(plain_tenant(namespace), Action::Write)?;
     }
     let refused = |error| match error {
         multer::Error::StreamSizeExceeded { .. } => ApiError { status: 413, causes: vec![archive::too_large()] },

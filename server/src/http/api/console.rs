@@ -20,13 +20,19 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Whether clients are served now, and the database answers (compat/spec/membership.md §5).
-fn readiness<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
+fn readiness<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        Ok(match node.lacks_database() {
+        Ok(match fails_for_database(node, request) {
             true => Response { status: 500, ..Response::text("Config is not in readiness") },
             false => answer(node.is_ready()),
         })
     })
+}
+
+/// Whether a probe fails because the database is away. All members share it, so the probe of a load balancer adds
+/// `exclude=database`.
+pub(in crate::http) fn fails_for_database(node: &Node, request: &Request) -> bool {
+    node.lacks_database() && request.params.get("exclude") != Some("database")
 }
 
 /// Whether the process is alive. A node without a majority is, because a restart would not help.

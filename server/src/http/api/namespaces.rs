@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tandem_common::java;
 
-use crate::console::namespaces;
-use crate::http::guard::Resource;
+use crate::console::namespaces::{self, Namespace};
+use crate::http::guard::{self, Resource};
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
 use crate::http::rest_result;
@@ -35,15 +35,32 @@ fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if params.get("show") == Some("all") {
             let id = params.spring_required("namespaceId")?;
             let id = if java::is_blank(id) { "" } else { id };
-            let shown = namespaces::detail(database, id).await?.ok_or_else(|| ApiError::internal(ABSENT))?;
+            let mut shown = namespaces::detail(database, id).await?.ok_or_else(|| ApiError::internal(ABSENT))?;
+            count_readable(node, request, [&mut shown.namespace]).await;
             return Response::json(&shown);
         }
         if params.get("checkNamespaceIdExist") == Some("true") {
             let id = params.spring_required("customNamespaceId")?;
             return Response::json(&(!java::is_blank(id) && namespaces::exists(database, id).await?));
         }
-        rest_result::success(namespaces::all(database).await?)
+        let mut all = namespaces::all(database).await?;
+        count_readable(node, request, &mut all).await;
+        rest_result::success(all)
     })
+}
+
+/// As at official nodes, everybody gets the names of namespaces. Their counts show only what the caller may read.
+pub(in crate::http) async fn count_readable<'a>(
+    node: &Node,
+    request: &Request,
+    namespaces: impl IntoIterator<Item = &'a mut Namespace>,
+) {
+    if !node.needs_login() {
+        return;
+    }
+    let user = guard::user(node, request).await.ok();
+    let configs = node.configs.get().zip(user.as_ref()).map(|(configs, user)| configs.for_user(Some(user)));
+    namespaces.into_iter().for_each(|namespace| namespace.count_for(configs));
 }
 
 fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tandem_auth::resource::Action;
 use tandem_common::java::{self, charset::Charset};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Selector, ServiceId, metadata, selector};
@@ -9,6 +10,7 @@ use tandem_naming::read::catalog;
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::services;
+use tandem_naming_service::permitted::checked;
 
 use super::instance::namespace;
 use super::service_list;
@@ -25,9 +27,9 @@ pub fn routes() -> Vec<Route> {
         Route::local("DELETE", "/v1/ns/service", remove).writes(Resource::Service),
         Route::local("GET", "/v1/ns/service", detail).reads(Resource::Service),
         Route::local("PUT", "/v1/ns/service", update).writes(Resource::Service),
-        Route::local("GET", "/v1/ns/service/list", service_list::list).reads(Resource::Service).reading_all(),
-        Route::local("GET", "/v1/ns/service/names", service_list::names).reads(Resource::Service).reading_all(),
-        Route::local("PUT", "/v1/ns/service/checksum", checksum),
+        Route::local("GET", "/v1/ns/service/list", service_list::list).reads(Resource::Services).reading_all(),
+        Route::local("GET", "/v1/ns/service/names", service_list::names).reads(Resource::Services).reading_all(),
+        Route::local("PUT", "/v1/ns/service/checksum", checksum).reads(Resource::Service),
         Route::local("GET", "/v1/ns/service/subscribers", service_list::subscribers)
             .meant_for(Caller::Member)
             .reads(Resource::Service)
@@ -36,9 +38,10 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// The service of a request whose parameters are bound by Spring.
-fn spring_id(request: &Request) -> Result<ServiceId, ApiError> {
+fn spring_id(request: &Request, action: Action) -> Result<ServiceId, ApiError> {
     let name = request.params.spring_required("serviceName")?;
-    Ok(ServiceId::new(request.params.spring_optional("namespaceId", "public"), name))
+    let id = ServiceId::new(request.params.spring_optional("namespaceId", "public"), name);
+    Ok(checked(request.user.as_ref(), id, action)?)
 }
 
 /// Parses a selector, which is URL-decoded once more than other parameters.
@@ -52,7 +55,7 @@ pub(in crate::http) fn parse_selector(text: &str) -> Result<Selector, NamingErro
 fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
-        let id = spring_id(request)?;
+        let id = spring_id(request, Action::Write)?;
         let protect_threshold = params.spring_float("protectThreshold", 0.0)?;
         if node.registry.get(&id).is_some() {
             let message = format!("specified service already exists, serviceName : {}", id.name);
@@ -75,7 +78,7 @@ fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 
 fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let id = spring_id(request)?;
+        let id = spring_id(request, Action::Write)?;
         let delete = |registry: &Registry, consistency: &Consistency| services::delete(registry, consistency, &id);
         node.consistency.write_persistent(&node.registry, &id, Subject::Service, delete).await?;
         Ok(Response::text("ok"))
@@ -84,7 +87,7 @@ fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 
 fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let id = spring_id(request)?;
+        let id = spring_id(request, Action::Read)?;
         let service = node
             .registry
             .get(&id)

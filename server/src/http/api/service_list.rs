@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use indexmap::IndexSet;
+use tandem_auth::resource::{Action, Kind};
 use tandem_common::java;
 use tandem_distro::subscribers::RemoteSubscriber;
 use tandem_naming::json::JsonBuffer;
-use tandem_naming::model::{Service, validate};
+use tandem_naming::model::{Service, ServiceId, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::catalog;
 use tandem_naming::read::service_names::{self, Query};
+use tandem_naming_service::permitted::may_read;
 
 use super::instance::namespace;
 use crate::http::request::Request;
@@ -31,7 +33,8 @@ pub(super) fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> 
         let group = params.optional("groupName", "DEFAULT_GROUP");
         let (namespace, selector) = (namespace(params), params.optional("selector", ""));
         let query = Query { namespace: &namespace, group: &group, selector: &selector, page, size };
-        Response::json(&service_names::page(&node.registry, query)?)
+        let services = node.naming.readable(request.user.as_ref(), &namespace)?;
+        Response::json(&service_names::page_of(services.unwrap_or_default(), query)?)
     })
 }
 
@@ -42,13 +45,17 @@ pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
         let namespace = params.spring_optional("namespaceId", "");
         let expression = catalog::expression(&format!(".*{}.*", params.spring_optional("expr", "")));
         let responsible_only = params.spring_bool("responsibleOnly")?;
-        let mut namespaces: Vec<_> =
-            if java::is_blank(namespace) { node.registry.namespaces() } else { vec![namespace.into()] };
+        let user = request.user.as_ref();
+        let mut namespaces = vec![namespace.into()];
+        if java::is_blank(namespace) {
+            namespaces = node.registry.namespaces();
+            namespaces.retain(|it| user.is_none_or(|user| user.may_some(Kind::Service, Some(it), Action::Read)));
+        }
         java::hash_order(&mut namespaces, false, |name| name.to_string());
         let mut json = JsonBuffer::new();
         json.raw("{\"services\":{");
         for (at, namespace) in namespaces.iter().enumerate() {
-            let mut services = node.registry.namespace(namespace).ok_or_else(|| {
+            let mut services = node.naming.readable(user, namespace)?.ok_or_else(|| {
                 ApiError::internal(
                     "Cannot invoke \"java.util.Map.entrySet()\" because the return value of \
                      \"com.alibaba.nacos.naming.core.ServiceManager.chooseServiceMap(String)\" is null",
@@ -149,6 +156,8 @@ pub(super) fn subscribers<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answ
         if java::parse_bool(&params.optional("aggregation", "true")) {
             found.extend(node.distro.remote_subscribers(&namespace, &service).await);
         }
+        // The search also finds the services whose names contain this one.
+        found.retain(|it| may_read(request.user.as_ref(), &ServiceId::new(&*it.namespace_id, &*it.service_name)));
         let count = i32::try_from(found.len()).unwrap_or(i32::MAX);
         let start = page.wrapping_sub(1).wrapping_mul(size).max(0);
         let end = start.wrapping_add(size).min(count);

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use rand::distr::{Alphanumeric, SampleString as _};
 use serde_json::{Value, json};
 use tandem_auth::manage::Filter;
+use tandem_auth::passwords::TOO_MANY_GUESSES;
+use tandem_auth::resource::Action;
 use tandem_auth::{DEFAULT_USER, Denied, resource};
 use tandem_common::budget::Asker;
 use tandem_common::java;
@@ -54,6 +56,9 @@ pub(in crate::http) fn log_in<'a>(node: &'a Arc<Node>, request: &'a Request, is_
         // The console of 1.4 sends the name twice (alibaba/nacos#7750); the first one counts.
         let user = match guard::user(node, request).await {
             Ok(user) => user,
+            Err(Denied::Failed(why)) if why == TOO_MANY_GUESSES => {
+                return Ok(Response { status: 429, ..Response::text(why) });
+            }
             Err(Denied::Failed(why)) => return Err(ApiError::internal(why)),
             Err(denied) => return Ok(Response { status: 403, ..Response::text(denied.to_string()) }),
         };
@@ -125,7 +130,7 @@ pub(in crate::http) async fn replace_password(node: &Node, request: &Request) ->
     let name = request.params.spring_once("username")?;
     let password = request.params.spring_required("newPassword")?;
     if request.user.as_ref().is_some_and(|user| !user.is_admin() && user.name != name) {
-        return Err(Denied::NotAllowed.into());
+        return Err(tandem_auth::not_allowed(&format!("the password of {name}"), Action::Write).into());
     }
     Ok(node.auth()?.change_password(name, password, asker(request)).await?)
 }

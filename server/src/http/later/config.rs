@@ -1,10 +1,10 @@
 //! One configuration at a time.
 
 use serde::Serialize;
-use tandem_auth::resource;
-use tandem_common::clock::now_ms;
+use tandem_auth::resource::{self, Action};
 use tandem_config::key::ConfigKey;
 use tandem_config::notices::Kind;
+use tandem_config::permitted::Permitted;
 use tandem_config::publish::Publication;
 use tandem_config::releases::{self, Reader};
 use tandem_config::store::search::Detail;
@@ -44,6 +44,11 @@ impl<'a> Call<'a> {
         resource::namespace(self.text("namespaceId"))
     }
 
+    /// The configuration service for the user.
+    pub(super) fn configs(self) -> Result<Permitted<'a>, Failure> {
+        Ok(self.request.configs(self.node)?)
+    }
+
     fn group_parameter(self) -> &'static str {
         if self.is_v2() { "group" } else { "groupName" }
     }
@@ -70,7 +75,7 @@ impl<'a> Call<'a> {
         let (key, address, tag) = (self.config()?, self.request.client_address(), self.text("tag"));
         validate::tag(tag)?;
         let reader = Reader { address: &address, tag, preferred_tag: self.request.header("vipserver-tag") };
-        Ok(self.node.configs()?.read(&key, reader).await?)
+        Ok(self.configs()?.read(&key, reader).await?)
     }
 }
 
@@ -166,7 +171,7 @@ async fn query(call: Call<'_>) -> Outcome {
 
 async fn detail(call: Call<'_>) -> Outcome {
     let key = call.config()?;
-    let found = call.node.configs()?.store.detail(&key).await?;
+    let found = call.configs()?.detail(&key).await?;
     let found = found.ok_or_else(|| NOT_FOUND.with_status(404, "Config not exist, please publish Config first."))?;
     let Detail { md5, file_type, create_time, modify_time, content, desc, create_user, create_ip, config_tags, .. } =
         found;
@@ -202,16 +207,17 @@ async fn publish(call: Call<'_>) -> Outcome {
             data_key: call.given("encryptedDataKey").map(str::to_owned),
         },
     };
-    call.node.configs()?.publish(&publication, &call.source()?).await?;
+    call.configs()?.publish(&publication, &call.source()?).await?;
     ok(true)
 }
 
 /// Changes description and tags. The content is published again, unless somebody else has changed it meanwhile.
 async fn describe(call: Call<'_>) -> Outcome {
-    let (key, configs) = (call.config()?, call.node.configs()?);
+    let (key, configs) = (call.config()?, call.configs()?);
+    configs.check(&key, Action::Write)?;
     let [data_id, group, tenant] = key.parts();
     let unknown = || SERVER_ERROR.with_status(404, format!("config is not found for dataId={data_id}, group={group}"));
-    let known = configs.store.detail(&key).await?.ok_or_else(unknown)?;
+    let known = call.node.configs()?.store.detail(&key).await?.ok_or_else(unknown)?;
     let given = |name| call.request.params.get_joined(name).map(str::to_owned);
     if given("desc").or(given("configTags")).is_none() {
         return Err(PARAMETER_MISSING.because("Required parameter 'desc' or 'configTags' is not present"));
@@ -237,10 +243,10 @@ async fn describe(call: Call<'_>) -> Outcome {
 }
 
 async fn remove(call: Call<'_>) -> Outcome {
-    let (key, configs) = (call.config()?, call.node.configs()?);
+    let (key, configs) = (call.config()?, call.configs()?);
     validate::tag(call.text("tag"))?;
     match call.given("tag") {
-        Some(tag) => configs.remove_special(&key, &Special::Tag(tag.to_owned()), now_ms()).await?,
+        Some(tag) => configs.remove_special(&key, &Special::Tag(tag.to_owned())).await?,
         None => configs.remove(&key, &call.source()?).await?,
     }
     ok(true)
@@ -248,7 +254,8 @@ async fn remove(call: Call<'_>) -> Outcome {
 
 async fn beta(call: Call<'_>) -> Outcome {
     let (key, configs) = (call.config()?, call.node.configs()?);
-    let found = configs.store.beta(&key).await?.ok_or_else(|| NOT_FOUND.with_status(404, "Config is not in beta."))?;
+    let found =
+        call.configs()?.beta(&key).await?.ok_or_else(|| NOT_FOUND.with_status(404, "Config is not in beta."))?;
     let rule = GrayRule::beta(&found.beta_ips.unwrap_or_default());
     let basic = Basic {
         md5: Some(releases::md5(found.content.as_bytes())),
@@ -267,6 +274,6 @@ async fn beta(call: Call<'_>) -> Outcome {
 }
 
 async fn stop_beta(call: Call<'_>) -> Outcome {
-    call.node.configs()?.remove_special(&call.config()?, &Special::Beta(String::new()), now_ms()).await?;
+    call.configs()?.remove_special(&call.config()?, &Special::Beta(String::new())).await?;
     ok(true)
 }

@@ -1,7 +1,6 @@
 //! Many configurations at a time: lists, archives, clones and listeners.
 
 use serde_json::json;
-use tandem_auth::resource::Action;
 use tandem_config::archive::Layout;
 use tandem_config::store::search::{Search, Summary};
 use tandem_config::validate;
@@ -57,9 +56,7 @@ pub(super) fn basic(Summary { id, key, md5, file_type, app_name, modified_ms }: 
 
 async fn list(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
-    let mut found = call.node.configs()?.store.summaries(search(call)?, page, size).await?;
-    // A pattern may find more than the permission for its text allows.
-    found.page_items.retain(|config| call.request.check(&config.key, Action::Read).is_ok());
+    let found = call.configs()?.summaries(search(call)?, page, size).await?;
     // Nacos 3.1 leaves the times out of this list.
     ok(found.map(|config| Basic { modify_time: 0, ..basic(config) }))
 }
@@ -70,13 +67,7 @@ fn ids(call: Call<'_>) -> Result<Vec<i64>, ApiError> {
 
 async fn remove(call: Call<'_>) -> Outcome {
     call.argument("ids", "List")?;
-    let (ids, configs) = (ids(call)?, call.node.configs()?);
-    if call.request.user.is_some() && !ids.is_empty() {
-        for config in configs.store.export(&ids, Search::default()).await? {
-            call.request.check(&config.key, Action::Write)?;
-        }
-    }
-    configs.remove_ids(&ids, &source(call.request)).await?;
+    call.configs()?.remove_ids(&ids(call)?, &source(call.request)).await?;
     ok(true)
 }
 
@@ -100,7 +91,7 @@ async fn clone(call: Call<'_>) -> Outcome {
 }
 
 async fn listeners(call: Call<'_>) -> Outcome {
-    ok(json!({"queryType": "config", "listenersStatus": listeners_of(call.node, &call.config()?).await?}))
+    ok(json!({"queryType": "config", "listenersStatus": listeners_of(call.node, call.request, &call.config()?).await?}))
 }
 
 async fn listened(call: Call<'_>) -> Outcome {

@@ -4,6 +4,7 @@ use serde::Serialize;
 use tandem_auth::Denied;
 use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
+use tandem_config::permitted::AccessError;
 use tandem_config::publish::STALE_MD5;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
@@ -134,3 +135,9 @@ macro_rules! as_in_v1 {
 }
 
 as_in_v1!(DatabaseError, Denied, ManageError);
+
+impl From<AccessError> for Failure {
+    fn from(error: AccessError) -> Self {
+        error.convert()
+    }
+}

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serde_json::{Value, json};
+use tandem_auth::resource::Action;
 use tandem_config::store::history::Change;
 use tandem_config::store::search::{Search, Summary};
 
@@ -80,10 +81,10 @@ fn shown(call: Call<'_>, change: Change) -> Shown {
 
 async fn list(call: Call<'_>) -> Outcome {
     let (key, (page, size)) = (call.config()?, call.page()?);
-    ok(call.node.configs()?.store.changes(&key, page, size.min(PAGE_MAX)).await?.map(|change| shown(call, change)))
+    ok(call.configs()?.changes(&key, page, size.min(PAGE_MAX)).await?.map(|change| shown(call, change)))
 }
 
-/// A change that was found by an id. The permission is that for the configuration in the parameters.
+/// A change that was found by an id. It must be of the configuration in the parameters.
 fn found(call: Call<'_>, change: Option<Change>) -> Outcome {
     match change {
         Some(change) if change.key() == call.config()? => ok(shown(call, change)),
@@ -94,27 +95,26 @@ fn found(call: Call<'_>, change: Option<Change>) -> Outcome {
 }
 
 async fn one(call: Call<'_>) -> Outcome {
-    call.config()?;
-    found(call, call.node.configs()?.store.change_with_content(call.required_number("nid", "Long")?).await?)
+    call.configs()?.check(&call.config()?, Action::Read)?;
+    found(call, call.configs()?.change(call.required_number("nid", "Long")?).await?)
 }
 
 async fn previous(call: Call<'_>) -> Outcome {
-    call.config()?;
-    found(call, call.node.configs()?.store.latest_change(call.required_number("id", "Long")?).await?)
+    call.configs()?.check(&call.config()?, Action::Read)?;
+    found(call, call.configs()?.latest_change(call.required_number("id", "Long")?).await?)
 }
 
 /// All configurations of a namespace that the user may read.
 async fn all(call: Call<'_>, tenant: &str) -> Result<Vec<Summary>, Failure> {
-    let (configs, mut all) = (call.node.configs()?, Vec::new());
-    let _turn = configs.lists.acquire().await;
+    let (configs, mut all) = (call.configs()?, Vec::new());
+    let _turn = call.node.configs()?.lists.acquire().await;
     for page in 1.. {
-        let part = configs.store.summaries(Search { tenant, ..Search::default() }, page, PART).await?;
+        let part = configs.summaries(Search { tenant, ..Search::default() }, page, PART).await?;
         all.extend(part.page_items);
         if i64::from(page) >= part.pages_available {
             break;
         }
     }
-    all.retain(|config| call.request.check(&config.key, tandem_auth::resource::Action::Read).is_ok());
     Ok(all)
 }
 

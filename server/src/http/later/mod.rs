@@ -43,7 +43,7 @@ mod service;
 mod service_list;
 mod state;
 
-pub(super) use self::call::{service_names, text};
+pub(super) use self::call::service_names;
 pub(super) use self::config_list::IMPORT;
 use super::guard::Resource;
 use super::routes::{Family, Route};

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use tandem_auth::resource::{self, Action};
-use tandem_naming::model::validate::{group_of, name_of};
-use tandem_naming::model::{Instance, ServiceId};
+use tandem_naming::model::Instance;
+use tandem_naming::model::validate::name_of;
+use tandem_naming_service::permitted::may_read;
 
 use super::call::Call;
 use super::envelope::Outcome;
@@ -42,11 +42,6 @@ fn labels(instance: &Instance, has_metadata: bool) -> Labels {
     valid.chain([("__meta_clusterName".to_owned(), instance.cluster_name.to_string())]).collect()
 }
 
-fn may_read(call: Call<'_>, id: &ServiceId) -> bool {
-    let name = || resource::of_service(&id.namespace, group_of(&id.name), name_of(&id.name));
-    call.request.user.as_ref().is_none_or(|user| user.check(&name(), Action::Read).is_ok())
-}
-
 async fn targets(call: Call<'_>) -> Outcome {
     let (registry, has_metadata) = (&call.node.registry, call.flag("metadata")? == Some(true));
     let mut services = match call.given("namespaceId") {
@@ -54,7 +49,8 @@ async fn targets(call: Call<'_>) -> Outcome {
         None => registry.services(),
     };
     services.retain(|it| {
-        call.given("service").is_none_or(|name| name == name_of(&it.id().name)) && may_read(call, it.id())
+        call.given("service").is_none_or(|name| name == name_of(&it.id().name))
+            && may_read(call.request.user.as_ref(), it.id())
     });
     let mut groups = BTreeMap::<Labels, BTreeSet<String>>::new();
     for service in services {

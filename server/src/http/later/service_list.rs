@@ -30,7 +30,8 @@ async fn names(call: Call<'_>) -> Outcome {
         page: call.number("pageNo")?.unwrap_or(1),
         size: call.number("pageSize")?.unwrap_or(20),
     };
-    let found = service_names::page(&call.node.registry, query)?;
+    let services = call.node.naming.readable(call.request.user.as_ref(), query.namespace)?;
+    let found = service_names::page_of(services.unwrap_or_default(), query)?;
     ok(json!({"count": found.count, "services": found.names}))
 }
 
@@ -70,13 +71,14 @@ fn with_instances(call: Call<'_>, service: &Service) -> Detail {
 }
 
 async fn list(call: Call<'_>) -> Outcome {
-    let ((page, size), registry) = (call.page()?, &call.node.registry);
+    let (page, size) = call.page()?;
     // The catalogue of v1 would take the texts for regular expressions, and names may have `$` or `(`.
     let (group, name) = (call.text("groupNameParam"), call.text("serviceNameParam"));
     let has_part = |text: &str, part: &str| tandem_auth::resource::is_match(&format!("*{part}*"), text);
     let only_filled = call.flag("ignoreEmptyService")? == Some(true);
     let query = ServicesQuery { namespace: call.namespace(), size: i32::MAX, only_filled, ..ServicesQuery::default() };
-    let (mut services, _) = catalog::services_page(registry, &query)?;
+    let readable = call.node.naming.readable(call.request.user.as_ref(), query.namespace)?;
+    let (mut services, _) = catalog::page_of(readable, &query)?;
     services.retain(|it| has_part(group_of(&it.id().name), group) && has_part(name_of(&it.id().name), name));
     let page = Page::of(services, page, size);
     match call.flag("withInstances")? {

@@ -10,6 +10,7 @@ use super::ADMIN;
 use super::call::Call;
 use super::clients::{Kind, census};
 use super::envelope::{Code, Outcome, SERVER_ERROR, ok};
+use crate::http::api::console::fails_for_database;
 use crate::http::guard::Resource;
 use crate::http::operators::{core_cluster, host_load, operator};
 use crate::http::routes::{Caller, Route};
@@ -67,7 +68,7 @@ async fn liveness(call: Call<'_>) -> Outcome {
 }
 
 async fn readiness(call: Call<'_>) -> Outcome {
-    match (call.node.lacks_database(), call.node.is_ready()) {
+    match (fails_for_database(call.node, call.request), call.node.is_ready()) {
         (true, _) => Err(SERVER_ERROR.with_status(500, "config not in readiness")),
         (_, false) => Err(SERVER_ERROR.with_status(500, "naming not in readiness")),
         _ => ok("ok"),

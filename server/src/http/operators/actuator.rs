@@ -45,6 +45,7 @@ fn prometheus<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             let accept = content_type::header(&request.headers);
             return Ok(error_page::spring(404, "No message available", &request.raw_path, Accept(&accept)));
         }
+        node.measure_health();
         let text = metrics::render(&figures(node))
             .ok_or_else(|| ApiError::internal("metrics are not started in this process"))?;
         Ok(Response { content_type: Some(PROMETHEUS.into()), ..Response::text(text) })

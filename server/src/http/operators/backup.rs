@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use tandem_auth::{Denied, resource};
+use tandem_auth::resource::{self, Action};
+use tandem_common::telemetry::audit;
 use tandem_persistent::backup::Source;
 
 use crate::http::guard::Resource;
@@ -25,7 +26,7 @@ pub fn routes() -> Vec<Route> {
 pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         if request.user.as_ref().is_some_and(|user| !user.is_admin()) {
-            return Err(Denied::NotAllowed.into());
+            return Err(tandem_auth::not_allowed(PATH, Action::Read).into());
         }
         let unavailable = |why: String| ApiError { status: 503, causes: vec![why] };
         let member = node.persistent.get().ok_or_else(|| unavailable("this node still starts".to_owned()))?;
@@ -33,6 +34,7 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
         let source = Source::of_node(member, node.database()?, node.settings.address()).await;
         let source = source.map_err(|error| unavailable(format!("{error:#}")))?;
         tracing::info!(to = %request.peer, user = request.user.as_ref().map(|it| &it.name), "a backup is sent");
+        audit::done("backup", node.settings.address());
         let download = Download::of(None, move |out| {
             let _turn = turn;
             source.write(out)

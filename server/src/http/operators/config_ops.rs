@@ -30,6 +30,9 @@ fn health<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
         if node.is_behind() {
             down += "this node applies no changes. ";
         }
+        if node.lacks_leader() {
+            down += "this node has no Raft leader. ";
+        }
         if !node.members.is_named() {
             down += &format!("server ip {} is not in the serverList of address server. ", node.settings.ip);
         }

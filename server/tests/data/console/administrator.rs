@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::tab::Tab;
-use super::{Api, Sdk, closed_node};
+use crate::clients::{Api, Sdk, closed_node};
 use crate::node::{Node, text};
 
 const APP: &str = "ns=dev&group=DEFAULT_GROUP&dataId=app.yaml";

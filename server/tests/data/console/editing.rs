@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::tab::Tab;
-use super::{Api, closed_node};
+use crate::clients::{Api, closed_node};
 
 fn editor(data_id: &str) -> String {
     format!("edit?group=DEFAULT_GROUP&dataId={data_id}")

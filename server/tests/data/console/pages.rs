@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::tab::{DESKTOP, Tab};
-use super::{Api, Sdk, closed_node, encoded};
+use crate::clients::{Api, Sdk, closed_node, encoded};
 use crate::node::{KEY, Node, start_cluster};
 
 const PHONE: (u32, u32) = (375, 740);
@@ -137,7 +137,7 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
     tab.go("cluster?lang=en").had_no_errors();
     drop(sdk);
     nodes[2].kill();
-    tab.comes_to_show("#up", "2 / 3").shows("#replicas", "not all compared");
+    tab.comes_to_show("#up", "2 / 3").comes_to_show("#replicas", "not all compared");
     nodes[0].kill();
     tab.wait("!document.querySelector('#stale').hidden");
 }

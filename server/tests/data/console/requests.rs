@@ -6,7 +6,7 @@ use serde_json::json;
 use zip::CompressionMethod;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
-use super::{Api, closed_node};
+use crate::clients::{Api, closed_node};
 use crate::node::{FORM, Node, standalone_with, text};
 
 /// Parameters by which every page and action finds the data in the namespace `own`.

@@ -104,8 +104,12 @@ async fn upgrade_and_scaling_fail_no_request() {
     let release = Release::install();
     release.run("helm test tandem");
     let (password, load) = (release.password(), release.load().await);
-    release.run("helm upgrade tandem CHART --set podAnnotations.revision=second");
-    release.until_ready(3);
+    let refusal = release.call("helm upgrade tandem CHART --set peerTls.mode=required").unwrap_err();
+    assert!(refusal.contains("optional first"), "{refusal}");
+    for mode in ["optional", "required"] {
+        release.run(&format!("helm upgrade tandem CHART --set peerTls.mode={mode}"));
+        release.until_ready(3);
+    }
     for replicas in [5, 3, 5] {
         release.run(&format!("helm upgrade tandem CHART --reuse-values --set replicas={replicas}"));
         release.until_ready(replicas);

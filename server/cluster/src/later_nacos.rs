@@ -1,0 +1,56 @@
+//! Recognises members that run Nacos 2.x or 3.x. They replicate over gRPC, which this node does not speak with members.
+//! Beside them, each side would serve only the instances that were registered there.
+
+use http::{HeaderMap, Method};
+use serde_json::Value;
+use tandem_common::clock::now_ms;
+use tandem_common::peers::transport::Call;
+
+use crate::member::{Member, VERSION};
+use crate::members::Members;
+
+/// The version in the reply to a report. From 2.1 on, its `data` is the member's own entry, as a text.
+pub(crate) fn in_reply(body: &[u8]) -> Option<String> {
+    let reply: Value = serde_json::from_slice(body).ok()?;
+    let member: Value = serde_json::from_str(reply.get("data")?.as_str()?).ok()?;
+    Some(member.get("extendInfo")?.get(VERSION)?.as_str()?.to_owned())
+}
+
+/// The requests for the state of a node that takes no report: 3.x takes none by HTTP, and 2.x none without its identity.
+pub(crate) fn questions(address: &str, context_path: &str) -> [Call; 2] {
+    ["/v3/admin/core/state", "/v1/console/server/state"].map(|path| {
+        let url = format!("http://{address}{context_path}{path}");
+        Call { method: Method::GET, url, headers: HeaderMap::new(), body: Default::default() }
+    })
+}
+
+/// The version in the response to one of the [`questions`].
+pub(crate) fn in_state(body: &[u8]) -> Option<String> {
+    let state: Value = serde_json::from_slice(body).ok()?;
+    Some(state.get("data").unwrap_or(&state).get(VERSION)?.as_str()?.to_owned())
+}
+
+pub(crate) fn note(members: &Members, mut member: Member, version: String) {
+    if is_later(&version) {
+        member.extend_info.insert(VERSION.to_owned(), version.into());
+        members.accept_report(member, now_ms());
+    }
+}
+
+fn is_later(version: &str) -> bool {
+    version.split('.').next().and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major >= 2)
+}
+
+impl Members {
+    /// A sentence about a member that runs Nacos 2.x or later, with the way out.
+    pub fn later_nacos(&self) -> Option<String> {
+        let peer = self.peers().into_iter().find(|it| !it.is_tandem() && it.version().is_some_and(is_later))?;
+        Some(format!(
+            "the member {} runs Nacos {}, and Tandem joins only clusters of Nacos 1.4: instances would not be \
+             replicated. Give Tandem a member list of its own, and move with `tandem-server migrate` \
+             (docs/move-from-nacos.md)",
+            peer.address,
+            tandem_common::limits::truncated(peer.version()?, 32).escape_debug()
+        ))
+    }
+}

@@ -1,0 +1,216 @@
+//! The configuration service for one user. Each permission is checked on the configuration that is read or written,
+//! whatever a request calls it. Lists are filtered before they are counted and paged. Changes go to the audit log.
+
+use std::sync::Arc;
+
+use tandem_auth::resource::{Action, Kind};
+use tandem_auth::{Denied, User};
+use tandem_common::clock::now_ms;
+use tandem_common::telemetry::audit;
+use tandem_database::DatabaseError;
+use tandem_database::page::Page;
+
+use super::error::ConfigError;
+use super::key::ConfigKey;
+use super::publish::Publication;
+use super::releases::Reader;
+use super::store::history::Change;
+use super::store::search::{Detail, Exported, Listed, Search, Summary};
+use super::store::write::{Formal, Source, Special};
+use super::transfer::{Outcome, Policy};
+use super::{Configs, Served};
+
+/// Why a request of a user was not served.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum AccessError {
+    /// The user lacks the permission.
+    #[error(transparent)]
+    Denied(#[from] Denied),
+    /// Any other cause.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+}
+
+impl From<DatabaseError> for AccessError {
+    fn from(error: DatabaseError) -> Self {
+        ConfigError::from(error).into()
+    }
+}
+
+impl AccessError {
+    /// The error of an adapter.
+    pub fn convert<E: From<Denied> + From<ConfigError>>(self) -> E {
+        match self {
+            AccessError::Denied(denied) => denied.into(),
+            AccessError::Config(error) => error.into(),
+        }
+    }
+}
+
+type Result<T> = std::result::Result<T, AccessError>;
+
+/// The service, limited to the permissions of a user. Every function fails without them, or with the database.
+#[derive(Debug, Clone, Copy)]
+pub struct Permitted<'a> {
+    configs: &'a Arc<Configs>,
+    user: Option<&'a User>,
+}
+
+impl Configs {
+    /// The service for a user. Without one, everything is permitted.
+    pub fn for_user<'a>(self: &'a Arc<Self>, user: Option<&'a User>) -> Permitted<'a> {
+        Permitted { configs: self, user }
+    }
+}
+
+impl Permitted<'_> {
+    /// Checks the permission for a configuration, or for all of a namespace if the data id is empty.
+    pub fn check(self, key: &ConfigKey, action: Action) -> Result<()> {
+        Ok(self.user.map_or(Ok(()), |user| user.check(&key.resource(), action))?)
+    }
+
+    /// Checks that the user has this permission for some configurations of a namespace.
+    pub fn check_some(self, tenant: &str, action: Action) -> Result<()> {
+        Ok(self.user.map_or(Ok(()), |user| user.check_some(Kind::Config, Some(tenant), action))?)
+    }
+
+    /// Whether a list may show a configuration.
+    pub fn may_read(self, key: &ConfigKey) -> bool {
+        self.user.is_none_or(|user| user.may(&key.resource(), Action::Read))
+    }
+
+    /// As [`Configs::read`].
+    pub async fn read(self, key: &ConfigKey, reader: Reader<'_>) -> Result<Option<Served>> {
+        self.check(key, Action::Read)?;
+        Ok(self.configs.read(key, reader).await?)
+    }
+
+    /// All that is known of a configuration.
+    pub async fn detail(self, key: &ConfigKey) -> Result<Option<Detail>> {
+        self.check(key, Action::Read)?;
+        Ok(self.configs.store.detail(key).await?)
+    }
+
+    /// The beta release of a configuration.
+    pub async fn beta(self, key: &ConfigKey) -> Result<Option<Listed>> {
+        self.check(key, Action::Read)?;
+        Ok(self.configs.store.beta(key).await?)
+    }
+
+    /// A page of the changes of a configuration.
+    pub async fn changes(self, key: &ConfigKey, page: i32, size: i32) -> Result<Page<Change>> {
+        self.check(key, Action::Read)?;
+        Ok(self.configs.store.changes(key, page, size).await?)
+    }
+
+    /// A change with its content, by the id of the change.
+    pub async fn change(self, nid: i64) -> Result<Option<Change>> {
+        self.readable(self.configs.store.change_with_content(nid).await?)
+    }
+
+    /// The latest change of the configuration with this id.
+    pub async fn latest_change(self, id: i64) -> Result<Option<Change>> {
+        self.readable(self.configs.store.latest_change(id).await?)
+    }
+
+    fn readable(self, change: Option<Change>) -> Result<Option<Change>> {
+        change.iter().try_for_each(|change| self.check(&change.key(), Action::Read)).map(|()| change)
+    }
+
+    /// The ids of the readable configurations that a search finds. `None` if the whole namespace is readable.
+    async fn readable_ids(self, search: Search<'_>, is_by_name: bool) -> Result<Option<Vec<i64>>> {
+        if self.may_read(&ConfigKey::new("", "", search.tenant)) {
+            return Ok(None);
+        }
+        self.check_some(search.tenant, Action::Read)?;
+        let found = self.configs.store.keys(search, is_by_name).await?.into_iter();
+        Ok(Some(found.filter(|(_, key)| self.may_read(key)).map(|(id, _)| id).collect()))
+    }
+
+    /// A page of the readable configurations that a search finds.
+    pub async fn search(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>> {
+        let ids = self.readable_ids(search, search.is_blur).await?.map(|ids| Page::of(ids, page, size));
+        Ok(self.configs.store.search_among(search, ids, page, size).await?)
+    }
+
+    /// The same without contents.
+    pub async fn summaries(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>> {
+        let ids = self.readable_ids(search, false).await?.map(|ids| Page::of(ids, page, size));
+        Ok(self.configs.store.summaries_among(search, ids, page, size).await?)
+    }
+
+    /// The number of readable configurations in a namespace that has `total`.
+    pub(crate) fn count(self, tenant: &str, total: i64) -> i64 {
+        if self.may_read(&ConfigKey::new("", "", tenant)) {
+            return total;
+        }
+        if !self.user.is_some_and(|user| user.may_some(Kind::Config, Some(tenant), Action::Read)) {
+            return 0;
+        }
+        self.configs.cache.keys().iter().filter(|key| key.parts()[2] == tenant && self.may_read(key)).count() as i64
+    }
+
+    /// These ids, or without ids those of the readable configurations that a search finds, in parts for
+    /// [`Permitted::export`].
+    pub async fn export_parts(self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>> {
+        let readable = if ids.is_empty() { self.readable_ids(search, false).await? } else { None };
+        Ok(self.configs.store.export_parts_among(ids, search, readable).await?)
+    }
+
+    /// The configurations with these ids. All of them must be readable.
+    pub async fn export(self, ids: &[i64]) -> Result<Vec<Exported>> {
+        self.by_ids(ids, Action::Read).await
+    }
+
+    async fn by_ids(self, ids: &[i64], action: Action) -> Result<Vec<Exported>> {
+        let found = if ids.is_empty() { Vec::new() } else { self.configs.store.export(ids, Search::default()).await? };
+        found.iter().try_for_each(|config| self.check(&config.key, action)).map(|()| found)
+    }
+
+    /// As [`Configs::publish`].
+    pub async fn publish(self, publication: &Publication, source: &Source) -> Result<()> {
+        let key = publication.key();
+        self.check(&key, Action::Write)?;
+        let published = self.configs.publish(publication, source).await;
+        Ok(audit::changed("config.publish", release(&key, publication.special().as_ref()), published)?)
+    }
+
+    /// As [`Configs::remove`].
+    pub async fn remove(self, key: &ConfigKey, source: &Source) -> Result<()> {
+        self.check(key, Action::Write)?;
+        Ok(audit::changed("config.delete", key.resource(), self.configs.remove(key, source).await)?)
+    }
+
+    /// As [`Configs::remove_special`].
+    pub async fn remove_special(self, key: &ConfigKey, special: &Special) -> Result<()> {
+        self.check(key, Action::Write)?;
+        let removed = self.configs.remove_special(key, special, now_ms()).await;
+        Ok(audit::changed("config.delete", release(key, Some(special)), removed)?)
+    }
+
+    /// As [`Configs::remove_ids`]. Nothing is removed unless all of them are writable.
+    pub async fn remove_ids(self, ids: &[i64], source: &Source) -> Result<()> {
+        // An id that is not in use yet may belong to another user's configuration in a moment.
+        let ids = match self.user {
+            Some(_) => self.by_ids(ids, Action::Write).await?.iter().map(|config| config.id).collect(),
+            None => ids.to_vec(),
+        };
+        Ok(self.configs.remove_ids(&ids, source).await?)
+    }
+
+    /// As [`Configs::transfer`]. Nothing is written unless all of them are writable.
+    pub async fn transfer(self, configs: Vec<(ConfigKey, Formal)>, policy: Policy, source: &Source) -> Result<Outcome> {
+        configs.iter().try_for_each(|(key, _)| self.check(key, Action::Write))?;
+        Ok(self.configs.transfer(configs, policy, source).await?)
+    }
+}
+
+/// How the audit log names a release.
+fn release(key: &ConfigKey, special: Option<&Special>) -> String {
+    match special {
+        None => key.resource(),
+        Some(Special::Beta(_)) => format!("{} (beta)", key.resource()),
+        Some(Special::Tag(tag)) => format!("{} (tag {tag})", key.resource()),
+    }
+}

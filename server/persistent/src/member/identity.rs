@@ -1,0 +1,184 @@
+//! Keeps the data of different clusters apart. Every Raft call and every report carries the [id](crate::cluster_id) of
+//! the sender's cluster, and calls from another cluster are refused.
+//!
+//! The leader writes an id into the log once all members can store it. Followers take it from the leader's calls.
+//!
+//! | this cluster serves | the other one serves | this node |
+//! |---|---|---|
+//! | no | yes | stops |
+//! | no | no | stops if `restore` or `recover` made the other one later |
+//! | yes | yes | stops if they made the other one later, out of a voter of this one |
+//! | yes | no | goes on, and the other node stops |
+
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use tandem_cluster::member::{Member, MemberState};
+use tandem_cluster::members::Members;
+use tandem_raft::Configuration;
+use tandem_raft::format::FORMAT;
+use tokio::time::timeout;
+
+use super::care::WAIT_MAX;
+use super::{GroupMember, peer_of_member};
+use crate::cluster_id::{ClusterId, NOTE};
+use crate::disk::folder::Folder;
+use crate::disk::salvage::Salvage;
+
+/// `extendInfo` keys: the id of a member's cluster, and whether the member has served its data.
+const CLUSTER: &str = "tandemCluster";
+const SERVES: &str = "tandemServes";
+
+/// The cluster of this node.
+#[derive(Debug)]
+pub(super) struct Identity {
+    folder: Folder,
+    members: Arc<Members>,
+    /// `None` while the node has no log.
+    id: RwLock<Option<ClusterId>>,
+}
+
+fn cluster_of(member: &Member) -> Option<ClusterId> {
+    ClusterId::parse(member.extend_text(CLUSTER)?.as_bytes())
+}
+
+/// The other members that respond, with their clusters.
+fn known(members: &Members) -> Vec<(Member, ClusterId)> {
+    let peers = members.peers().into_iter().filter(|peer| peer.state == MemberState::Up);
+    peers.filter_map(|peer| cluster_of(&peer).map(|id| (peer, id))).collect()
+}
+
+/// Why a node of the cluster `own` must stop, by the table above. `voters` are those of a node that serves.
+fn reason_to_stop(
+    own: &ClusterId,
+    voters: Option<&Configuration>,
+    members: &Members,
+    folder: &Folder,
+) -> Option<String> {
+    let known = known(members);
+    let serves = |id: &ClusterId| {
+        known
+            .iter()
+            .any(|(peer, its)| (its == id || !its.is_named() && !id.is_seeded()) && peer.extend_text(SERVES).is_some())
+    };
+    let is_voter =
+        |peer: &Member| voters.zip(peer_of_member(peer)).is_some_and(|(voters, peer)| voters.contains(&peer));
+    let (peer, other) = known.iter().filter(|(_, other)| other.is_foreign_to(own)).find(|(peer, other)| {
+        match (voters.is_some() || serves(own), serves(other)) {
+            (false, is_serving) => is_serving || other.replaces(own),
+            (true, is_serving) => is_serving && other.replaces(own) && is_voter(peer),
+        }
+    })?;
+    let (address, folder) = (&peer.address, folder.path().display());
+    Some(format!(
+        "this node has the data of another cluster ({own}) than the member {address} ({other}). To get that member's \
+         data, set this node's aside and start it again: `mv {folder} {folder}.{own}`. To keep this node's data, do \
+         that at the members of the other cluster, or correct the member list (docs/backup.md)"
+    ))
+}
+
+/// Adds the cluster of a folder to the reports of this node. Call it before the port is served.
+pub fn announce(folder: &Folder, members: &Members) {
+    if let Some(id) = folder.cluster().filter(|_| !members.is_standalone()) {
+        members.say(CLUSTER, id.to_string().into());
+    }
+}
+
+/// Why a node must not open its folder beside these members. Blocks, and changes nothing.
+pub(super) fn obstacle(folder: &Folder, members: &Members) -> Option<String> {
+    let without_file = || {
+        // Verifying all files takes time, and only a seeded cluster is foreign to a log without an id.
+        let is_needed = folder.exists() && known(members).iter().any(|(_, id)| id.is_seeded());
+        let salvage = is_needed.then(|| Salvage::of(folder).ok())??;
+        salvage.cluster().ok()?.or(salvage.outline().ok()?.has_data.then(ClusterId::unnamed))
+    };
+    reason_to_stop(&folder.cluster().or_else(without_file)?, None, members, folder)
+}
+
+impl Identity {
+    pub(super) fn new(folder: Folder, members: Arc<Members>) -> Self {
+        Identity { id: folder.cluster().into(), folder, members }
+    }
+
+    pub(super) fn id(&self) -> Option<ClusterId> {
+        self.id.read().clone()
+    }
+
+    /// Takes an id, unless this node has one.
+    pub(super) fn adopt(&self, id: ClusterId) {
+        let mut own = self.id.write();
+        if own.as_ref().is_none_or(|own| !own.is_named() && id.is_named()) {
+            if !self.members.is_standalone() {
+                self.members.say(CLUSTER, id.to_string().into());
+            }
+            if id.is_named() {
+                tracing::info!(%id, "this node belongs to the cluster");
+                if let Err(error) = self.folder.note_cluster(&id) {
+                    tracing::warn!(%error, "the id of the cluster is not stored yet; the next start takes it from the log");
+                }
+            }
+            *own = Some(id);
+        }
+    }
+
+    /// Whether a call from this cluster is admitted. The log takes the id of the leader that fills it.
+    pub(super) fn admits(&self, caller: &[u8], replicates: bool) -> bool {
+        let Some(caller) = ClusterId::parse(caller) else { return false };
+        let own = self.id();
+        let is_admitted = own.as_ref().is_none_or(|own| !own.is_foreign_to(&caller));
+        if is_admitted && replicates && own.as_ref() != Some(&caller) {
+            self.adopt(caller);
+        }
+        is_admitted
+    }
+}
+
+impl GroupMember {
+    /// The id of this node's cluster, once it has one.
+    pub fn cluster(&self) -> Option<ClusterId> {
+        self.identity.id().filter(ClusterId::is_named)
+    }
+
+    /// A sentence about a listed member with the data of another cluster.
+    pub fn foreign_member(&self) -> Option<String> {
+        let own = self.identity.id()?;
+        let (peer, other) = known(&self.identity.members).into_iter().find(|(_, other)| other.is_foreign_to(&own))?;
+        Some(format!("the member {} has the data of another cluster ({other}) than this node ({own})", peer.address))
+    }
+
+    /// Takes the id from the replicated state. Without one there, a node with a log is of an unnamed cluster.
+    pub(super) fn learn_identity(&self, has_log: bool) {
+        let noted = self.writer.note(NOTE).and_then(|id| ClusterId::parse(&id));
+        noted.or(has_log.then(ClusterId::unnamed)).into_iter().for_each(|id| self.identity.adopt(id));
+    }
+
+    /// Why this node must stop beside the members that it knows now.
+    pub(super) fn reason_to_stop(&self) -> Option<String> {
+        let voters = self.has_caught_up.get().map(|()| self.group.status().configuration);
+        reason_to_stop(&self.identity.id()?, voters.as_ref(), &self.identity.members, &self.folder)
+    }
+
+    /// Tells the members that this node serves its cluster's data from now on.
+    pub(super) fn announce_serving(&self) {
+        self.learn_identity(true);
+        if !self.identity.members.is_standalone() {
+            self.identity.members.say(SERVES, "true".into());
+        }
+    }
+
+    /// As the leader, gives the cluster an id if it has none.
+    pub(super) async fn name_cluster(&self) {
+        let voters = self.group.status().configuration;
+        let is_due = self.is_leader() && voters.peers.len() > 1 && self.writer.note(NOTE).is_none();
+        if is_due && self.formats.obstacle(FORMAT, &voters).is_none() {
+            // The snapshot of an official leader lacks the note, so members may know an id that the log has lost.
+            let is_ours = |(peer, id): &(Member, ClusterId)| {
+                id.is_named() && !id.is_seeded() && peer_of_member(peer).is_some_and(|peer| voters.contains(&peer))
+            };
+            let former = || known(&self.identity.members).into_iter().find(is_ours).map(|(_, id)| id);
+            let id = self.cluster().or_else(former).unwrap_or_else(ClusterId::founded);
+            let _ = timeout(WAIT_MAX, self.writer.change_note(NOTE, Some(&id.to_string()))).await;
+        }
+        self.learn_identity(false);
+    }
+}

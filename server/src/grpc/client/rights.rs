@@ -1,0 +1,77 @@
+//! Ends the pushes that the user of a connection may no longer read. Its instances stay.
+//!
+//! An SDK repeats its subscriptions only on a new connection. So a client whose permission returns is asked to reconnect.
+
+use tandem_auth::User;
+use tandem_auth::resource::Action;
+use tandem_common::telemetry::audit;
+use tandem_naming_service::permitted::resource_of;
+
+use super::Client;
+use crate::grpc::outbox::Subject;
+
+/// Maximum number of ended pushes that a connection remembers.
+const LOST_MAX: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Rights {
+    /// The user of the latest request.
+    user: Option<User>,
+    /// The resources whose pushes were ended.
+    lost: Vec<String>,
+}
+
+impl Client {
+    /// Notes the user of a request.
+    pub(in crate::grpc) fn logged_in(&self, user: &User) {
+        let mut state = self.state.lock();
+        if state.rights.user.as_ref().is_some_and(|known| known.is_same(user)) {
+            return;
+        }
+        state.rights.user = Some(user.clone());
+        let has_lost = !state.rights.lost.is_empty();
+        drop(state);
+        if has_lost {
+            self.review_rights();
+        }
+    }
+
+    /// Holds subscriptions, listeners and watches to the present permissions.
+    pub(in crate::grpc) fn review_rights(&self) {
+        let mut state = self.state.lock();
+        let (Some(former), Some(about), Ok(auth)) = (&state.rights.user, state.about.clone(), self.node.auth()) else {
+            return;
+        };
+        let (name, user) = (former.name.clone(), auth.renewed(former));
+        let may_read = |resource: &str| user.as_ref().is_some_and(|user| user.may(resource, Action::Read));
+        if state.rights.lost.iter().any(|resource| may_read(resource)) {
+            self.reset(None);
+        }
+        let mut lost = Vec::new();
+        let mut keeps = |resource: String| {
+            may_read(&resource) || {
+                lost.push(resource);
+                false
+            }
+        };
+        for id in state.subscriptions.keys().filter(|id| !keeps(resource_of(id))).cloned().collect::<Vec<_>>() {
+            self.leave(&mut state, &about, &id);
+        }
+        for (key, _) in state.listeners.extract_if(|key, _| !keeps(key.resource())) {
+            self.outbox.forget(&Subject::Config(key));
+        }
+        state.watches.retain(|pattern, _| keeps(pattern.resource()));
+        if let Some(first) = lost.first() {
+            self.node.audit().within("grpc", Some(self.asker.address), || {
+                audit::identified(&name);
+                audit::denied(
+                    "read",
+                    first,
+                    format_args!("the permission has ended, and with it {} pushes", lost.len()),
+                );
+            });
+        }
+        state.rights.lost.extend(lost);
+        state.rights.lost.truncate(LOST_MAX);
+    }
+}

@@ -1,0 +1,109 @@
+//! Connects users and their logins with the other members, and with the operator on the node's host.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use tandem_auth::manage::ManageError;
+use tandem_auth::sessions::{LOGOUTS_MAX, Logouts};
+use tandem_common::clock::{self, now_ms};
+use tandem_common::telemetry::audit;
+use tracing::{debug, error, warn};
+
+use super::Node;
+
+const PERIOD: Duration = Duration::from_secs(1);
+/// The beginning of the names of the Raft group's notes about logouts. A note's value is the expiry of its token.
+const LOGOUT: &str = "logout.";
+/// Expired notes that one logout removes.
+const REMOVED_MAX: usize = 4;
+
+/// What `tandem-server reset-password` leaves in the data folder. The node writes it like any other change, so it
+/// reaches every member and every kind of storage.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PasswordReset {
+    pub(crate) user: String,
+    pub(crate) hash: String,
+}
+
+impl PasswordReset {
+    pub(crate) fn path(home: &Path) -> PathBuf {
+        home.join("data/reset-password.json")
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct SharedLogouts(pub(super) Weak<Node>);
+
+impl Logouts for SharedLogouts {
+    fn contains(&self, login: &str) -> bool {
+        self.0.upgrade().and_then(|node| node.persistent.get()?.writer.note(&[LOGOUT, login].concat())).is_some()
+    }
+
+    fn add<'a>(&'a self, login: &'a str, expires_s: i64) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let writer = self.0.upgrade().and_then(|node| Some(Arc::clone(&node.persistent.get()?.writer)));
+            let (writer, name) = (writer.ok_or("the node does not run")?, [LOGOUT, login].concat());
+            let (expired, valid): (Vec<_>, Vec<_>) = writer.notes(LOGOUT).into_iter().partition(|(_, expiry)| {
+                str::from_utf8(expiry).ok().and_then(|it| it.parse().ok()).is_none_or(|it: i64| it < now_ms() / 1000)
+            });
+            if valid.len() >= LOGOUTS_MAX {
+                return Err(format!("there are {LOGOUTS_MAX} logouts already"));
+            }
+            writer.change_note(&name, Some(&expires_s.to_string())).await.map_err(|error| error.to_string())?;
+            for (name, _) in expired.iter().take(REMOVED_MAX) {
+                let _ = writer.change_note(name, None).await;
+            }
+            Ok(())
+        })
+    }
+}
+
+impl Node {
+    pub(super) fn start_access(&self) {
+        let (this, mut listed) = (self.this.clone(), self.listed());
+        self.tasks.keep("access", async move {
+            loop {
+                clock::next_tick(PERIOD).await;
+                let Some(node) = this.upgrade() else { continue };
+                let former = std::mem::replace(&mut listed, node.listed());
+                node.audit().within("member list", None, || {
+                    listed.difference(&former).for_each(|address| audit::done("member.add", address));
+                    former.difference(&listed).for_each(|address| audit::done("member.remove", address));
+                });
+                node.note_unsealed_members();
+                node.audit().scope("reset-password", None, "", node.apply_password_reset()).await;
+            }
+        });
+    }
+
+    /// Members that report no alarms are official ones or earlier releases, whose tokens have no seal.
+    fn note_unsealed_members(&self) {
+        if self.members.peers().iter().any(|peer| peer.has_reported() && !peer.has_alarms()) {
+            self.auth().into_iter().for_each(|auth| auth.note_unsealed_member());
+        }
+    }
+
+    fn listed(&self) -> BTreeSet<String> {
+        self.members.all().into_iter().map(|member| member.address).collect()
+    }
+
+    async fn apply_password_reset(&self) {
+        let path = PasswordReset::path(&self.settings.home);
+        let (Ok(auth), Ok(json)) = (self.auth(), std::fs::read(&path)) else { return };
+        match serde_json::from_slice(&json) {
+            Ok(PasswordReset { user, hash }) => match auth.reset_password(&user, &hash).await {
+                Ok(()) => warn!(user, "the password was reset by `tandem-server reset-password`"),
+                Err(ManageError::Illegal(why)) => error!("the password is not reset: {why}"),
+                Err(error) => return debug!(%error, "the password is not reset yet"),
+            },
+            Err(error) => error!(%error, "{} is damaged: repeat `tandem-server reset-password`", path.display()),
+        }
+        if let Err(error) = std::fs::remove_file(&path) {
+            error!(%error, "{} cannot be removed", path.display());
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Raises and clears the alarms of a node (docs/monitor.md). Log, metrics, console and probes all show these.
+//!
+//! A node sheds its clients only if a quorum of other members does not have its fault, so a fault that all members
+//! share leaves all of them ready. Members tell each other their alarms for that.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tandem_cluster::member::{ALARMS, Member, MemberState};
+use tandem_cluster::members::Members;
+use tandem_common::clock;
+use tandem_common::telemetry::logs::Seldom;
+use tandem_common::telemetry::metrics;
+use tandem_persistent::member::leader_of;
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use super::Node;
+
+const PERIOD: Duration = Duration::from_secs(1);
+/// How long an election and the reports about it may take: among Tandem members that run, and otherwise.
+const SETTLING: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(15)];
+/// Time between two log lines about an alarm that lasts.
+const REMINDER: Duration = Duration::from_secs(300);
+/// Time between two questions to members that have not reported, and between two reads of the certificates.
+const SURVEY_PERIOD: Duration = Duration::from_secs(5);
+/// A disk is nearly full below both this share of its size and these bytes.
+const LOW_SHARE: u64 = 5;
+const LOW_BYTES: u64 = 10 << 30;
+
+/// A fault of a node or its cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Alarm {
+    NoQuorum,
+    CutOff,
+    Storage,
+    Database,
+    DiskLow,
+    ForeignMember,
+}
+
+use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, Storage};
+
+impl Alarm {
+    const ALL: [Alarm; 6] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember];
+
+    /// Its name in metrics, log and reports.
+    fn name(self) -> &'static str {
+        match self {
+            NoQuorum => "no_quorum",
+            CutOff => "cut_off",
+            Storage => "storage",
+            Database => "database",
+            DiskLow => "disk_low",
+            ForeignMember => "foreign_member",
+        }
+    }
+
+    /// Whether the clients of a node with this alarm are better off at these other members.
+    fn is_own_fault(self, peers: &[Member]) -> bool {
+        let is_spared = |peer: &&Member| {
+            let is_known = peer.has_alarms() || self == Storage;
+            peer.state == MemberState::Up && is_known && !peer.has_alarm(self.name())
+        };
+        match self {
+            CutOff => true,
+            Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
+            NoQuorum | DiskLow | ForeignMember => false,
+        }
+    }
+}
+
+/// The alarms of a node, each with a sentence.
+#[derive(Debug)]
+pub(super) struct Health {
+    raised: Mutex<BTreeMap<Alarm, String>>,
+    /// Why the node sheds its clients. Every request looks at the flag.
+    shedding: Mutex<Option<String>>,
+    is_shedding: AtomicBool,
+}
+
+impl Health {
+    pub(super) fn new(members: &Members) -> Self {
+        if !members.is_standalone() {
+            members.say(ALARMS, "".into());
+        }
+        Health { raised: Mutex::default(), shedding: Mutex::default(), is_shedding: AtomicBool::new(false) }
+    }
+}
+
+/// Since when a condition holds.
+#[derive(Default)]
+struct Lasting(Option<Instant>);
+
+impl Lasting {
+    /// Notes whether it holds now. Returns whether it has held for this long.
+    fn has_lasted(&mut self, holds: bool, time: Duration) -> bool {
+        self.0 = holds.then(|| self.0.unwrap_or_else(Instant::now));
+        self.0.is_some_and(|since| since.elapsed() >= time)
+    }
+}
+
+/// What one look passes on to the next.
+struct Watch {
+    leaderless: Lasting,
+    led_elsewhere: Lasting,
+    own_fault: Lasting,
+    reminder: Seldom,
+}
+
+impl Node {
+    /// The present alarms.
+    pub(crate) fn alarms(&self) -> Vec<(Alarm, String)> {
+        self.health.raised.lock().clone().into_iter().collect()
+    }
+
+    /// Whether this node has no Raft leader, so that its persistent data may be stale.
+    pub(crate) fn lacks_leader(&self) -> bool {
+        self.health.raised.lock().keys().any(|alarm| matches!(alarm, NoQuorum | CutOff))
+    }
+
+    /// Why this node sends its clients to the other members, if it does.
+    pub(crate) fn shedding(&self) -> Option<String> {
+        self.health.is_shedding.load(Ordering::Relaxed).then(|| self.health.shedding.lock().clone())?
+    }
+
+    /// Adds readiness, alarms and disk space to the metrics.
+    pub(crate) fn measure_health(&self) {
+        let raised = self.health.raised.lock().clone();
+        metrics::health(self.is_ready(), Alarm::ALL.map(|alarm| (alarm.name(), raised.contains_key(&alarm))));
+        self.disk().into_iter().for_each(|(available, size)| metrics::disk(available, size));
+    }
+
+    pub(super) fn start_health(&self) {
+        let this = self.this.clone();
+        self.tasks.keep("alarms", async move {
+            let (leaderless, led_elsewhere, own_fault) = Default::default();
+            let mut watch = Watch { leaderless, led_elsewhere, own_fault, reminder: Seldom::every(REMINDER) };
+            loop {
+                clock::next_tick(PERIOD).await;
+                this.upgrade().into_iter().for_each(|node| node.look(&mut watch));
+            }
+        });
+        if self.settings.standalone {
+            return;
+        }
+        let (reporter, tls) = (self.reporter.clone(), self.members.tls().cloned());
+        self.tasks.keep("unknown members and certificates", async move {
+            let warning = Seldom::every(REMINDER);
+            loop {
+                tokio::time::sleep(SURVEY_PERIOD).await;
+                reporter.survey().await;
+                if let Some(Err(error)) = tls.as_ref().map(|tls| tls.reload())
+                    && warning.is_due()
+                {
+                    warn!("the former certificates stay in use, and the next start would fail: {error}");
+                }
+            }
+        });
+    }
+
+    fn look(&self, watch: &mut Watch) {
+        let peers = self.members.peers();
+        let has_served = self.has_joined.load(Ordering::Relaxed);
+        let settling = SETTLING[usize::from(!has_served || !peers.iter().all(Member::is_tandem))];
+        if let Some(why) = self.members.later_nacos().filter(|_| !has_served) {
+            self.tasks.fail(why);
+        }
+        let found = self.find_alarms(&peers, settling, watch);
+        let own_fault = found.iter().find(|(alarm, _)| alarm.is_own_fault(&peers));
+        let has_lasted = watch.own_fault.has_lasted(own_fault.is_some(), settling);
+        let shedding = own_fault.filter(|(alarm, _)| has_lasted || **alarm == CutOff).map(|(_, why)| why.clone());
+        match (self.health.is_shedding.swap(shedding.is_some(), Ordering::Relaxed), &shedding) {
+            (false, Some(why)) => warn!("this node is not ready, and sends its clients to the other members: {why}"),
+            (true, None) => info!("this node serves clients again"),
+            _ => {}
+        }
+        *self.health.shedding.lock() = shedding;
+
+        let former = std::mem::replace(&mut *self.health.raised.lock(), found.clone());
+        let reminds = watch.reminder.is_due();
+        for (alarm, why) in found.iter().filter(|(alarm, _)| reminds || !former.contains_key(alarm)) {
+            warn!(alarm = alarm.name(), "{why}");
+        }
+        former.keys().filter(|it| !found.contains_key(it)).for_each(|it| info!(alarm = it.name(), "the alarm is over"));
+        if !former.keys().eq(found.keys()) && !self.settings.standalone {
+            self.members.say(ALARMS, found.keys().map(|alarm| alarm.name()).collect::<Vec<_>>().join(",").into());
+        }
+    }
+
+    fn find_alarms(&self, peers: &[Member], settling: Duration, watch: &mut Watch) -> BTreeMap<Alarm, String> {
+        let group = self.persistent.get();
+        let is_leaderless = group.is_some_and(|group| !group.has_leader()) && !self.is_leaving();
+        let witness = peers.iter().find(|peer| peer.state == MemberState::Up && leader_of(peer).is_some());
+        let has_lasted = watch.leaderless.has_lasted(is_leaderless, settling);
+        let is_cut_off = watch.led_elsewhere.has_lasted(is_leaderless && witness.is_some(), settling);
+        let up = 1 + peers.iter().filter(|peer| peer.state == MemberState::Up).count();
+        let no_quorum = || {
+            format!(
+                "the Raft group has no quorum: this node reaches {up} of {} members. Persistent data cannot change, \
+                 and may be stale here",
+                peers.len() + 1
+            )
+        };
+        let cut_off = |peer: &Member| {
+            format!(
+                "this node is cut off from the Raft leader of {}: check the Raft ports, and the member lists",
+                peer.address
+            )
+        };
+        let disk_low = |(available, size): (u64, u64)| {
+            let (folder, mebibytes) = (self.settings.home.join("data"), available >> 20);
+            (available < (size / LOW_SHARE).min(LOW_BYTES))
+                .then(|| format!("the disk of {} has {mebibytes} MiB left", folder.display()))
+        };
+        let alarms = [
+            (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
+            (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
+            (Storage, group.and_then(|it| it.trouble()).map(|why| format!("this node applies no changes: {why}"))),
+            (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
+            (DiskLow, self.disk().and_then(disk_low)),
+            (ForeignMember, self.members.later_nacos().or_else(|| group?.foreign_member())),
+        ];
+        alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()
+    }
+
+    /// Free space and size of the disk with the data, bytes.
+    fn disk(&self) -> Option<(u64, u64)> {
+        let disk = rustix::fs::statvfs(self.settings.home.join("data")).ok()?;
+        Some((disk.f_bavail.saturating_mul(disk.f_frsize), disk.f_blocks.saturating_mul(disk.f_frsize)))
+    }
+}

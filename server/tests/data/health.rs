@@ -1,0 +1,156 @@
+//! The table of docs/monitor.md: what is served and shown during each fault.
+
+use serde_json::json;
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::process::ports;
+
+use super::clients::{Api, Sdk};
+use super::moving::on_mysql;
+use super::node::{Node, files, standalone_with, start_cluster};
+use super::relay::Relay;
+
+const GRPC: &str = "-Dtandem.grpc=true";
+/// The readiness probe of the chart and the image.
+const PROBE: &str = "/v1/console/health/readiness?exclude=database";
+
+fn cluster_with(flags: &[&str]) -> [Node; 3] {
+    let mut nodes = std::array::from_fn(|_| Node::with(flags));
+    start_cluster(&mut nodes);
+    nodes
+}
+
+fn anybody(node: &Node) -> Api<'_> {
+    Api { node, token: String::new() }
+}
+
+/// The alarm is in metrics, log and console.
+#[track_caller]
+fn shows(node: &Node, alarm: &str, words: &str) {
+    node.until(alarm, |node| node.has_alarm(alarm));
+    assert!(node.get("/console/services").1.contains(words), "{}", node.get("/console/services").1);
+    assert_eq!(node.get("/v1/console/health/liveness").0, 200);
+}
+
+#[track_caller]
+fn discovers(node: &Node, service: &str) {
+    let api = anybody(node);
+    let sdk = Sdk::connect(&api, "shop");
+    sdk.register("", service, "10.0.0.1", json!({}));
+    api.register("", service, "10.0.0.2", json!({}));
+    node.until("both are listed", |_| api.hosts("", service).len() == 2);
+}
+
+#[test]
+fn a_member_that_is_cut_off_sheds_its_clients_and_returns() {
+    let mut nodes = [Node::with(&[GRPC]), Node::with(&[GRPC]), Node { address: "127.0.0.2", ..Node::with(&[GRPC]) }];
+    let port = nodes[2].port;
+    let [raft, _http, _grpc] = [port - 1000, port, port + 1000].map(|port| Relay::between(port, ("127.0.0.2", port)));
+    start_cluster(&mut nodes);
+    // A leader's own calls do not pass the relay.
+    while nodes[2].leads() {
+        nodes[2].kill();
+        nodes[0].publish("app", "under another leader");
+        nodes[2].start().until_ready();
+    }
+    let [other, _, behind] = &nodes;
+    other.publish("app", "old");
+    behind.until_serves("app", "old");
+    let mut sdk = Sdk::connect(&anybody(behind), "shop");
+    raft.switch();
+    other.publish("app", "new");
+    shows(behind, "cut_off", "cut off");
+    assert!(behind.log().lines().any(|line| line.contains("WARN") && line.contains("cut_off")), "{}", behind.log());
+    assert_eq!((behind.get(PROBE).0, behind.read("app").0, behind.metric("tandem_ready")), (500, 503, Some(0.0)));
+    sdk.told("ConnectResetRequest");
+    assert!(other.is_ready() && !other.has_alarm("cut_off"));
+    raft.reset();
+    behind.until_serves("app", "new");
+}
+
+#[test]
+fn without_a_quorum_the_last_member_stays_ready_and_discovers() {
+    let [last, lost, also_lost] = cluster_with(&[GRPC]);
+    last.publish("app", "kept");
+    drop((lost, also_lost));
+    shows(&last, "no_quorum", "no quorum");
+    assert!(last.log().contains("no_quorum"), "{}", last.log());
+    assert_eq!((last.get(PROBE).0, last.read("app").1.as_str()), (200, "kept"));
+    assert_eq!(last.try_publish("app", "refused").0, 500);
+    discovers(&last, "orders");
+}
+
+#[test]
+fn when_all_disks_are_full_all_members_stay_ready_and_discover() {
+    let nodes = cluster_with(&[GRPC]);
+    nodes[0].publish("app", "kept");
+    for node in &nodes {
+        node.until_serves("app", "kept");
+        // The database reaches this limit before the log does.
+        node.limit_files(files(&node.data().join("database")).values().map(|it| it.len() as u64).max());
+    }
+    nodes[0].try_publish("other", "too much");
+    nodes.iter().for_each(|node| shows(node, "storage", "applies no changes"));
+    // Longer than a member takes to shed its clients.
+    std::thread::sleep(std::time::Duration::from_secs(7));
+    for node in &nodes {
+        assert_eq!((node.get(PROBE).0, node.read("app").1.as_str()), (200, "kept"), "{}", node.log());
+        discovers(node, &format!("orders{}", node.port));
+    }
+    nodes.iter().for_each(|node| node.limit_files(None));
+    nodes[0].publish("app", "new");
+    nodes.iter().for_each(|node| node.until("it is over", |it| !it.has_alarm("storage") && it.read("app").1 == "new"));
+}
+
+#[test]
+fn a_member_without_the_database_leaves_the_service_only_while_the_others_have_it() {
+    let Some(server) = MariaDb::start() else { return };
+    let ports: [u16; 3] = ports();
+    let relays = ports.map(|port| Relay::open(port, server.port));
+    let mut nodes = ports.map(|port| {
+        let url = format!("-Ddb.url.0=jdbc:mysql://127.0.0.1:{port}/nacos?connectTimeout=1000&socketTimeout=2000");
+        Node { flags: [on_mysql(&server, "nacos"), vec![url, GRPC.to_owned()]].concat(), ..Node::new() }
+    });
+    start_cluster(&mut nodes);
+    nodes[0].publish("app", "kept");
+    nodes.iter().for_each(|node| node.until_serves("app", "kept"));
+    relays[0].switch();
+    shows(&nodes[0], "database", "database does not respond");
+    nodes[0].until("it sheds its clients", |node| node.get(PROBE).0 == 500);
+    relays[1..].iter().for_each(Relay::switch);
+    for node in &nodes {
+        node.until("the fault is shared", |node| node.has_alarm("database") && node.get(PROBE).0 == 200);
+        assert_eq!(node.read("app").1, "kept");
+    }
+    discovers(&nodes[0], "orders");
+}
+
+#[test]
+fn history_is_bounded_by_count_and_the_disk_is_measured() {
+    let node = standalone_with(vec!["-Dtandem.history.max-versions=3".to_owned()]);
+    (0..10).for_each(|number| node.publish("app", &format!("version {number}")));
+    node.publish("other", "one");
+    let count = |name: &str| {
+        let page = node.get(&format!("/v1/cs/history?search=accurate&dataId={name}&group=G")).1;
+        serde_json::from_str::<serde_json::Value>(&page).unwrap()["totalCount"].clone()
+    };
+    node.until("three are left", |_| count("app") == 3);
+    assert_eq!((count("other"), node.read("app").1.as_str()), (json!(1), "version 9"));
+    let [available, size] = ["available", "size"].map(|it| node.metric(&format!("tandem_disk_{it}_bytes")).unwrap());
+    assert!(0.0 < available && available <= size);
+}
+
+#[test]
+fn the_manual_and_the_alert_rules_name_series_that_a_node_has() {
+    let [node, _others @ ..] = &cluster_with(&[]);
+    (0..9).for_each(|number| anybody(node).register("", &format!("s{number}"), "10.0.0.1", json!({})));
+    let series = regex::Regex::new(r#"[`( ](tandem_[a-z_]+(\{name="\w+"\})?)"#).unwrap();
+    for path in ["docs/monitor.md", "deploy/prometheus/alerts.yml"] {
+        let text = std::fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let names: Vec<_> = series.captures_iter(&text).map(|it| it[1].to_owned()).collect();
+        assert!(names.len() > 10);
+        // No message has failed here.
+        for name in names.iter().filter(|name| *name != "tandem_sync_failures_total") {
+            node.until(name, |node| node.get("/actuator/prometheus").1.lines().any(|it| it.starts_with(name)));
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Mutual TLS between members.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use super::clients::Api;
+use super::node::{Node, cluster, list_members, start_cluster};
+
+fn tls(mode: &str, name: &str, authority: &str) -> Vec<String> {
+    let keys = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/keys");
+    let files = [("certificate", name, "pem"), ("private-key", name, "key"), ("ca", authority, "pem")];
+    let files = files.map(|(key, name, ending)| format!("-Dtandem.peer.tls.{key}={keys}/{name}.{ending}"));
+    [&files[..], &[format!("-Dtandem.peer.tls.mode={mode}")]].concat()
+}
+
+/// Whether the Raft port responds to the beginning of HTTP/2 in plain text.
+fn speaks_plainly(node: &Node) -> bool {
+    let mut stream = TcpStream::connect(("127.0.0.1", node.port - 1000)).unwrap();
+    stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").unwrap();
+    stream.read_exact(&mut [0; 9]).is_ok()
+}
+
+#[test]
+fn a_running_cluster_switches_it_on_node_by_node() {
+    let mut nodes = cluster();
+    for mode in ["optional", "required"] {
+        for at in 0..3 {
+            nodes[at].flags = tls(mode, "member", "ca");
+            nodes[at].start().until_ready();
+            let name = format!("{mode}{at}");
+            nodes[at].publish(&name, "by Raft");
+            Api { node: &nodes[at], token: String::new() }.register("", &name, "10.0.0.1", serde_json::json!({}));
+            for node in &nodes {
+                node.until_serves(&name, "by Raft");
+                node.until("Distro works", |it| {
+                    it.get(&format!("/v1/ns/instance/list?serviceName={name}")).1.contains("10.0.0.1")
+                });
+            }
+            assert_eq!(speaks_plainly(&nodes[at]), mode == "optional");
+        }
+    }
+}
+
+#[test]
+fn a_listed_node_without_a_certificate_of_the_cluster_gets_no_data() {
+    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: tls("required", "member", "ca"), ..Node::new() });
+    start_cluster(&mut nodes);
+    nodes[2].kill();
+    nodes[0].publish("app", "secret");
+    nodes[2] = Node { port: nodes[2].port, ..Node::new() };
+    list_members(&nodes);
+    for flags in [tls("required", "stranger", "other-ca"), Vec::new()] {
+        nodes[2].flags = flags;
+        nodes[2].start().until("it gives up on a leader", |node| node.has_alarm("no_quorum"));
+        assert_eq!((nodes[2].is_ready(), nodes[2].read("app").0), (false, 503));
+    }
+    nodes[2].flags = tls("required", "member", "ca");
+    nodes[2].start().until_serves("app", "secret");
+}
+
+#[test]
+fn settings_that_cannot_work_are_named_at_the_start() {
+    let partial = tls("required", "member", "ca")[..2].to_vec();
+    for (flags, named) in [
+        (tls("required", "stranger", "ca"), "does not accept it"),
+        (tls("required", "absent", "ca"), "absent.key"),
+        (tls("on", "member", "ca"), "off, optional or required"),
+        (partial, "tandem.peer.tls.ca is not set"),
+    ] {
+        let said = Node { flags, ..Node::new() }.refusal().unwrap();
+        assert!(said.contains(named), "{said}");
+    }
+}
