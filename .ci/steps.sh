@@ -88,6 +88,13 @@ install_built() {
   ln -sf "$cache/conda/$program/bin/$program" "$cache/tools/bin/"
 }
 
+# Takes promtool out of Debian's package of Prometheus, whose installation would start a server.
+install_promtool() (
+  if command -v promtool >/dev/null; then return; fi
+  cd "$(mktemp -d)" && apt-get -qq update && apt-get -qq download prometheus && dpkg-deb --extract prometheus_*.deb . &&
+    install -D usr/bin/promtool "$cache/tools/bin/promtool"
+)
+
 # Lints the shell scripts that were added since the last commit without this check. The others stay as they are.
 lint_scripts() {
   local file scripts=()
@@ -132,4 +139,4 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing install_built light_tree lint_scripts lint_javascript no_unlinted_language nothing_left
+export -f install_missing install_built install_promtool light_tree lint_scripts lint_javascript no_unlinted_language nothing_left

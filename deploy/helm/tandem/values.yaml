@@ -16,6 +16,13 @@ auth:
   # A Secret with the keys identity, token-key and admin-password. Without one, the chart generates and keeps them.
   existingSecret: ""
 
+# Mutual TLS between the pods.
+peerTls:
+  # "off", optional or required. A running release takes one step at a time.
+  mode: "off"
+  # A Secret with the keys tls.crt, tls.key and ca.crt, as cert-manager writes it. Without one, the chart generates it for ten years.
+  existingSecret: ""
+
 # Without a Secret, configurations are kept in the claims.
 database:
   # A Secret with the keys url (JDBC), user and password.

@@ -17,6 +17,12 @@ app.kubernetes.io/component: server
 {{ .Values.auth.existingSecret | default (include "tandem.name" .) | quote }}
 {{- end -}}
 
+{{/* The mode of TLS between members; empty if it is off. `--reuse-values` of an earlier chart leaves `peerTls` unset. */}}
+{{- define "tandem.peerTls" -}}
+{{- $mode := dig "mode" "off" (.Values.peerTls | default dict) -}}
+{{- ternary "" $mode (eq $mode "off") -}}
+{{- end -}}
+
 {{/* What every pod has: the security level `restricted`, and no variables of services, which look like settings. */}}
 {{- define "tandem.pod" -}}
 enableServiceLinks: false
@@ -54,6 +60,13 @@ tandem.shutdown-delay-secs={{ int .Values.shutdownDelaySeconds }}
 nacos.core.auth.enabled={{ .Values.auth.enabled }}
 nacos.core.auth.server.identity.key=tandem-identity
 management.endpoints.web.exposure.include=health,prometheus
+tandem.audit.dir=data/logs
+{{- with include "tandem.peerTls" . }}
+tandem.peer.tls.mode={{ . }}
+tandem.peer.tls.certificate=/etc/peer-tls/tls.crt
+tandem.peer.tls.private-key=/etc/peer-tls/tls.key
+tandem.peer.tls.ca=/etc/peer-tls/ca.crt
+{{- end }}
 {{- range $key, $value := .Values.properties }}
 {{- if has $key (list "server.port" "server.servlet.context-path" "server.servlet.contextPath" "nacos.server.main.port" "nacos.server.contextPath") }}
 {{- fail (printf "properties: the probes and services of the chart depend on %s; service.port sets the port for clients" $key) }}

@@ -57,7 +57,8 @@ spec:
             - {name: grpc, containerPort: 9848}
             - {name: raft, containerPort: 7848}
           readinessProbe:
-            httpGet: {path: /nacos/v1/console/health/readiness, port: http}
+            # A database that all pods have lost must not take them all out of the service.
+            httpGet: {path: "/nacos/v1/console/health/readiness?exclude=database", port: http}
             periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
@@ -69,9 +70,15 @@ spec:
             - {name: data, mountPath: /home/nacos/data}
             - {name: conf, mountPath: /home/nacos/conf, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- if include "tandem.peerTls" . }}
+            - {name: peer-tls, mountPath: /etc/peer-tls, readOnly: true}
+            {{- end }}
       volumes:
         - {name: conf, configMap: {name: {{ $name }}}}
         - {name: tmp, emptyDir: {}}
+        {{- if include "tandem.peerTls" . }}
+        - {name: peer-tls, secret: {secretName: {{ .Values.peerTls.existingSecret | default (printf "%s-peer-tls" $name) | quote }}}}
+        {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
