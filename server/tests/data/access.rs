@@ -165,8 +165,8 @@ fn a_revoked_permission_ends_a_subscription_and_keeps_the_instance() {
     let mut sdk = Sdk::connect(&admin.add_user("app", &["dev:*:*"]), "shop");
     sdk.register("dev", "orders", "10.0.0.1", json!({}));
     sdk.subscribe("dev", "orders");
-    let service = [("namespaceId", "dev"), ("serviceName", "orders"), ("pageNo", "1"), ("pageSize", "9")];
-    let is_subscribed = |_: &Node| admin.done("GET /v1/ns/service/subscribers", &service).contains("10.9.8.7");
+    let page = "GET /console/subscribers?ns=dev&service=DEFAULT_GROUP@@orders";
+    let is_subscribed = |_: &Node| admin.browse(page, "").1.contains("Nacos-Java-Client");
     node.until("it is subscribed", is_subscribed);
     let permission = [("role", "app"), ("resource", "dev:*:*"), ("action", "rw")];
     admin.done("DELETE /v1/auth/permissions", &permission);

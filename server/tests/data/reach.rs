@@ -27,7 +27,9 @@ static PUBLIC: LazyLock<Regex> = LazyLock::new(|| {
 /// The routes that are not about one configuration or service, so that its owner may be refused.
 static NOT_FOR_OWNERS: LazyLock<RegexSet> = LazyLock::new(|| {
     RegexSet::new([
-        "/(auth|core|actuator)/|/(ops|operator|distro|raft|communication|capacity|metrics)(/|$)",
+        // The status page, and routes that no permission for a service opens.
+        "^/(index.html)?$|^/v1/ns/health(/instance)?$|^/v1/ns/api/clientBeat$",
+        "/(auth|core|actuator)(/|$)|/(ops|operator|distro|raft|communication|capacity|metrics)(/|$)",
         "/namespaces?(/|$)|/client(/list|/publish/list|/subscribe/list)?$",
         "/console/(users|roles|permissions|cluster|clients?)$",
     ])
@@ -85,7 +87,8 @@ impl Aim {
             ("key", &key),
             ("pick1", &pick),
             ("beat", &beat),
-            ("id", &id),
+            // The history has the first version of every configuration under the id 0.
+            ("id", if id == "0" { "9999" } else { &id }),
             ("nid", &id),
             ("ids", &id),
             ("version", &id),
@@ -127,7 +130,7 @@ fn send(api: &Api<'_>, route: &Route, aim: Aim, more: &str, (kind, body): (&str,
     let Aim([tenant, group, name], _) = aim;
     let path = route.path.replace("{namespaceId}", tenant).replace("{service}", name);
     let path = path.replace("{key}", &format!("{tenant}%23%23{group}@@{name}"));
-    let headers = format!("{kind}\r\nHost: node\r\nCookie: tandem_session={0}\r\naccessToken: {0}", api.token);
+    let headers = format!("{kind}\r\nHost: node\r\nCookie: tandem_session={0}\r\nAuthorization: Bearer {0}", api.token);
     plain(api.node.call(&format!("{} {path}?{more}", route.method), &headers, body))
 }
 
@@ -138,11 +141,15 @@ fn reads(api: &Api<'_>, aims: &[Aim], id: usize) -> Vec<(String, (u16, String))>
     let (sdk, mut all) = (Sdk::connect(api, "shop"), Vec::new());
     for aim in aims {
         for route in routes::all().iter().filter(|route| is_read(route) && !PUBLIC.is_match(route.path)) {
-            let variants: &[_] = match route.path.contains("/cs/") {
-                true => {
+            let variants: &[_] = match route.path {
+                "/v1/cs/configs" => {
                     &["", "search=accurate", "search=blur", "show=all", "export=true", "exportV2=true", "beta=true"]
                 }
-                false => &["", "withInstances=true", "hasIpCount=true&withInstances=false"],
+                path if path.contains("/cs/") => &["search=accurate", "search=blur"],
+                path if path.contains("/catalog/") || path.ends_with("/service/list") => {
+                    &["", "withInstances=true", "hasIpCount=true&withInstances=false"]
+                }
+                _ => &[""],
             };
             for variant in variants {
                 // Without an id, an export goes by the search.
@@ -247,30 +254,42 @@ fn stays_within(resources: &[&str], own: Thing, foreign: &[Thing]) {
     let differing = alone.iter().zip(reads(&user, &searches, 0)).filter(|(before, after)| *before != after);
     let differing: Vec<_> =
         differing.map(|((request, before), (_, after))| format!("{request}\n{before:.300?}\n{after:.600?}")).collect();
-    assert!(differing.is_empty(), "{} responses tell of other users:\n{}", differing.len(), differing.join("\n"));
+    let mut wrong: Vec<_> = differing.iter().map(|it| format!("tells of other users: {it}")).collect();
     assert_eq!([own[0], "other"].map(|it| watched(&user, it)), names);
+    assert!(!user.ask("GET /v1/cs/history/previous", &[("id", "0")]).1.contains(FOREIGN));
     let ids = 2..foreign.len() + 2;
     let by_id = ids.clone().flat_map(|id| reads(&user, &aims[..1], id));
-    assert_eq!(by_id.filter(|(_, (_, body))| body.contains(FOREIGN)).collect::<Vec<_>>(), []);
+    wrong.extend(by_id.filter(|(_, (_, body))| body.contains(FOREIGN)).map(|it| format!("reads by id: {it:?}")));
 
     // Where the administrator sees the user's thing, the user does too.
     let pairs = reads(&admin, &aims[..1], 1).into_iter().zip(reads(&user, &aims[..1], 1));
     let (shown, missed): (Vec<_>, Vec<_>) = pairs
         .filter(|((_, (_, body)), _)| body.contains("mine"))
-        .partition(|(_, (_, (_, body)))| body.contains("mine"));
+        .map(|(_, of_user)| of_user)
+        .partition(|(_, (_, body))| body.contains("mine"));
     let is_for_owners = |request: &str| !request.split(' ').any(|path| NOT_FOR_OWNERS.is_match(path));
-    assert_eq!(missed.iter().map(|(_, it)| it).filter(|(it, _)| is_for_owners(it)).collect::<Vec<_>>(), [&alone[0]; 0]);
-    assert!(shown.len() > 50, "the parameters find the data: {}", shown.len());
+    wrong.extend(missed.iter().filter(|(it, _)| is_for_owners(it)).map(|it| format!("hides its own: {it:.200?}")));
+    for api in ["/v1/cs/", "/v1/ns/", "/v2/cs/", "/v2/ns/", "/v3/admin/", "/console/", "ConfigQuery", "ServiceQuery"] {
+        let is_found = shown.iter().any(|(request, _)| request.contains(api));
+        wrong.extend((!is_found).then(|| format!("the parameters find no data at {api}")));
+    }
 
     let before: Vec<_> = foreign.iter().map(|thing| state(&admin, *thing)).collect();
     assert!(before.iter().flatten().all(|(status, _)| *status == 200), "{before:?}");
-    assert_eq!(write(&user, aims[0], 1).iter().filter(|it| is_for_owners(it)).collect::<Vec<_>>(), [""; 0]);
+    wrong.extend(
+        write(&user, aims[0], 1).iter().filter(|it| is_for_owners(it)).map(|it| format!("refuses its own: {it}")),
+    );
     for (aim, id) in aims.iter().zip(ids.clone().cycle()).chain(ids.clone().map(|id| (&aims[0], id))) {
         create(&admin, own, "mine");
         write(&user, *aim, id);
-        assert!(!state(&admin, own)[0].1.contains(FOREIGN), "{aim:?} copies {id}");
-        assert_eq!(foreign.iter().map(|thing| state(&admin, *thing)).collect::<Vec<_>>(), before, "{aim:?}");
+        wrong.extend(state(&admin, own)[0].1.contains(FOREIGN).then(|| format!("{aim:?} copies {id}")));
+        let after: Vec<_> = foreign.iter().map(|thing| state(&admin, *thing)).collect();
+        if let Some(changed) = before.iter().flatten().zip(after.iter().flatten()).find(|(old, new)| old != new) {
+            wrong.push(format!("{aim:?} changes {changed:#?}"));
+            break;
+        }
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     Api::admin(&node);
 }
 

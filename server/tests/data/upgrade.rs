@@ -25,7 +25,7 @@ fn application(ports: [u16; 3], token: &str, name: &str, is_done: &AtomicBool) -
 }
 
 fn upgrade(key: &str) {
-    let former = std::env::var_os("TANDEM_FORMER_SERVER").expect("`.ci/nightly upgrade-ee24a25` sets it");
+    let former = std::env::var_os("TANDEM_FORMER_SERVER").unwrap_or_else(|| panic!("TANDEM_FORMER_SERVER is not set"));
     let flags = closing(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={key}")]);
     let mut nodes =
         std::array::from_fn(|_| Node { flags: flags.clone(), program: former.clone().into(), ..Node::new() });
