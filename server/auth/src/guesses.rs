@@ -1,11 +1,11 @@
-//! Slows the guessing of passwords. Attempts count for each pair of user and address, so a stranger elsewhere delays
-//! nobody.
+//! Slows the guessing of passwords. Attempts count for each pair of user and address, so guesses from one address
+//! delay no login from another.
 //!
 //! | the pair | an attempt |
 //! |---|---|
 //! | has had fewer than [`FREE`] wrong passwords | is checked at once |
-//! | has had more | waits for its turn: turns are 1, 2, then 4 s apart. It is refused if that takes over [`WAIT_MAX`] |
-//! | has logged in before, and sends the same password | passes at once: a stranger behind the same proxy locks nobody out |
+//! | has had more | waits for its turn: turns are 1, 2, then 4 s apart. The attempt is refused if the wait exceeds [`WAIT_MAX`] |
+//! | has logged in before, and sends the same password | passes at once: guesses through the same proxy lock no application out |
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};

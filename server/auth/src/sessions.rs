@@ -147,7 +147,7 @@ impl Auth {
         self.accounts.revision()
     }
 
-    /// Notes that a member runs whose tokens have no seal.
+    /// Records that a running member issues tokens without a seal.
     pub fn note_unsealed_member(&self) {
         self.sessions.unsealed_s.store(now_ms() / 1000, Ordering::Relaxed);
     }
@@ -157,7 +157,7 @@ impl Auth {
         self.sessions.shared.get_or_init(|| logouts);
     }
 
-    /// Ends the login that the user's token belongs to. It ends at this node alone if the members cannot be told.
+    /// Ends the login that the user's token belongs to. If replication fails, the logout holds at this node only.
     pub async fn log_out(&self, user: &User) {
         let Some((_, Claims { sid: Some(login), exp, .. })) = &user.token else { return };
         audit::admitted("logout", &user.name);

@@ -1,4 +1,4 @@
-//! The audit log: who did what, from where, and with which outcome, as JSON lines (docs/expose-a-node.md).
+//! The audit log: who did what, from where, and with which outcome, as JSON lines (docs/audit.md).
 //!
 //! An adapter runs a request in the [scope](AuditLog::scope) of its caller. The services then record what they decide,
 //! so an action has one name on every protocol. No content, password or token is ever passed here.
