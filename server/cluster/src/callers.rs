@@ -45,6 +45,9 @@ const WARNING_PERIOD: Duration = Duration::from_secs(30);
 const QUESTIONS_MAX: usize = 8;
 /// The property that admits further callers.
 const PROPERTY: &str = "tandem.peer.trusted";
+/// Headers that proxies add.
+const OF_PROXIES: [&str; 7] =
+    ["x-forwarded-for", "forwarded", "x-real-ip", "via", "x-forwarded-host", "x-forwarded-proto", "x-forwarded-port"];
 
 /// Tells members and operators from strangers.
 #[derive(Debug)]
@@ -168,7 +171,7 @@ impl Callers {
         // Members forward writes with the header of their key alone, also when that is public.
         let is_from_member = self.is_key_public.load(Ordering::Relaxed)
             && !self.members.is_standalone()
-            && header("x-forwarded-for").is_none()
+            && !is_proxied(&header)
             && self.is_member(address);
         proof.is_some_and(|(secret, proof)| secret.accepts(proof, address))
             || self.sends_identity(header, is_from_member)
@@ -244,6 +247,11 @@ impl Drop for Certified<'_> {
     fn drop(&mut self) {
         self.0.certified.write().remove(&self.1);
     }
+}
+
+/// Whether a proxy has passed a request on, so that its address is the proxy's. `header` finds a header of the request.
+pub fn is_proxied<'a>(header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
+    OF_PROXIES.iter().any(|name| header(name).is_some())
 }
 
 /// The identities that not everybody knows.
@@ -352,6 +360,19 @@ mod tests {
         ] {
             let callers = callers(&[], |settings| settings.identity = Some((name.to_owned(), value.to_owned())));
             assert_eq!(callers.has_identity(header(name, value)), speaks, "{name}: {value}");
+        }
+    }
+
+    #[test]
+    fn the_header_of_a_public_key_counts_only_directly_from_a_member() {
+        let (callers, member) = (callers(&["192.0.2.1"], |_| {}), ip("192.0.2.1"));
+        callers.set_identities(vec![(MEMBER.to_owned(), "proof".to_owned())]);
+        callers.set_key_public(true);
+        assert!(callers.has_secret(member, header(MEMBER, "proof")));
+        assert!(!callers.has_secret(ip("192.0.2.2"), header(MEMBER, "proof")));
+        for of_proxy in OF_PROXIES {
+            let headers = |name: &str| header(MEMBER, "proof")(name).or(header(of_proxy, "198.51.100.1")(name));
+            assert!(!callers.has_secret(member, headers), "{of_proxy}");
         }
     }
 

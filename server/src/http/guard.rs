@@ -207,16 +207,7 @@ fn has_secret(node: &Node, request: &Request) -> bool {
 }
 
 fn is_proxied(request: &Request) -> bool {
-    const OF_PROXIES: [&str; 7] = [
-        "x-forwarded-for",
-        "forwarded",
-        "x-real-ip",
-        "via",
-        "x-forwarded-host",
-        "x-forwarded-proto",
-        "x-forwarded-port",
-    ];
-    OF_PROXIES.iter().any(|name| request.headers.get(name).is_some())
+    tandem_cluster::callers::is_proxied(|name| request.headers.get(name))
 }
 
 /// Whether an administrator is logged in although nobody has to. The default password proves nothing.
