@@ -63,7 +63,8 @@ fn a_member_that_is_cut_off_sheds_its_clients_and_returns() {
     assert_eq!((behind.get(PROBE).0, behind.read("app").0, behind.metric("tandem_ready")), (500, 503, Some(0.0)));
     sdk.told("ConnectResetRequest");
     assert!(other.is_ready() && !other.has_alarm("cut_off"));
-    raft.reset();
+    // The connections that have lost bytes stay open and silent.
+    raft.switch();
     behind.until_serves("app", "new");
 }
 

@@ -6,13 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
-use parking_lot::Mutex;
-
 pub(super) struct Relay {
     port: u16,
     /// Odd while the host hangs. A connection passes bytes only in the even era in which it began.
     era: Arc<AtomicUsize>,
-    clients: Arc<Mutex<Vec<TcpStream>>>,
 }
 
 impl Relay {
@@ -22,12 +19,10 @@ impl Relay {
 
     pub(super) fn between(port: u16, to: (&'static str, u16)) -> Self {
         let (listener, era) = (TcpListener::bind(("127.0.0.1", port)).unwrap(), Arc::new(AtomicUsize::new(0)));
-        let clients = Arc::new(Mutex::new(Vec::new()));
-        let (shared, accepted) = (Arc::clone(&era), Arc::clone(&clients));
+        let shared = Arc::clone(&era);
         thread::spawn(move || {
             for client in listener.incoming().flatten().take_while(|_| shared.load(SeqCst) != usize::MAX) {
                 let Ok(server) = TcpStream::connect(to) else { continue };
-                accepted.lock().push(client.try_clone().unwrap());
                 let (back, born) = ((server.try_clone().unwrap(), client.try_clone().unwrap()), shared.load(SeqCst));
                 for (from, to) in [(client, server), back] {
                     let era = Arc::clone(&shared);
@@ -35,18 +30,12 @@ impl Relay {
                 }
             }
         });
-        Relay { port, era, clients }
+        Relay { port, era }
     }
 
     /// Begins or ends the hang. The connections of its time never get a byte again.
     pub(super) fn switch(&self) {
         self.era.fetch_add(1, SeqCst);
-    }
-
-    /// Ends the hang as a firewall does: the connections that have lost bytes are closed.
-    pub(super) fn reset(&self) {
-        self.switch();
-        self.clients.lock().drain(..).for_each(|client| _ = client.shutdown(Shutdown::Both));
     }
 }
 

@@ -5,7 +5,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use tandem_cluster::callers::Callers;
 use tandem_cluster::members::Members;
@@ -13,15 +12,13 @@ use tandem_common::peers::connector::Connector;
 use tandem_common::peers::tls::PeerTls;
 use tandem_raft::core::PeerId;
 use tandem_raft::driver::RaftGroup;
-use tandem_raft::transport::client::{Caller, Directory, RaftClient};
+use tandem_raft::transport::client::{CONNECT_TIMEOUT, Caller, Directory, RaftClient};
 use tandem_raft::transport::server::{Admission, Handshake};
 use tokio::net::TcpStream;
 use tonic::transport::{Channel, Endpoint};
 
 use super::identity::Identity;
 use super::{PORT_OFFSET, listed};
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct OfMembers {
     pub(super) callers: Arc<Callers>,

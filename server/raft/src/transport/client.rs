@@ -22,7 +22,10 @@ const GET_LEADER: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$GetLeaderReques
 /// The end of the message for a call that was not sent, because the [`Directory`] does not find its peer.
 pub const AWAY: &str = "is away";
 /// Timeout of connecting to a peer.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Silence during a call after which the connection gets a ping, and the time for its response. A proxy or NAT that has
+/// lost the connection may never close it. Idle connections get no pings, because Java's server punishes them.
+const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// What a call may take longer for each MiB of its message.
 const TIME_PER_MIB: Duration = Duration::from_millis(500);
 /// Maximum number of kept connections. No cluster has more members.
@@ -118,6 +121,7 @@ impl RaftClient {
         let endpoint = Endpoint::from_shared(format!("http://{peer}"))
             .map_err(|error| Status::invalid_argument(format!("{peer} is no address: {error}")))?;
         let endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
+        let endpoint = endpoint.http2_keep_alive_interval(KEEP_ALIVE).keep_alive_timeout(KEEP_ALIVE);
         let channel = match &self.caller {
             Some(caller) => caller.channel(endpoint),
             None => endpoint.connect_lazy(),
