@@ -46,7 +46,7 @@ use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, Storage};
 impl Alarm {
     const ALL: [Alarm; 6] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember];
 
-    /// Its name in metrics, log and reports.
+    /// The name in metrics, log and reports.
     fn name(self) -> &'static str {
         match self {
             NoQuorum => "no_quorum",
@@ -102,7 +102,7 @@ impl Lasting {
     }
 }
 
-/// What one look passes on to the next.
+/// The state that is kept between two health checks.
 struct Watch {
     leaderless: Lasting,
     led_elsewhere: Lasting,
@@ -152,7 +152,7 @@ impl Node {
             loop {
                 tokio::time::sleep(SURVEY_PERIOD).await;
                 reporter.survey().await;
-                if let Some(Err(error)) = tls.as_ref().map(|tls| tls.reload())
+                if let Some(Err(error)) = tls.as_ref().map(|tls| tandem_common::tasks::wait(|| tls.reload()))
                     && warning.is_due()
                 {
                     warn!("the former certificates stay in use, and the next start would fail: {error}");

@@ -101,7 +101,7 @@ pub fn identified(user: &str) {
 /// Records an attempted change, and returns its result.
 ///
 /// # Errors
-/// That of the change.
+/// The error of the change, as it is.
 pub fn changed<T, E: Display>(action: &str, subject: impl Display, result: Result<T, E>) -> Result<T, E> {
     match &result {
         Ok(_) => done(action, subject),
