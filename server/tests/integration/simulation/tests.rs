@@ -77,10 +77,11 @@ fn troubled_worlds_keep_every_promise() {
     assert!(sum.requests > 500 * worlds && sum.starts > 3 * worlds && sum.moves > 4 * worlds, "{sum:?}");
 }
 
-/// In the first three a node leaves while the faults end. In the last one an owner gets its last beat in a batch.
+/// In the first three a node leaves while the faults end. In the fourth an owner gets its last beat in a batch. In the
+/// last two a node starts while the only other one is off the member list.
 #[test]
 fn rare_worlds_keep_every_promise() {
-    for seed in [355, 1271, 1642, 1030] {
+    for seed in [355, 1271, 1642, 1030, 1673, 1886] {
         run(seed, None, false).0.unwrap_or_else(|violation| panic!("{}\n{}", violation.0, replay(seed)));
     }
 }

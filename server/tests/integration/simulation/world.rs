@@ -265,12 +265,16 @@ impl World {
         }));
     }
 
-    /// The other nodes, if all running ones can be reached and have instances of the first service.
+    /// The other nodes, if all running ones are listed, can be reached and have instances of the first service.
     fn have_the_first_service(&self, node: usize) -> Vec<usize> {
         let others: Vec<_> =
             (0..self.plan.nodes).filter(|one| *one != node && self.network.host(*one).is_some()).collect();
-        let can = self.others_of(node);
-        if others.iter().all(|other| can(*other, &self.network)) { others } else { Vec::new() }
+        let (can, listed) = (self.others_of(node), self.listed.lock());
+        if others.iter().all(|other| listed.contains(other) && can(*other, &self.network)) {
+            others
+        } else {
+            Vec::new()
+        }
     }
 
     fn others_of(&self, node: usize) -> impl Fn(usize, &Network) -> bool + Send + 'static {
