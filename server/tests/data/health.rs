@@ -40,18 +40,29 @@ fn discovers(node: &Node, service: &str) {
     node.until("both are listed", |_| api.hosts("", service).len() == 2);
 }
 
-#[test]
-fn a_member_that_is_cut_off_sheds_its_clients_and_returns() {
-    let mut nodes = [Node::with(&[GRPC]), Node::with(&[GRPC]), Node { address: "127.0.0.2", ..Node::with(&[GRPC]) }];
+/// Three members, of which the last follows the leader through the first of the relays.
+fn relayed_cluster(flags: &[&str]) -> ([Node; 3], [Relay; 3]) {
+    let mut nodes = [Node::with(flags), Node::with(flags), Node { address: "127.0.0.2", ..Node::with(flags) }];
     let port = nodes[2].port;
-    let [raft, _http, _grpc] = [port - 1000, port, port + 1000].map(|port| Relay::between(port, ("127.0.0.2", port)));
+    let relays = [port - 1000, port, port + 1000].map(|port| Relay::between(port, ("127.0.0.2", port)));
     start_cluster(&mut nodes);
     // A leader's own calls do not pass the relay.
     while nodes[2].leads() {
         nodes[2].kill();
-        nodes[0].publish("app", "under another leader");
+        nodes[0].until("another member leads", |node| node.leads() || nodes[1].leads());
         nodes[2].start().until_ready();
     }
+    (nodes, relays)
+}
+
+fn try_persistent(node: &Node, mark: &str) -> u16 {
+    node.send("POST /v1/ns/instance", &format!("serviceName=db&ip=10.0.0.1&port=1&ephemeral=false&metadata=a%3D{mark}"))
+        .0
+}
+
+#[test]
+fn a_member_that_is_cut_off_sheds_its_clients_and_returns() {
+    let (nodes, [raft, _others @ ..]) = relayed_cluster(&[GRPC]);
     let [other, _, behind] = &nodes;
     other.publish("app", "old");
     behind.until_serves("app", "old");
@@ -66,6 +77,37 @@ fn a_member_that_is_cut_off_sheds_its_clients_and_returns() {
     // The connections that have lost bytes stay open and silent.
     raft.switch();
     behind.until_serves("app", "new");
+}
+
+#[test]
+fn with_a_database_server_configurations_need_neither_raft_nor_disk() {
+    let Some(server) = MariaDb::start() else { return };
+    let flags = on_mysql(&server, "nacos");
+    let ([first, second, last], [raft, _others @ ..]) =
+        relayed_cluster(&Vec::from_iter(flags.iter().map(String::as_str)));
+    let works_during = |alarm: &str, probe: u16| {
+        last.until(alarm, |node| node.has_alarm(alarm) && node.get(PROBE).0 == probe);
+        assert_eq!(last.try_publish("app", alarm).0, 200, "{alarm}");
+        last.until("the new content is served", |node| node.read("app") == (200, alarm.to_owned()));
+    };
+    raft.switch();
+    works_during("cut_off", 500);
+    raft.switch();
+    last.until("it is back", |node| node.is_ready() && !node.has_alarm("cut_off"));
+
+    last.limit_files(Some(256 << 10));
+    let mut marks = (0..).map(|number| format!("{number}{}", "x".repeat(30_000)));
+    last.until("its disk is full", |node| {
+        try_persistent(&first, &marks.next().unwrap());
+        node.has_alarm("storage")
+    });
+    works_during("storage", 500);
+    last.limit_files(None);
+    last.until("it has room", |node| node.is_ready() && !node.has_alarm("storage"));
+
+    drop((first, second));
+    works_during("no_quorum", 200);
+    assert_eq!(try_persistent(&last, "refused"), 500);
 }
 
 #[test]
