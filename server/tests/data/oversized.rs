@@ -61,6 +61,7 @@ fn every_import_refuses_them() {
         ("a content", listing("G/0", &zeros, 1, None), "10 MiB"),
         ("a size that lies", listing("G/0", &zeros, 1, Some(1)), "damaged"),
         ("the metadata", listing(".metadata.yml", &zeros, 1, None), "8 MiB"),
+        ("the metadata of 1.x", listing(".meta.yml", &b"a.b.app=c\n".repeat(1 << 20), 1, None), "8 MiB"),
     ] {
         for route in routes {
             let (status, body) = import(route, &archive);

@@ -3,8 +3,10 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use super::clients::Api;
-use super::node::{Node, cluster, list_members, start_cluster};
+use tandem_common::settings::auth::{AuthSettings, SigningKey};
+
+use super::clients::{Api, PASSWORD, closing};
+use super::node::{FORM, KEY, Node, cluster, list_members, start_cluster};
 
 fn tls(mode: &str, name: &str, authority: &str) -> Vec<String> {
     let keys = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/keys");
@@ -56,6 +58,21 @@ fn a_listed_node_without_a_certificate_of_the_cluster_gets_no_data() {
     }
     nodes[2].flags = tls("required", "member", "ca");
     nodes[2].start().until_serves("app", "secret");
+}
+
+#[test]
+fn the_header_of_members_opens_nothing_in_plain_text_once_it_is_required() {
+    let (name, value) = AuthSettings { key: SigningKey::parse(KEY).unwrap(), ..Default::default() }.member_header();
+    let headers = format!("{FORM}\r\n{name}: {value}");
+    for (mode, status) in [("optional", 200), ("required", 403)] {
+        let flags = [closing(&[PASSWORD]), tls(mode, "member", "ca")].concat();
+        let mut nodes = std::array::from_fn::<_, 2, _>(|_| Node { flags: flags.clone(), ..Node::new() });
+        start_cluster(&mut nodes);
+        Api::admin(&nodes[0]).publish("", "app", "secret");
+        let config = "/v1/cs/configs?dataId=app&group=DEFAULT_GROUP&content=secret";
+        let statuses = ["GET", "POST"].map(|it| nodes[0].call(&format!("{it} {config}"), &headers, b"").0);
+        assert_eq!(statuses, [status; 2], "{mode}");
+    }
 }
 
 #[test]

@@ -322,3 +322,19 @@ fn both_spellings_of_the_default_namespace_count() {
         assert_eq!(user.ask("GET /v1/cs/configs", &[("tenant", "other"), ("group", "G"), ("dataId", "d")]).0, 403);
     }
 }
+
+#[test]
+fn no_new_namespace_can_stand_for_the_default_one() {
+    let node = closed_node(&[PASSWORD]);
+    let admin = Api::admin(&node);
+    for id in ["public", "Public", "null", "NULL", "own"] {
+        let named = [("customNamespaceId", id), ("namespaceId", id), ("id", id), ("namespaceName", id), ("name", id)];
+        for path in ["/v1/console/namespaces", "/v2/console/namespace", "/v3/admin/core/namespace"] {
+            admin.ask(&format!("POST {path}"), &named);
+        }
+        admin.browse("POST /console/namespaces?do=create", &encoded(&named));
+    }
+    let list: Value = serde_json::from_str(&admin.done("GET /v1/console/namespaces", &[])).unwrap();
+    let ids: Vec<_> = list["data"].as_array().unwrap().iter().map(|it| it["namespace"].as_str().unwrap()).collect();
+    assert_eq!(ids, ["", "own"]);
+}
