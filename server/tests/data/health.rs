@@ -119,6 +119,9 @@ fn without_a_quorum_the_last_member_stays_ready_and_discovers() {
     assert!(last.log().contains("no_quorum"), "{}", last.log());
     assert_eq!((last.get(PROBE).0, last.read("app").1.as_str()), (200, "kept"));
     assert_eq!(last.try_publish("app", "refused").0, 500);
+    last.until("the console shows one member as serving", |it| {
+        it.get("/console/cluster").1.matches(">serving<").count() == 1
+    });
     discovers(&last, "orders");
 }
 
