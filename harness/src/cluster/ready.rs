@@ -24,6 +24,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A persistent write may wait 5 s for a majority inside real Nacos.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(6);
+/// Timeout of an operator's command, such as a snapshot under load. A node gives up on it after 10 s and says why.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Attempts to remove the service of the probe. Real Nacos shows its own writes with a short delay.
 const CLEAN_UP_TRIES: u32 = 50;
@@ -109,7 +111,7 @@ impl Prober {
 
     pub(crate) async fn post_json(&self, node: &Node, path: &str, body: &Value) -> anyhow::Result<Value> {
         let url = format!("{}{path}", node.base_url());
-        let answer = self.client.post(&url).timeout(PROBE_TIMEOUT).json(body).send().await;
+        let answer = self.client.post(&url).timeout(COMMAND_TIMEOUT).json(body).send().await;
         let answer = answer.with_context(|| format!("no answer to POST {path}"))?;
         answer.json().await.with_context(|| format!("POST {path} answers no JSON"))
     }
