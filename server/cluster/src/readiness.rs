@@ -3,13 +3,14 @@
 //! | status | until | requests of clients |
 //! |---|---|---|
 //! | `STARTING` | the member list is known and the peers were asked for their lists (`distro::load`) | refused |
-//! | `DOWN` | persistent data is up to date (`GroupMember::catch_up`), and with `nacos.naming.data.warmup` the lists of a peer | refused |
+//! | `DOWN` | persistent data is up to date (`GroupMember::catch_up`), peers that were missing at the start are asked again, and with `nacos.naming.data.warmup` the lists of a peer are here | refused |
 //! | `UP` | the node stops | served |
 //!
 //! The switch `overriddenServerStatus` replaces this status. Members are always answered. `/actuator/health` and the
 //! health check of containers say UP when clients are served, no background task has failed, and the node is not
 //! leaving (`Node::is_ready`).
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -72,6 +73,7 @@ pub struct Status {
     start: Notify,
     data_ready: AtomicBool,
     consensus_ready: AtomicBool,
+    is_held: AtomicBool,
     overridden: RwLock<Option<ServerStatus>>,
 }
 
@@ -84,6 +86,7 @@ impl Status {
             start: Notify::new(),
             data_ready: AtomicBool::new(!wait_for_data),
             consensus_ready: AtomicBool::new(false),
+            is_held: AtomicBool::new(false),
             overridden: RwLock::new(None),
         }
     }
@@ -122,6 +125,18 @@ impl Status {
         self.start.notify_waiters();
     }
 
+    /// Keeps the status DOWN until `step` is done. The returned future begins it when the consensus group is ready.
+    pub fn hold_for<F: Future>(self: &Arc<Self>, step: F) -> impl Future<Output = ()> + use<F> {
+        self.is_held.store(true, Ordering::Release);
+        let status = Arc::clone(self);
+        async move {
+            status.until(|| status.consensus_ready.load(Ordering::Acquire)).await;
+            step.await;
+            status.is_held.store(false, Ordering::Release);
+            status.start.notify_waiters();
+        }
+    }
+
     /// The lists of a peer were loaded.
     pub fn data_is_ready(&self) {
         self.data_ready.store(true, Ordering::Release);
@@ -140,7 +155,9 @@ impl Status {
     }
 
     fn computed(&self) -> ServerStatus {
-        let ready = self.data_ready.load(Ordering::Acquire) && self.consensus_ready.load(Ordering::Acquire);
+        let ready = self.data_ready.load(Ordering::Acquire)
+            && self.consensus_ready.load(Ordering::Acquire)
+            && !self.is_held.load(Ordering::Acquire);
         match (self.has_started.load(Ordering::Acquire), ready) {
             (false, _) => ServerStatus::Starting,
             (true, false) => ServerStatus::Down,

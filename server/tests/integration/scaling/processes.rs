@@ -23,6 +23,8 @@ struct Cluster {
     /// The ports that get new connections.
     routed: Arc<Mutex<Vec<u16>>>,
     is_discovered: bool,
+    /// The nodes that DNS names to a starting node.
+    named: std::ops::Range<usize>,
 }
 
 impl Drop for Cluster {
@@ -36,8 +38,9 @@ impl Drop for Cluster {
 impl Cluster {
     fn new(is_discovered: bool) -> Self {
         let homes = std::array::from_fn(|_| tempfile::tempdir().unwrap());
-        let mut cluster =
-            Cluster { running: Default::default(), homes, ports: ports(), routed: Arc::default(), is_discovered };
+        // Only the first two are named, as by a cache that is out of date.
+        let (running, routed, named) = (Default::default(), Arc::default(), 0..2);
+        let mut cluster = Cluster { running, homes, ports: ports(), routed, is_discovered, named };
         cluster.list(3);
         cluster.start(0..3);
         cluster
@@ -58,8 +61,8 @@ impl Cluster {
     fn launch(&mut self, node: usize, secret: &str) {
         let home = self.homes[node].path();
         let log = File::options().create(true).append(true).open(home.join("log")).unwrap();
-        // Only the first two are named, as by a cache that is out of date.
-        let names = self.is_discovered.then(|| format!("-Dtandem.cluster.dns={}", self.addresses(2).join(",")));
+        let named = self.addresses(5)[self.named.clone()].join(",");
+        let names = self.is_discovered.then(|| format!("-Dtandem.cluster.dns={named}"));
         let child = Command::new(env!("CARGO_BIN_EXE_tandem-server"))
             .args(["--mode", "cluster", "--ip", "127.0.0.1", "--address", "127.0.0.1", "--home"])
             .arg(home)
@@ -156,6 +159,26 @@ async fn listed_members_restart_one_by_one_while_no_request_fails() {
     let (failures, written) = load.stop().await;
     assert_eq!(failures, [""; 0]);
     cluster.has(&written).await;
+}
+
+#[test]
+fn a_node_that_finds_nobody_at_its_start_turns_ready_with_all_instances() {
+    let mut cluster = Cluster::new(true);
+    cluster.until_voters(3);
+    let lasting = "metadata=preserved.heart.beat.timeout%3D600000,preserved.ip.delete.timeout%3D600000";
+    for service in 0..30 {
+        let register = format!("POST /nacos/v1/ns/instance?serviceName=s{service}&ip=10.0.0.1&port=80&{lasting}");
+        assert_eq!(ask(cluster.ports[0], &register).unwrap().0, 200);
+    }
+    let missing = |port: u16| {
+        let list = |service: &usize| ask(port, &format!("GET /nacos/v1/ns/instance/list?serviceName=s{service}"));
+        Vec::from_iter((0..30).filter(|service| !list(service).unwrap().1.contains("10.0.0.1")))
+    };
+    until("the others have them", || [0, 2].iter().all(|node| missing(cluster.ports[*node]).is_empty()));
+    cluster.stop(1..2);
+    cluster.named = 4..5;
+    cluster.start(1..2);
+    assert_eq!(missing(cluster.ports[1]), [0; 0]);
 }
 
 #[test]
