@@ -259,7 +259,8 @@ async fn beats_are_answered_for_the_owner_that_hears_of_them() {
     assert_eq!(call(other, "DELETE", &path, &[], "").await.2, "ok");
     assert_eq!(code(1).await, "20404", "deregistered through the same node");
 
-    // The owner loses an instance without telling anybody.
+    // The owner loses an instance without telling anybody. The message about the removal above would tell of it.
+    within("the removal is in the copy", SOON, || seen(cluster.node(0), &id).is_some_and(|list| list.len() == 1)).await;
     owner.registry.update(&owner.registry.get(&id).unwrap(), |state| {
         state.ephemeral.shift_remove(&instance(2).key());
         ((), Change::default())
