@@ -10,7 +10,6 @@
 //! health check of containers say UP when clients are served, no background task has failed, and the node is not
 //! leaving (`Node::is_ready`).
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -125,16 +124,15 @@ impl Status {
         self.start.notify_waiters();
     }
 
-    /// Keeps the status DOWN until `step` is done. The returned future begins it when the consensus group is ready.
-    pub fn hold_for<F: Future>(self: &Arc<Self>, step: F) -> impl Future<Output = ()> + use<F> {
-        self.is_held.store(true, Ordering::Release);
-        let status = Arc::clone(self);
-        async move {
-            status.until(|| status.consensus_ready.load(Ordering::Acquire)).await;
-            step.await;
-            status.is_held.store(false, Ordering::Release);
-            status.start.notify_waiters();
-        }
+    /// Waits for [`Status::consensus_is_ready`].
+    pub async fn wait_consensus(&self) {
+        self.until(|| self.consensus_ready.load(Ordering::Acquire)).await;
+    }
+
+    /// Keeps the status DOWN, or ends that.
+    pub fn hold(&self, is_held: bool) {
+        self.is_held.store(is_held, Ordering::Release);
+        self.start.notify_waiters();
     }
 
     /// The lists of a peer were loaded.

@@ -131,23 +131,13 @@ impl Distro {
         // Subscribes to changes before anything is loaded, so that none is missed.
         tasks.keep("distro sync", sync::run(Arc::clone(self)));
         self.is_loading.send_replace(true);
-        let found_nobody = self.members.secret().is_some() && self.members.peers().is_empty();
         let is_loaded = load::first_attempt(self).await;
         self.is_loading.send_replace(false);
-        if found_nobody || !is_loaded {
-            // DNS may have been stale, or the network down. With a Raft quorum there are peers to ask.
-            let distro = Arc::clone(self);
-            tasks
-                .spawn("distro load with a quorum", status.hold_for(async move { load::first_attempt(&distro).await }));
-        }
         if is_loaded {
             status.data_is_ready();
         } else {
-            let distro = Arc::clone(self);
-            tasks.spawn("distro load", async move {
-                load::until_loaded(distro).await;
-                status.data_is_ready();
-            });
+            status.hold(true);
+            tasks.spawn("distro load", load::again(Arc::clone(self), status));
         }
         tasks.keep("distro verify", verify::run(Arc::clone(self)));
         tasks.keep("health reports", health_sync::run(Arc::clone(self)));

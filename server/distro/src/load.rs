@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use tandem_cluster::readiness::Status;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::peers::PeerError;
 use tandem_common::tasks;
@@ -39,29 +40,45 @@ const RETRY_MIN: Duration = Duration::from_millis(200);
 /// Number of further attempts. After them, the checksums of the peers repair what is missing.
 const ATTEMPTS_MAX: u32 = 20;
 
-/// Tries once. Returns true if a peer answered, or if there is no peer.
+/// Tries once. Returns true if a peer answered, or if the member list names no peer.
 pub(super) async fn first_attempt(distro: &Arc<Distro>) -> bool {
     tokio::time::timeout(FIRST_ATTEMPT_MAX, attempt(distro, FIRST_HEAD_MAX)).await.unwrap_or(false)
 }
 
+/// Goes on after a failed first attempt: DNS may have been stale, or the network down. A node with a Raft quorum has peers
+/// to ask, so its clients wait for one attempt from then on.
+pub(super) async fn again(distro: Arc<Distro>, status: Arc<Status>) {
+    let is_loaded = tokio::select! {
+        biased;
+        true = retry(&distro) => true,
+        () = status.wait_consensus() => distro.members.peers().is_empty() || first_attempt(&distro).await,
+    };
+    status.hold(false);
+    if !is_loaded && !retry(&distro).await {
+        tracing::warn!("no peer sent its lists; their checksums will repair that");
+    }
+    status.data_is_ready();
+}
+
 /// Tries until a peer has answered, with growing pauses and at most [`ATTEMPTS_MAX`] times.
-pub(super) async fn until_loaded(distro: Arc<Distro>) {
+async fn retry(distro: &Arc<Distro>) -> bool {
     let mut pause = RETRY_MIN;
     for _ in 0..ATTEMPTS_MAX {
         tokio::time::sleep(pause).await;
-        if attempt(&distro, HEAD_MAX).await {
-            return;
+        if attempt(distro, HEAD_MAX).await {
+            return true;
         }
         pause = (pause * 2).min(distro.settings.load_data_retry_delay);
     }
-    tracing::warn!("no peer sent its lists; their checksums will repair that");
+    false
 }
 
 /// Asks the peers until one answers with data. The next peer is asked as soon as an answer is of no use, and at the latest
 /// after [`HEAD_START`].
 async fn attempt(distro: &Arc<Distro>, head_max: Duration) -> bool {
     let peers = distro.members.peers();
-    let mut answered = peers.is_empty();
+    // A node that finds its members through DNS cannot tell that it is alone.
+    let mut answered = peers.is_empty() && distro.members.secret().is_none();
     let mut unasked = peers.iter().map(|peer| peer.address.as_str());
     let mut answers = FuturesUnordered::new();
     loop {
