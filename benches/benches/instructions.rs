@@ -1,4 +1,5 @@
-//! How many instructions each frequent task of a node takes. Unlike times, these counts are the same on a busy machine.
+//! How many instructions each frequent task of a node takes. Unlike times, these counts are the same on a busy machine,
+//! except that of pushes: they are repeated after 10 s, which a starved run may reach.
 //!
 //! ```text
 //! cargo bench -p tandem-benches --bench instructions              # fails if a task takes 5 % more than stored
