@@ -131,7 +131,7 @@ macro_rules! caught {
 
 // Each search begins at a seed that is known to find the flaw. After a change of the server, another one may.
 caught! {
-    checksums_never_sent_are_caught: NeverVerifies from 50,
+    checksums_never_sent_are_caught: NeverVerifies from 168,
     forgotten_removals_are_caught: ForgetsRemovals from 0,
     lists_kept_from_their_new_owner_are_caught: KeepsToItself from 0,
     judging_services_of_others_is_caught: JudgesOthers from 1,
