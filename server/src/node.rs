@@ -50,6 +50,7 @@ use tandem_naming::read::service_checksum;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::Consistency;
+use tandem_naming_service::sessions::Sessions;
 use tandem_naming_service::{NamingService, Parts};
 use tandem_persistent::before_jraft::BeforeJraft;
 use tandem_persistent::disk::folder::Folder;
@@ -81,6 +82,7 @@ pub struct Node {
     logins: [AtomicBool; 2],
     /// Takes writes to instances, from every protocol.
     pub naming: Arc<NamingService>,
+    sessions: Arc<Sessions>,
     /// Services and instances.
     pub registry: Arc<Registry>,
     /// Passes writes to persistent data to the consensus group.
@@ -169,11 +171,13 @@ impl Node {
             status: Arc::clone(&status),
         };
         let callers = Callers::new(Arc::clone(&members), &settings).trusting_loopback(!safeguards.distrusts_loopback);
+        let naming = Arc::new(NamingService::new(&settings, parts));
         Arc::new_cyclic(|this| Node {
             this: this.clone(),
             safeguards,
             health: Health::new(&members),
-            naming: Arc::new(NamingService::new(&settings, parts)),
+            sessions: Sessions::new(Arc::clone(&naming)),
+            naming,
             connections: OnceLock::new(),
             logins: [settings.auth.is_enabled.into(), settings.auth.is_admin_enabled.into()],
             registry,
@@ -315,6 +319,11 @@ impl Node {
     /// While the node starts.
     pub fn auth(&self) -> Result<&Arc<Auth>, DatabaseError> {
         self.auth.get().ok_or_else(|| DatabaseError::Failed("the users are not read yet".to_owned()))
+    }
+
+    /// The connections of clients, with their instances.
+    pub fn sessions(&self) -> &Arc<Sessions> {
+        &self.sessions
     }
 
     /// The audit log.
@@ -464,9 +473,10 @@ impl Node {
         self.start_upkeep();
     }
 
-    /// Starts the removal of instances without beats and of empty services.
+    /// Starts the upkeep of sessions, and the removal of instances without beats and of empty services.
     pub fn start_upkeep(&self) {
         self.serve_when_up();
+        self.tasks.keep("sessions", Arc::clone(&self.sessions).run());
         let naming = &self.settings.naming;
         let (distro, members) = (Arc::clone(&self.distro), Arc::clone(&self.members));
         // A node that joins may be in its own ring without being in those of the others, and then gets no heartbeats.

@@ -32,9 +32,11 @@ pub const DIGEST: &str = "tandemDigest";
 /// `extendInfo` key with the names of a Tandem node's alarms, separated by commas.
 pub const ALARMS: &str = "tandemAlarms";
 /// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
-pub const STREAM_VERSION: u32 = 5;
+pub const STREAM_VERSION: u32 = 6;
 /// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
 pub const LATER_RULES_SINCE: u32 = 5;
+/// The first version of the peer stream that replicates connected clients.
+pub(crate) const CLIENTS_SINCE: u32 = 6;
 /// `extendInfo` key that orders the reports of one process: its start in ms since the epoch, and a counter.
 pub(crate) const REVISION: &str = "tandemRevision";
 const RAFT_PORT: &str = "raftPort";

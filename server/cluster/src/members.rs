@@ -22,7 +22,7 @@ use tracing::{info, warn};
 
 use self::discovered::Discovered;
 use super::conf_syntax::Entry;
-use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION};
+use super::member::{CLIENTS_SINCE, LAST_REFRESH_TIME, LATER_RULES_SINCE, Member, MemberState, Outcome, REVISION};
 use super::phase::{self, PHASE, Phase};
 use super::ring::Ring;
 
@@ -182,7 +182,21 @@ impl Members {
 
     /// A member that cannot hold instances by the rules of Nacos 2.x: an official node, or an earlier Tandem.
     pub fn lacking_later_rules(&self) -> Option<String> {
-        let lacks = |it: &&Member| it.has_reported() && it.stream_version() < Some(crate::member::LATER_RULES_SINCE);
+        self.lacking(LATER_RULES_SINCE)
+    }
+
+    /// Whether no member is known to lack the table of connected clients.
+    pub fn all_replicate_clients(&self) -> bool {
+        self.standalone || self.lacking(CLIENTS_SINCE).is_none()
+    }
+
+    /// Whether this node and that member exchange connected clients.
+    pub fn replicates_clients(&self, address: &str) -> bool {
+        self.stream_version(address) >= Some(CLIENTS_SINCE)
+    }
+
+    fn lacking(&self, version: u32) -> Option<String> {
+        let lacks = |it: &&Member| it.has_reported() && it.stream_version() < Some(version);
         self.list.read().values().find(lacks).map(|member| member.address.clone())
     }
 

@@ -20,8 +20,28 @@ pub enum Flaw {
     DropsRetry,
 }
 
+/// A planted bug in the replication of connected clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ClientFlaw {
+    /// The registration of an old connection stays listed after its client has moved and deregistered.
+    NeverDoubts,
+    /// A doubted connection is not asked for a sign of life.
+    NeverConfirms,
+    /// Logs are only pushed: nobody fetches, compares or relays them.
+    NeverPulls,
+    /// The instances of a dead node are never removed.
+    KeepsDeadHolders,
+}
+
 #[cfg(feature = "simulation")]
-pub use crate::simulation::is_broken;
+pub use crate::simulation::{has_client_flaw, is_broken};
+
+/// Whether a test planted this bug.
+#[cfg(not(feature = "simulation"))]
+pub const fn has_client_flaw(_: ClientFlaw) -> bool {
+    false
+}
 
 /// Whether a test planted this bug.
 #[cfg(not(feature = "simulation"))]

@@ -174,7 +174,7 @@ impl Distro {
         tracing::info!(service = %id.name, source, "list dropped: its owner no longer has it");
         self.receipts.lock().remove(id);
         // The owner has removed the empty service.
-        let idle = |state: &ServiceState| !state.declared && state.ephemeral.is_empty() && state.persistent.is_empty();
+        let idle = |state: &ServiceState| !state.declared && state.is_empty();
         if self.registry.remove_if(id, idle).is_some() {
             return;
         }

@@ -8,6 +8,8 @@
 //! - [`verify`]: checks every 5 s that all peers have the owned lists; `compare`: what a peer does when they differ
 //! - [`load`]: fetches all lists at start
 //! - [`stream`]: sends only what changed, between Tandem nodes
+//! - [`clients`]: replicates connected clients, which need no owner
+//! - `pace`: when the next message to a peer may be sent
 //! - `ownership_transfer`: transfers lists to their new owner after the ring changed
 //! - [`from_strangers`]: pushes from callers that may not be members
 //! - [`health_sync`]: health of persistent instances
@@ -29,6 +31,7 @@ use tandem_cluster::readiness::Status;
 use tandem_common::peers::client::PeerClient;
 use tandem_common::settings::DistroSettings;
 use tandem_common::tasks::Tasks;
+use tandem_naming::clients::Clients;
 use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
@@ -37,6 +40,7 @@ use tokio::time::Instant;
 
 mod answer_beats;
 mod cancel_when_peer_returns;
+pub mod clients;
 mod compare;
 pub mod forward_writes;
 pub mod from_strangers;
@@ -45,6 +49,7 @@ pub mod load;
 mod merge;
 mod one_call_per_peer;
 mod ownership_transfer;
+mod pace;
 pub mod receive;
 pub mod stream;
 pub mod subscribers;
@@ -86,6 +91,9 @@ pub struct Distro {
     digests: verify::Digests,
     /// Peers that have not received all changes yet.
     behind: Mutex<HashSet<String>>,
+    /// The connected clients of all nodes, and their replication.
+    clients: Clients,
+    exchange: clients::Exchange,
 }
 
 impl std::fmt::Debug for Distro {
@@ -104,6 +112,8 @@ impl Distro {
         switches: Arc<Switches>,
     ) -> Arc<Self> {
         Arc::new(Distro {
+            clients: Clients::new(Arc::clone(&registry), members.self_address()),
+            exchange: clients::Exchange::default(),
             registry,
             members,
             client,
@@ -122,16 +132,17 @@ impl Distro {
         })
     }
 
-    /// Loads the lists of the peers, in limited time, then starts replicating. Call it when the member list is known
+    /// Loads the lists and the clients of the peers, then starts replicating. Call it when the member list is known
     /// and before clients are served.
     pub async fn start(self: &Arc<Self>, tasks: &Tasks, status: Arc<Status>) {
+        tasks.keep("time of clients", clients::tick(Arc::clone(self)));
         if self.members.is_standalone() {
             return;
         }
         // Subscribes to changes before anything is loaded, so that none is missed.
         tasks.keep("distro sync", sync::run(Arc::clone(self)));
         self.is_loading.send_replace(true);
-        let is_loaded = load::first_attempt(self).await;
+        let (is_loaded, ()) = futures::future::join(load::first_attempt(self), clients::load(self)).await;
         self.is_loading.send_replace(false);
         if is_loaded {
             status.data_is_ready();
@@ -154,11 +165,13 @@ impl Distro {
 
     /// Waits until the peers that are up have all changes and the lists that moved to them, in limited time.
     pub async fn flush(&self) {
+        let revision = *self.clients.revision().borrow();
         let sent = async {
             loop {
                 // The pause comes first, so that the tasks of the peers have seen the latest change.
                 tokio::time::sleep(FLUSH_LOOK).await;
-                if !self.behind.lock().iter().any(|peer| self.members.is_up(peer)) {
+                let has_unsent_lists = self.behind.lock().iter().any(|peer| self.members.is_up(peer));
+                if !has_unsent_lists && !self.has_unsent_clients(revision) {
                     return;
                 }
             }
@@ -166,6 +179,11 @@ impl Distro {
         if tokio::time::timeout(FLUSH_MAX, sent).await.is_err() {
             tracing::warn!("not all changes have reached the other members; the heartbeats of clients repair that");
         }
+    }
+
+    /// The connected clients of all nodes.
+    pub fn clients(&self) -> &Clients {
+        &self.clients
     }
 
     /// The client for calls to the peers.

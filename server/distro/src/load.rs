@@ -23,7 +23,7 @@ use super::stream::snapshot;
 
 /// Time in which a peer must accept a connection. An unreachable peer must not delay the start, and even a busy process
 /// accepts connections, because the kernel does it.
-const ACCEPT_MAX: Duration = Duration::from_millis(500);
+pub(super) const ACCEPT_MAX: Duration = Duration::from_millis(500);
 /// How long a peer has for its whole answer before the next one is asked as well. Every answer costs a peer the writing of
 /// all its lists, and one is enough.
 const HEAD_START: Duration = Duration::from_secs(1);
@@ -53,6 +53,9 @@ pub(super) async fn again(distro: Arc<Distro>, status: Arc<Status>) {
         true = retry(&distro) => true,
         () = status.wait_consensus() => distro.members.peers().is_empty() || first_attempt(&distro).await,
     };
+    if is_loaded {
+        super::clients::load(&distro).await;
+    }
     status.hold(false);
     if !is_loaded && !retry(&distro).await {
         tracing::warn!("no peer sent its lists; their checksums will repair that");

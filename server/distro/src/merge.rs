@@ -107,7 +107,7 @@ pub(super) fn merge(
     // The sender may have named an instance many times.
     kept.shrink_to_fit();
     kept.values().for_each(|one| state.removals.outdated(&one.key()));
-    state.ephemeral = kept;
+    state.ephemeral.replace(kept);
     done
 }
 

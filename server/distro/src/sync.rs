@@ -22,26 +22,16 @@ use tandem_naming::datum::instances::MapWriter;
 use tandem_naming::model::ServiceId;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use super::Distro;
 use super::cancel_when_peer_returns::unless_peer_returns;
 use super::ownership_transfer::{Offers, RING_SETTLES};
+use super::pace::{Pace, retry_pause};
 use super::stream::outgoing::{Message, Outcome, Outgoing};
 
-/// Time between two requests to a peer while changes keep coming. A request costs far more than a change in it, so changes
-/// share requests.
-const PACE: Duration = Duration::from_millis(6);
-/// Time between two requests of a busy node. Fewer requests save about a tenth of its processor time.
-const BUSY_PACE: Duration = Duration::from_millis(18);
-/// A node is busy when this many services changed since its last request. That takes over a thousand changes a second.
-const BUSY_SERVICES: usize = 24;
-/// So many requests follow each other without a pause after a calm, so that single changes never wait.
-const BURST: u32 = 4;
 /// Size at which a request is full, bytes. A longer list is sent alone.
 const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Pause after the first failure, doubled after each further one up to the configured `syncRetryDelay`.
-const RETRY_MIN: Duration = Duration::from_millis(100);
 /// How often a peer may refuse the same lists with an error before they are dropped. The next checksums repair them.
 const REFUSALS_MAX: u32 = 5;
 /// How many new sessions in a row a peer may issue before that counts as a failure. One is normal.
@@ -61,13 +51,15 @@ pub(super) async fn run(distro: Arc<Distro>) {
             if !stays {
                 task.abort();
                 distro.behind.lock().remove(address);
+                distro.exchange.forget(address);
             }
             stays
         });
         for peer in peers {
             tasks.entry(peer.address).or_insert_with_key(|address| {
                 let peer = Peer::new(&distro, address.clone());
-                running.spawn(tandem_common::tasks::on_this_node(peer.run()))
+                let clients = super::clients::exchange(Arc::clone(&distro), address.clone());
+                running.spawn(tandem_common::tasks::on_this_node(futures::future::join(peer.run(), clients)))
             });
         }
         loop {
@@ -130,7 +122,7 @@ impl Peer {
     }
 
     async fn run(mut self) {
-        let mut next = Instant::now();
+        let mut pace = Pace::new();
         loop {
             if self.pending.is_empty() {
                 // The failed changes are gone or obsolete, so the next failure is a first one.
@@ -140,12 +132,9 @@ impl Peer {
                 self.distro.behind.lock().insert(self.address.clone());
                 self.waiting_since = Instant::now();
             }
-            if Instant::now() < next {
-                sleep_until(next).await;
-            }
+            pace.wait().await;
             self.gather().await;
-            let calm = Instant::now().checked_sub(PACE * (BURST - 1)).unwrap_or(next);
-            next = next.max(calm) + if self.pending.len() >= BUSY_SERVICES { BUSY_PACE } else { PACE };
+            pace.sends(self.pending.len());
             if self.speaks_stream() {
                 self.send_changes().await;
             } else {
@@ -361,10 +350,8 @@ impl Peer {
         if self.failures == 0 {
             tracing::info!(peer = self.address, %error, "push failed, will be retried");
         }
-        let pause = (RETRY_MIN * 2u32.saturating_pow(self.failures.min(10))).min(self.distro.settings.sync_retry_delay);
+        let pause = retry_pause(self.failures, self.distro.settings.sync_retry_delay);
         self.failures += 1;
-        // Random pauses keep several nodes from calling a returning peer at the same moment.
-        let pause = pause.mul_f64(tandem_common::clock::jitter());
         if tokio::time::timeout(pause, self.membership.changed()).await.is_ok() {
             self.failures = 0;
         }

@@ -5,6 +5,7 @@
 //! # Layout
 //! - [`write`](mod@write): writes that find their owner, for adapters that have parsed their request
 //! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
+//! - [`sessions`]: connections of clients, with their instances
 //! - [`overrides`]: an operator's changes to instances
 //! - [`permitted`]: what a user may read and change
 //! - `here`: the same writes at the owner
@@ -17,6 +18,7 @@ pub mod overrides;
 pub mod permitted;
 mod registrations;
 pub mod rules;
+pub mod sessions;
 pub mod v1;
 pub mod write;
 

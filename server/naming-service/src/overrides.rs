@@ -145,11 +145,11 @@ impl NamingService {
         let (now, service) = (Instant::now(), self.parts.registry.get(id));
         let state = service.as_ref().map(|service| service.read());
         let after_now = now + PERIOD + self.settings.overrides_outlast.min(UNSEEN_MAX * 3650);
-        let end = |key| match state.as_ref().map(|state| (state.record(key), &state.removals)) {
+        let end = |key| match state.as_ref().map(|state| (state.record(key), state)) {
             Some((Some(_), _)) => after_now,
             _ if before.contains_key(key) => before[key],
             // A stop hook changes the instance, and the instance leaves before the next look.
-            Some((None, removals)) if removals.since(0).any(|(removed, _)| removed == key) => after_now,
+            Some((None, state)) if state.has_lost(key) => after_now,
             _ => now + UNSEEN_MAX,
         };
         overrides.keys().map(|key| (key.clone(), end(key))).collect()

@@ -208,7 +208,7 @@ impl NamingService {
     fn check_kind(&self, id: &ServiceId, is_ephemeral: bool, has_others: bool) -> Result<(), Rejection> {
         let is_of_other_kind = self.parts.registry.get(id).map_or(has_others, |service| {
             let state = service.read();
-            let has = |kind| !state.instances(kind).is_empty();
+            let has = |kind| state.has_instances(kind);
             // Clients of 1.x may have given the service both kinds.
             let has_only_others = || !has(is_ephemeral) && (has_others || has(!is_ephemeral));
             state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral)

@@ -4,6 +4,7 @@
 //! # Layout
 //! - [`registry`]: all services; every change goes through it
 //! - [`changes`]: notifies subscribers of changes, without a queue that can grow
+//! - [`clients`]: the table of connected clients, whose instances the services list
 //! - [`model`]: services and instances as data, with the rules for valid values
 //! - [`mod@write`]: changes by clients, operators and the consensus group
 //! - [`read`]: answers to clients and to the console
@@ -15,6 +16,7 @@
 //! - [`json`]: writes and reads JSON as official nodes do; [`error`]: why an operation was refused
 
 pub mod changes;
+pub mod clients;
 pub mod datum;
 pub mod error;
 pub mod expiry;

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use super::changes::{Announcer, Change, Changes};
 use super::model::removals::Absent;
 use super::model::{InstanceKey, Overrides, Service, ServiceId, ServiceState};
+use super::write::instances::new_service;
 
 /// Above this number, namespaces without a service are forgotten. Official Nacos remembers all, so a caller could
 /// invent any number of them.
@@ -229,8 +230,10 @@ impl Registry {
         self.remove_if(id, |_| true)
     }
 
-    /// Removes a service when the condition holds. No write can come between the check and the removal.
+    /// Removes a service when the condition holds. No write can come between the check and the removal. The instances of
+    /// connected clients stay, in a new service.
     pub fn remove_if(&self, id: &ServiceId, condition: impl FnOnce(&ServiceState) -> bool) -> Option<Arc<Service>> {
+        let mut change = Change { removed: true, ..Change::default() };
         let removed = {
             let Table { namespaces, by_id } = &mut *self.table.write();
             let namespace = namespaces.get_mut(&id.namespace)?;
@@ -248,13 +251,23 @@ impl Registry {
             if let Ok(entry) = by_id.find_entry(id.kept_hash(), |service| service.id() == id) {
                 entry.remove();
             }
+            if let Some(connected) = state.ephemeral.connected().filter(|connected| connected.held().next().is_some()) {
+                let removals = self.absent.lock().take(id);
+                let mut next = ServiceState { removals, overrides: self.overrides(id), ..new_service(id) };
+                connected.held().for_each(|key| next.ensure_cluster(&key.cluster));
+                next.ephemeral.connected_mut().clone_from(connected);
+                (next.had_later_client, change.ephemeral_peer) = (true, true);
+                let next = Arc::new(Service::new(id.clone(), next));
+                namespace.insert(id.name.clone(), Arc::clone(&next));
+                by_id.insert_unique(id.kept_hash(), next, |service| service.id().kept_hash());
+            }
             drop(state);
             if namespace.is_empty() && namespaces.len() > MANY_NAMESPACES {
                 namespaces.swap_remove(&id.namespace);
             }
             service
         };
-        self.announcer.announce(id, Change { removed: true, ..Change::default() });
+        self.announcer.announce(id, change);
         Some(removed)
     }
 }

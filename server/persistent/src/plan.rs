@@ -156,7 +156,7 @@ fn start_of(id: &ServiceId, here: Option<ServiceState>, group: Option<&Persisted
         state.declared_ephemeral = None;
         (state.protect_threshold, state.metadata, state.selector) =
             (fresh.protect_threshold, fresh.metadata, fresh.selector);
-        let gone = state.declared && state.ephemeral.is_empty();
+        let gone = state.declared && !state.has_instances(true);
         return (!gone).then_some(state);
     };
     let mut state = here.unwrap_or_else(|| new_service(id));
@@ -171,7 +171,8 @@ fn assign(state: &mut ServiceState, group: &Persisted) {
     state.metadata.clone_from(&group.metadata);
     state.selector.clone_from(&group.selector);
     state.declared_ephemeral = group.declared_ephemeral;
-    let used: HashSet<&str> = state.ephemeral.values().map(|one| one.cluster_name.as_str()).collect();
+    let used: HashSet<_> =
+        state.ephemeral.values().chain(state.connected()).map(|one| one.cluster_name.clone()).collect();
     state.clusters.retain(|name, _| group.clusters.contains_key(name) || used.contains(name.as_str()));
     for (name, cluster) in &group.clusters {
         state.clusters.insert(name.clone(), cluster.clone());

@@ -5,13 +5,10 @@
 
 mod rights;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
 
-use futures::StreamExt as _;
-use futures::stream;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::IgnoredAny;
@@ -22,15 +19,15 @@ use tandem_common::java;
 use tandem_common::java::jackson::{self, bean};
 use tandem_common::limits::truncated;
 use tandem_config::key::ConfigKey;
-use tandem_naming::model::{InstanceKey, ServiceId};
+use tandem_naming::model::ServiceId;
 use tandem_naming::push::subscribers::{FOR_EVER, Subscriber};
+use tandem_naming_service::sessions::{Ending, Session};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
-use super::instances::{Instances, Registrations};
 use super::outbox::{Outbox, Subject};
 use super::patterns::{Pattern, Patterns};
 use super::payload::Received;
@@ -39,14 +36,12 @@ use crate::connections::Connection;
 use crate::http::request::client_address;
 use crate::node::Node;
 
-/// Instances of a client that are registered or deregistered at a time.
-const AT_ONCE: usize = 16;
-
 /// A client, from the start of its TCP connection.
 #[derive(Debug)]
 pub(super) struct Client {
     pub(super) node: Arc<Node>,
-    pub(super) instances: Arc<Instances>,
+    /// Its ephemeral instances.
+    pub(super) session: Arc<Session>,
     /// The patterns that the clients of this node watch.
     pub(super) patterns: Arc<Patterns>,
     /// The official `connectionId`: time, address and port.
@@ -73,7 +68,6 @@ struct State {
     last_heard: Instant,
     /// When the client was asked whether it is still there. `None` after its answer.
     asked: Option<Instant>,
-    published: HashMap<ServiceId, Vec<InstanceKey>>,
     /// The clusters of each subscription, and the task of the push that follows it.
     subscriptions: HashMap<ServiceId, (String, Option<AbortOnDropHandle<()>>)>,
     listeners: HashMap<ConfigKey, AbortOnDropHandle<()>>,
@@ -118,12 +112,7 @@ struct Acknowledgement {
 bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id);
 
 impl Client {
-    pub(super) fn new(
-        node: Arc<Node>,
-        (instances, patterns): (Arc<Instances>, Arc<Patterns>),
-        turns: Arc<Turns>,
-        peer: SocketAddr,
-    ) -> Arc<Self> {
+    pub(super) fn new(node: Arc<Node>, patterns: Arc<Patterns>, turns: Arc<Turns>, peer: SocketAddr) -> Arc<Self> {
         let asker = node.asker(peer.ip());
         let outbox = Outbox::new(asker, Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
         let state = State {
@@ -131,17 +120,18 @@ impl Client {
             has_stream: false,
             last_heard: Instant::now(),
             asked: None,
-            published: HashMap::new(),
             subscriptions: HashMap::new(),
             listeners: HashMap::new(),
             watches: HashMap::new(),
             rights: rights::Rights::default(),
             has_ended: false,
         };
+        let id = format_smolstr!("{}_{}_{}", now_ms(), java::host_address(peer.ip()), peer.port());
+        let probed = Arc::clone(&outbox);
         Arc::new(Client {
-            id: format_smolstr!("{}_{}_{}", now_ms(), java::host_address(peer.ip()), peer.port()),
+            session: node.sessions().open(id.clone(), move || probed.probe()),
+            id,
             node,
-            instances,
             patterns,
             peer,
             asker,
@@ -210,6 +200,7 @@ impl Client {
 
     /// Notes that the client is alive.
     pub(super) fn heard(&self) {
+        self.session.heard();
         let mut state = self.state.lock();
         (state.last_heard, state.asked) = (Instant::now(), None);
     }
@@ -222,9 +213,8 @@ impl Client {
 
     /// Asks the client for a sign of life.
     pub(super) fn detect(&self) {
-        const KIND: &str = "ClientDetectionRequest";
         self.state.lock().asked = Some(Instant::now());
-        self.outbox.ask(Subject::Connection(KIND), KIND, b",\"module\":\"internal\"", false);
+        self.outbox.probe();
     }
 
     /// Asks the client to connect to another node, or to the one with this host and HTTP port.
@@ -264,45 +254,6 @@ impl Client {
     /// Completes when the connection has to be closed.
     pub(super) async fn hung_up(&self) {
         self.hung_up.cancelled().await;
-    }
-
-    /// Replaces the instances of the client in a service. They must be valid.
-    pub(super) async fn publish(&self, id: &ServiceId, addresses: Vec<Registrations>) {
-        let keys: Vec<_> = addresses.iter().map(|given| given[0].key()).collect();
-        let replaced: Vec<_> = {
-            let mut state = self.state.lock();
-            if state.has_ended {
-                return;
-            }
-            for given in &addresses {
-                self.instances.hold(id, given);
-            }
-            let before = match keys.is_empty() {
-                true => state.published.remove(id),
-                false => state.published.insert(id.clone(), keys.clone()),
-            };
-            // Given up before the first wait. If the call is cancelled, they expire instead of getting beats for ever.
-            let kept: HashSet<InstanceKey> = keys.into_iter().collect();
-            let gone = before.into_iter().flatten().filter(|key| !kept.contains(key));
-            gone.filter_map(|key| self.instances.let_go(&self.id, id, &key)).map(|it| (id.clone(), it)).collect()
-        };
-        let register = |given: Registrations| async move {
-            self.turns.start(pin!(self.instances.register_anew(id, &given))).await
-        };
-        stream::iter(addresses).for_each_concurrent(AT_ONCE, register).await;
-        self.withdraw(replaced, true).await;
-    }
-
-    /// A failed removal is repeated only if the client `is_asking` for it. A client that lost its connection registers at
-    /// another node, and a late removal would take its instance away there.
-    async fn withdraw(&self, gone: Vec<(ServiceId, Registrations)>, is_asking: bool) {
-        let withdraw = |(id, given): (ServiceId, Registrations)| async move {
-            let is_done = self.turns.start(pin!(self.instances.withdraw(&id, &given, is_asking))).await;
-            if is_asking && !is_done {
-                self.instances.withdraw_later(id, given);
-            }
-        };
-        stream::iter(gone).for_each_concurrent(AT_ONCE, withdraw).await;
     }
 
     /// Subscribes to a service. Returns false if there is no memory left for further subscribers.
@@ -384,11 +335,10 @@ impl Client {
         self.state.lock().watches.keys().filter(|known| *known != pattern).count()
     }
 
-    /// The connection is closed. Its instances are deregistered, unless the node stops: then the client registers them
-    /// at another node, and they must not be missing meanwhile.
+    /// Ends everything that the client has, after its connection was closed.
     pub(super) async fn end(&self, is_node_stopping: bool) {
         self.outbox.close();
-        let published = {
+        {
             let mut state = self.state.lock();
             state.has_ended = true;
             state.listeners.clear();
@@ -397,16 +347,12 @@ impl Client {
             for id in state.subscriptions.keys().cloned().collect::<Vec<_>>() {
                 self.leave(&mut state, &about, &id);
             }
-            std::mem::take(&mut state.published)
-        };
-        if !is_node_stopping {
-            let gone = published.into_iter().flat_map(|(id, keys)| keys.into_iter().map(move |key| (id.clone(), key)));
-            let gone = gone.filter_map(|(id, key)| self.instances.let_go(&self.id, &id, &key).map(|it| (id, it)));
-            let gone = gone.collect();
-            // A client that was sent away registers at another node. Until then its instances stay, or expire.
-            if self.node.shedding().is_none() {
-                self.withdraw(gone, false).await;
-            }
         }
+        let ending = match self.node.shedding() {
+            _ if is_node_stopping => Ending::NodeStops,
+            Some(_) => Ending::SentAway,
+            None => Ending::Gone,
+        };
+        self.session.close(ending).await;
     }
 }

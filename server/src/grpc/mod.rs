@@ -10,14 +10,12 @@
 //! - `payload`: the envelope of every message
 //! - `requests`: what clients ask, one file per subject
 //! - `conversation`, `outbox`: what the node tells clients, and their acknowledgements
-//! - `instances`: keeps the instances of connected clients registered
 //! - `patterns`: the names that fuzzy watches match
 //! - `silence`: finds clients that are gone
 
 mod calls;
 mod client;
 mod conversation;
-mod instances;
 mod outbox;
 mod patterns;
 mod payload;

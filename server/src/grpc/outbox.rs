@@ -107,6 +107,12 @@ impl Outbox {
         self.put(subject, Message { bytes, number: Some(number), is_repeated });
     }
 
+    /// Asks the client for a sign of life.
+    pub(super) fn probe(&self) {
+        const KIND: &str = "ClientDetectionRequest";
+        self.ask(Subject::Connection(KIND), KIND, b",\"module\":\"internal\"", false);
+    }
+
     /// As [`Outbox::ask`], with the fields of a struct.
     pub(super) fn request(&self, subject: Subject, kind: &'static str, fields: &impl Serialize) {
         let object = serde_json::to_string(fields).unwrap_or_default();

@@ -23,7 +23,6 @@ use tracing::{debug, warn};
 
 use super::calls::{Admission, Calls, STREAMS_MAX};
 use super::client::Client;
-use super::instances::Instances;
 use super::patterns::Patterns;
 use super::silence::Clients;
 use super::tls::{self, Stream, Tls};
@@ -49,7 +48,6 @@ const DRAIN_MAX: Duration = Duration::from_secs(5);
 struct Server {
     node: Arc<Node>,
     tls: Option<Tls>,
-    instances: Arc<Instances>,
     patterns: Arc<Patterns>,
     clients: Arc<Clients>,
     turns: TurnsByAddress,
@@ -74,8 +72,7 @@ fn serve_until(
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let (instances, clients) = (Instances::new(Arc::clone(&node)), Arc::new(Clients::default()));
-        node.tasks.keep("instances of connected clients", Arc::clone(&instances).run());
+        let clients = Arc::new(Clients::default());
         node.connections.get_or_init(|| Arc::clone(&clients) as _);
         node.tasks.keep("silent clients", {
             let clients = Arc::clone(&clients);
@@ -87,14 +84,8 @@ fn serve_until(
         });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
-        let server = Arc::new(Server {
-            node,
-            tls,
-            instances,
-            patterns: Arc::default(),
-            clients,
-            turns: TurnsByAddress::default(),
-        });
+        let server =
+            Arc::new(Server { node, tls, patterns: Arc::default(), clients, turns: TurnsByAddress::default() });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("connections of clients still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -111,8 +102,7 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     };
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
     let Some(connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
-    let shared = (Arc::clone(&server.instances), Arc::clone(&server.patterns));
-    let client = Client::new(Arc::clone(&server.node), shared, server.turns.of(peer.ip()), peer);
+    let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.patterns), server.turns.of(peer.ip()), peer);
     server.clients.insert(&client);
     let moved = async {
         stop.cancelled().await;

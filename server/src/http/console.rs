@@ -61,7 +61,7 @@ fn sample(node: &Node) -> Sample {
     let (reads, publications) = configs.map(|configs| configs.calls()).unwrap_or_default();
     let count = |service: &Arc<tandem_naming::model::Service>| {
         let state = service.read();
-        (state.ephemeral.len() + state.persistent.len()) as u64
+        state.count() as u64
     };
     Sample {
         instances: node.registry.services().iter().map(count).sum(),

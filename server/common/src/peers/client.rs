@@ -27,6 +27,10 @@ pub const DIGEST: &str = "/v1/ns/distro/tandem/digest";
 pub const WRITES: &str = "/v1/ns/distro/tandem/writes";
 /// Path for batches of beats that a Tandem node answered in place of the owner.
 pub const BEATS: &str = "/v1/ns/distro/tandem/beats";
+/// Path for the changes of the connected clients of a Tandem node.
+pub const CLIENT_CHANGES: &str = "/v1/ns/distro/tandem/client-changes";
+/// Path for the connected clients that a Tandem node knows and the caller lacks.
+pub const CLIENTS: &str = "/v1/ns/distro/tandem/clients";
 /// Header with the address of a Tandem node that calls another one.
 pub const TANDEM_NODE: &str = "tandem-node";
 /// Header with the ring of the sender, so that the receiver can check whether both agree on the owner.
@@ -221,6 +225,14 @@ impl PeerClient {
     /// If the peer did not accept them.
     pub async fn changes<T: DeserializeOwned>(&self, peer: &str, body: Vec<u8>, ring: &str) -> Result<T, PeerError> {
         self.post_to_tandem(peer, CHANGES, body.into(), ring, PUSH_TIMEOUT).await
+    }
+
+    /// Exchanges connected clients with a Tandem node. `path` is [`CLIENT_CHANGES`] or [`CLIENTS`].
+    ///
+    /// # Errors
+    /// If the peer did not answer.
+    pub async fn clients<T: DeserializeOwned>(&self, peer: &str, path: &str, body: Vec<u8>) -> Result<T, PeerError> {
+        self.post_to_tandem(peer, path, body.into(), "", PUSH_TIMEOUT).await
     }
 
     /// Asks a Tandem node whether its copies of all lists that this node owns have this digest.

@@ -1,13 +1,14 @@
 //! Removes services that stay empty (compat/spec/naming-api.md §16).
 //!
 //! The owner looks for them every 30 s (`nacos.naming.empty-service.*`) and removes a service at the fifth time in a
-//! row that it has no instance of either kind.
+//! row that it has no instance of either kind. A service that only had connected clients has no list for its owner to
+//! withdraw, so every node removes it by itself.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::model::ServiceId;
+use crate::model::{ServiceId, ServiceState};
 use crate::registry::Registry;
 
 /// A service is removed by the run after this many that found it empty.
@@ -31,23 +32,21 @@ pub struct Cleaner {
 }
 
 impl Cleaner {
-    /// Removes empty services that this node owns, and returns them.
+    /// Removes empty services, and returns them.
     pub fn run(&mut self, registry: &Registry, responsible: impl Fn(&str) -> bool) -> Vec<ServiceId> {
         let mut removed = Vec::new();
         let mut still_empty = HashMap::new();
         for service in registry.services() {
             let id = service.id();
-            let empty = {
+            let (is_empty, is_local) = {
                 let state = service.read();
-                state.ephemeral.is_empty() && state.persistent.is_empty()
+                (state.is_empty(), state.had_later_client && !state.declared && !state.has_datum)
             };
-            if !empty || !responsible(&id.name) {
+            if !is_empty || !is_local && !responsible(&id.name) {
                 continue;
             }
             let runs = self.empty_runs.get(id).copied().unwrap_or(0);
-            let gone = runs >= EMPTY_RUNS
-                && registry.remove_if(id, |state| state.ephemeral.is_empty() && state.persistent.is_empty()).is_some();
-            if gone {
+            if runs >= EMPTY_RUNS && registry.remove_if(id, ServiceState::is_empty).is_some() {
                 removed.push(id.clone());
             } else {
                 still_empty.insert(id.clone(), runs + 1);

@@ -15,6 +15,7 @@ use indexmap::{Equivalent, IndexMap, IndexSet};
 use super::checksum::{self, Checksum};
 use super::fingerprint::{Digest, Fingerprint};
 use super::{Instance, InstanceId, InstanceKey};
+use crate::clients::connected::Connected;
 
 /// How many changes a list remembers, besides a quarter of its length. A peer that lacks more gets the whole list.
 const CHANGES_MIN: usize = 4;
@@ -36,6 +37,8 @@ pub struct Instances {
     next: u64,
     /// Until the next change.
     checksum: OnceLock<Checksum>,
+    /// The instances of connected clients, beside an ephemeral list. They are no part of the list.
+    connected: Option<Box<Connected>>,
 }
 
 /// An instance, found by its identity.
@@ -98,6 +101,7 @@ impl Default for Instances {
             changes: VecDeque::new(),
             next: LISTS.fetch_add(1, Ordering::Relaxed) << 32,
             checksum: OnceLock::new(),
+            connected: None,
         }
     }
 }
@@ -129,6 +133,19 @@ impl Instances {
     /// An empty list with room for so many instances.
     pub fn with_capacity(length: usize) -> Self {
         Instances { records: IndexSet::with_capacity(length), ..Instances::default() }
+    }
+
+    /// Replaces the list by another one. The instances of connected clients stay.
+    pub fn replace(&mut self, other: Instances) {
+        *self = Instances { connected: self.connected.take(), ..other };
+    }
+
+    pub(crate) fn connected(&self) -> Option<&Connected> {
+        self.connected.as_deref()
+    }
+
+    pub(crate) fn connected_mut(&mut self) -> &mut Connected {
+        self.connected.get_or_insert_default()
     }
 
     /// Gives back the room that no instance takes.

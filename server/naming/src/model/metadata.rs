@@ -51,7 +51,7 @@ impl Metadata {
     }
 
     /// Uses the entries of `known` if they are the same in the same order, so that they are kept once.
-    pub(super) fn share(&mut self, known: &Metadata) {
+    pub(crate) fn share(&mut self, known: &Metadata) {
         if self.0.order == known.0.order && self.0.map.iter().eq(known.0.map.iter()) {
             self.0 = Arc::clone(&known.0);
         }

@@ -57,8 +57,8 @@ impl ServiceState {
         self.all().flat_map(|record| self.shown(record))
     }
 
-    /// The record at an address, a persistent one first.
+    /// The record at an address: a persistent one first, then that of a connected client.
     pub fn record(&self, key: &InstanceKey) -> Option<&Instance> {
-        self.persistent.get(key).or_else(|| self.ephemeral.get(key))
+        self.persistent.get(key).or_else(|| self.ephemeral.connected()?.get(key)).or_else(|| self.ephemeral.get(key))
     }
 }

@@ -11,6 +11,7 @@ use tandem_common::tasks;
 
 use super::removals::Removals;
 use super::{Instance, InstanceKey, Instances, Metadata, Overrides, ServiceId};
+use crate::clients::connected::Connected;
 use crate::expiry::beat_grace::BeatGrace;
 use crate::read::service_checksum;
 use crate::read::view::ServiceView;
@@ -128,7 +129,7 @@ pub struct ServiceState {
     /// How many clusters existed when the record of the service was last written. Their default port stays as it was
     /// then, even if the checked port changes later.
     pub recorded_clusters: usize,
-    /// Ephemeral instances, which beats keep alive.
+    /// Ephemeral instances that beats keep alive. [`Self::all`] has those of connected clients as well.
     pub ephemeral: Instances,
     /// Removals from the ephemeral list, for lists of other nodes that do not contain them yet.
     pub removals: Removals,
@@ -194,12 +195,58 @@ impl ServiceState {
 
     /// All instances: first the persistent ones, as in official lists.
     pub fn all(&self) -> impl Iterator<Item = &Instance> {
-        self.persistent.values().chain(self.ephemeral.values())
+        self.persistent
+            .values()
+            .chain(self.ephemeral.values().filter(|one| self.is_listed(one)))
+            .chain(self.connected())
+    }
+
+    /// The records of connected clients. One is left out where only its duplicate in the ephemeral list is healthy.
+    pub fn connected(&self) -> impl Iterator<Item = &Instance> {
+        let is_listed = |held: &&Instance| {
+            self.ephemeral.is_empty()
+                || self.ephemeral.get(&held.key()).is_none_or(|one| !repeats(one, held) || !self.is_listed(one))
+        };
+        self.ephemeral.connected().into_iter().flat_map(Connected::records).filter(is_listed)
+    }
+
+    /// Whether readers see a record of the ephemeral list. They do not if it repeats that of a connected client.
+    pub(crate) fn is_listed(&self, one: &Instance) -> bool {
+        let held = self.ephemeral.connected().and_then(|connected| connected.get(&one.key()));
+        held.is_none_or(|held| !repeats(one, held) || one.healthy && !held.healthy)
+    }
+
+    /// Whether the service has an instance of this kind, in its list or of a connected client.
+    pub fn has_instances(&self, ephemeral: bool) -> bool {
+        let list = self.instances(ephemeral);
+        !list.is_empty() || list.connected().is_some_and(|connected| !connected.is_empty())
+    }
+
+    /// Whether an ephemeral instance has left this address lately.
+    pub fn has_lost(&self, key: &InstanceKey) -> bool {
+        self.removals.since(0).any(|(removed, _)| removed == key)
+            || self.ephemeral.connected().is_some_and(|connected| connected.latest(key).is_some())
+    }
+
+    /// Whether the service has no instance at all.
+    pub fn is_empty(&self) -> bool {
+        self.count() == 0
+    }
+
+    /// The number of [`Self::all`] records.
+    pub fn count(&self) -> usize {
+        match self.ephemeral.connected().map_or(0, Connected::len) {
+            connected if connected == 0 || self.ephemeral.is_empty() => {
+                self.persistent.len() + self.ephemeral.len() + connected
+            }
+            _ => self.all().count(),
+        }
     }
 
     /// Whether Nacos 2.x, which has one kind of instances in a service, would call this an ephemeral service.
     pub fn is_ephemeral(&self) -> bool {
-        self.declared_ephemeral.unwrap_or(self.persistent.is_empty() && (self.has_datum || !self.declared))
+        let had_ephemeral = self.has_datum || self.ephemeral.connected().is_some();
+        self.declared_ephemeral.unwrap_or(self.persistent.is_empty() && (had_ephemeral || !self.declared))
     }
 
     /// The protect threshold by the rules of Nacos 2.x, which protects only services that an operator has set up.
@@ -220,6 +267,11 @@ impl ServiceState {
             self.clusters.insert(name.to_owned(), Cluster::default());
         }
     }
+}
+
+/// Whether a record of the ephemeral list stands for the same client as the record that a connection holds at its address.
+fn repeats(one: &Instance, held: &Instance) -> bool {
+    one.connection().is_some() || held.registrations().any(|registered| registered.has_data_of(one))
 }
 
 /// The settings of a cluster. Its instances are in the lists of the service.

@@ -142,11 +142,12 @@ pub fn clusters_in_order(state: &ServiceState) -> Vec<(&str, &Cluster)> {
 /// (compat/spec/naming-api.md §7).
 pub fn instances_in_order(state: &ServiceState) -> Vec<(&str, Vec<&Instance>)> {
     let mut by_cluster: HashMap<&str, [Vec<&Instance>; 2]> = HashMap::new();
-    for kind in [false, true] {
-        for instance in list_in_order(state, kind) {
-            let [persistent, ephemeral] = by_cluster.entry(&instance.cluster_name).or_default();
-            if kind { ephemeral.push(instance) } else { persistent.push(instance) }
-        }
+    let listed = list_in_order(state, true).into_iter().filter(|one| state.is_listed(one));
+    // Sorted, because their order in memory differs from node to node.
+    let mut connected: Vec<_> = state.connected().collect();
+    connected.sort_unstable_by_key(|one| (&one.ip, one.port));
+    for (kind, instances) in [list_in_order(state, false), listed.chain(connected).collect()].into_iter().enumerate() {
+        instances.into_iter().for_each(|one| by_cluster.entry(&one.cluster_name).or_default()[kind].push(one));
     }
     clusters_in_order(state)
         .into_iter()

@@ -86,10 +86,12 @@ fn set(registry: &Registry, id: &ServiceId, settings: Settings, linked_clusters:
 
 /// Removes a service with its instances. Official Nacos does so as well.
 pub fn delete(registry: &Registry, consistency: &Consistency, id: &ServiceId) -> Result<(), NamingError> {
-    if registry.get(id).is_none() {
+    let Some(service) = registry.get(id) else {
         return Err(NamingError::illegal(format!("specified service not exist, serviceName : {}", id.name)));
-    }
+    };
     consistency.admit("removing a service")?;
+    // The Raft group plans its entries from a copy of the service, which connected clients must not keep alive.
+    registry.update(&service, |state| (*state.ephemeral.connected_mut() = Default::default(), Change::default()));
     registry.remove(id);
     Ok(())
 }

@@ -3,16 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use smol_str::SmolStr;
 use tandem_auth::resource::Action;
 use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
 use tandem_naming::json::JsonBuffer;
-use tandem_naming::model::{Instance, InstanceId, ServiceId};
+use tandem_naming::model::{Instance, ServiceId};
 use tandem_naming::read::service_info::{self, InfoQuery};
 use tandem_naming::read::service_names::{self, Query};
-use tandem_naming_service::permitted;
-use tandem_naming_service::rules::{self, Rejection};
+use tandem_naming_service::{permitted, rules};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
@@ -65,20 +63,6 @@ impl Asked {
     }
 }
 
-/// The registration of an instance: an ephemeral one of this connection, or a persistent one.
-fn admitted(client: &Client, id: &ServiceId, given: Instance, ephemeral: bool) -> Result<Instance, Rejection> {
-    let instance_id = match given.instance_id {
-        InstanceId::Other(text) if !text.is_empty() => InstanceId::Other(text),
-        _ => InstanceId::Usual,
-    };
-    let connection = if ephemeral { &client.id } else { &SmolStr::default() };
-    let instance = client.node.naming.admitted(id, Instance { instance_id, ephemeral, ..given }, connection)?;
-    if !ephemeral && client.instances.has_service(id) {
-        client.node.naming.check_persistent_beside_connected(id)?;
-    }
-    Ok(instance)
-}
-
 fn answer_with_type(kind: &str) -> JsonBuffer {
     let mut json = success();
     json.raw(",\"type\":").string(kind);
@@ -94,12 +78,12 @@ fn unsupported(kind: &str) -> Refusal {
 pub(super) async fn instance(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let id = fields.service(&request, Action::Write).await?;
-    let instances = match fields.kind.as_str() {
-        REGISTER => vec![[admitted(request.client, &id, fields.instance.unwrap_or_default(), true)?].into()],
-        DEREGISTER => Vec::new(),
+    let session = &request.client.session;
+    match fields.kind.as_str() {
+        REGISTER => session.register(id, vec![fields.instance.unwrap_or_default()]).await?,
+        DEREGISTER => session.deregister(id, fields.instance).await,
         other => return Err(unsupported(other)),
-    };
-    request.client.publish(&id, instances).await;
+    }
     Ok(answer_with_type(&fields.kind))
 }
 
@@ -110,8 +94,7 @@ pub(super) async fn batch(request: Request<'_>) -> Answer {
     if fields.kind != REGISTER_ALL {
         return Err(unsupported(&fields.kind));
     }
-    let batch = fields.instances.0.into_iter().map(|instance| admitted(request.client, &id, instance, true));
-    request.client.publish(&id, rules::by_address(batch.collect::<Result<_, _>>()?)?).await;
+    request.client.session.register(id, fields.instances.0).await?;
     Ok(answer_with_type(&fields.kind))
 }
 
@@ -121,7 +104,7 @@ pub(super) async fn persistent(request: Request<'_>) -> Answer {
     let id = fields.service(&request, Action::Write).await?;
     let (naming, given) = (&request.client.node.naming, fields.instance.unwrap_or_default());
     match fields.kind.as_str() {
-        REGISTER => naming.register_all(&id, &[admitted(request.client, &id, given, false)?]).await?,
+        REGISTER => request.client.node.sessions().register_persistent(&id, given).await?,
         DEREGISTER => naming.deregister(&id, &naming.addressed(Instance { ephemeral: false, ..given })?).await?,
         other => return Err(unsupported(other)),
     }

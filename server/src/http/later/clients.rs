@@ -91,7 +91,9 @@ pub(super) fn census(node: &Node, services: &[Arc<Service>]) -> IndexMap<String,
             for (kind, id) in record.registrations().map(id_of) {
                 let client = clients.entry(id).or_insert_with(|| Client { kind, ..Client::default() });
                 client.published.push((service.id().clone(), record.key()));
-                client.last_heard_ms = client.last_heard_ms.max(record.last_beat);
+                // Only its own node knows when a connection last spoke.
+                let is_elsewhere = record.connection().is_some() && client.connection.is_none();
+                client.last_heard_ms = client.last_heard_ms.max(if is_elsewhere { now_ms() } else { record.last_beat });
             }
         }
     }

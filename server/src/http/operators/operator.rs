@@ -76,7 +76,7 @@ fn metrics<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         for service in node.registry.services() {
             let held = {
                 let state = service.read();
-                (state.ephemeral.len() + state.persistent.len()) as i64
+                state.count() as i64
             };
             (services, instances) = (services + 1, instances + held);
             if node.distro.responsible(&service.id().name) {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use serde::Serialize;
-use tandem_common::peers::client::{BEATS, CHANGES, DIGEST, WRITES};
+use tandem_common::peers::client::{BEATS, CHANGES, CLIENT_CHANGES, CLIENTS, DIGEST, WRITES};
 use tandem_common::peers::read_json;
 use tandem_common::telemetry::metrics;
 use tandem_distro::forward_writes::{Action, Answered, Kind, Typed, Write};
@@ -23,9 +23,16 @@ use crate::node::Node;
 
 /// The endpoints.
 pub(super) fn routes() -> Vec<Route> {
-    [(CHANGES, changes as Handler), (DIGEST, digest), (WRITES, writes), (BEATS, beats)]
-        .map(|(path, handler)| Route::local("POST", path, handler).meant_for(Caller::Member))
-        .to_vec()
+    [
+        (CHANGES, changes as Handler),
+        (DIGEST, digest),
+        (WRITES, writes),
+        (BEATS, beats),
+        (CLIENT_CHANGES, client_changes),
+        (CLIENTS, clients),
+    ]
+    .map(|(path, handler)| Route::local("POST", path, handler).meant_for(Caller::Member))
+    .to_vec()
 }
 
 /// `POST distro/tandem/changes`.
@@ -37,6 +44,27 @@ fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             Ok(applied) => answer(&applied),
             Err(error) => Err(unreadable(&error)),
         }
+    })
+}
+
+/// `POST distro/tandem/client-changes`.
+fn client_changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async move {
+        if peer(node, request).is_none() {
+            return Ok(no_such_api(request));
+        }
+        node.distro.loaded().await;
+        answer(&node.distro.clients().receive(read_json(&request.body).map_err(|error| unreadable(&error))?)?)
+    })
+}
+
+/// `POST distro/tandem/clients`.
+fn clients<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async move {
+        if peer(node, request).is_none() {
+            return Ok(no_such_api(request));
+        }
+        answer(&node.distro.clients_beyond(&read_json(&request.body).map_err(|error| unreadable(&error))?).await)
     })
 }
 

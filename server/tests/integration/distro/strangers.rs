@@ -49,7 +49,7 @@ const FOR_CLIENTS: [(&str, &str); 33] = [
     ("PUT", "/v1/console/namespaces"),
     ("DELETE", "/v1/console/namespaces"),
 ];
-const FOR_MEMBERS: [(&str, &str); 14] = [
+const FOR_MEMBERS: [(&str, &str); 16] = [
     // Clients may call these as well, one at a time.
     ("GET", "/v1/ns/service/subscribers"),
     ("GET", "/v1/ns/distro/datum"),
@@ -60,6 +60,8 @@ const FOR_MEMBERS: [(&str, &str); 14] = [
     ("POST", "/v1/ns/distro/tandem/digest"),
     ("POST", "/v1/ns/distro/tandem/writes"),
     ("POST", "/v1/ns/distro/tandem/beats"),
+    ("POST", "/v1/ns/distro/tandem/client-changes"),
+    ("POST", "/v1/ns/distro/tandem/clients"),
     ("POST", "/v1/ns/service/status"),
     ("POST", "/v1/core/cluster/report"),
     ("GET", "/v1/cs/communication/dataChange"),

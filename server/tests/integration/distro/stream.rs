@@ -1,6 +1,6 @@
 //! Changes and forwarded writes between Tandem nodes, over real sockets.
 
-use tandem_common::peers::client::{BEATS, CHANGES, TANDEM_NODE, WRITES};
+use tandem_common::peers::client::{BEATS, CHANGES, CLIENT_CHANGES, CLIENTS, TANDEM_NODE, WRITES};
 use tandem_distro::forward_writes::Write;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -105,7 +105,7 @@ async fn a_peer_that_refuses_changes_gets_whole_lists() {
 #[tokio::test]
 async fn to_strangers_the_paths_do_not_exist() {
     let cluster = Cluster::start_with(vec![true, false]).await;
-    for path in [CHANGES, WRITES, BEATS] {
+    for path in [CHANGES, WRITES, BEATS, CLIENT_CHANGES, CLIENTS] {
         let path = format!("/nacos{path}");
         let member = format!("{TANDEM_NODE}: {}", cluster.addresses[1]);
         for (node, header) in [(0, "X: y"), (0, "tandem-node: 127.0.0.1:1"), (1, member.as_str())] {

@@ -1,4 +1,4 @@
-//! Clients at a node that is not responsible for their service: for the responsible one, their node is an HTTP client.
+//! Clients in a cluster: replicated by their node, or represented by it while a member is an earlier release.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,12 @@ use super::{registration, soon, subscription, with};
 /// A member's folder, a sender whose end closes its HTTP port, and the task that serves the port.
 type Place = (tempfile::TempDir, oneshot::Sender<()>, JoinHandle<()>);
 
-/// Two members with both ports for clients.
-async fn cluster() -> (Vec<Arc<Node>>, Vec<Place>) {
+/// The versions of the peer stream with and without the table of clients.
+const PRESENT: &str = "6";
+const EARLIER: &str = "5";
+
+/// Two members with both ports for clients. The second one reports this version of the peer stream.
+async fn cluster(stream: &str) -> (Vec<Arc<Node>>, Vec<Place>) {
     let listeners = [async_listener(), async_listener()];
     let members = listeners.each_ref().map(|listener| listener.local_addr().unwrap().to_string());
     let (mut nodes, mut homes) = (Vec::new(), Vec::new());
@@ -38,6 +42,7 @@ async fn cluster() -> (Vec<Arc<Node>>, Vec<Place>) {
         nodes.push(node);
         homes.push((home, open, served));
     }
+    nodes[1].members.say("tandemStream", stream.into());
     for started in futures::future::join_all(nodes.iter().map(|node| node.start())).await {
         started.unwrap();
     }
@@ -47,12 +52,21 @@ async fn cluster() -> (Vec<Arc<Node>>, Vec<Place>) {
 
 fn ports(node: &Node, name: &str) -> Vec<i32> {
     let service = node.registry.find("public", &format!("DEFAULT_GROUP@@{name}"));
-    service.map(|service| service.read().ephemeral.values().map(|one| one.port).collect()).unwrap_or_default()
+    service.map(|service| service.read().all().map(|one| one.port).collect()).unwrap_or_default()
+}
+
+/// Whether the instances of a service are in the list of its owner, as those of a stand-in are.
+fn has_stand_in(node: &Node, name: &str) -> bool {
+    node.registry.find("public", &format!("DEFAULT_GROUP@@{name}")).is_some_and(|it| !it.read().ephemeral.is_empty())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn instances_are_kept_at_the_responsible_member() {
-    let (nodes, _homes) = cluster().await;
+async fn an_instance_moves_with_its_client() {
+    futures::future::join_all([PRESENT, EARLIER].map(moves_with_its_client)).await;
+}
+
+async fn moves_with_its_client(stream: &str) {
+    let (nodes, _homes) = cluster(stream).await;
     let [first, second] = [&nodes[0], &nodes[1]];
     let is_elsewhere = |name: &String| !first.distro.responsible(&format!("DEFAULT_GROUP@@{name}"));
     let name = (0..).map(|number| format!("far{number}")).find(is_elsewhere).unwrap();
@@ -62,11 +76,12 @@ async fn instances_are_kept_at_the_responsible_member() {
     provider.done("InstanceRequest", registration(&name, 1)).await;
     subscriber.told_ports(&[1]).await;
     soon("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
+    assert_eq!(has_stand_in(second, &name), stream == EARLIER);
     // An operator removes it at the responsible member, and the client is still there.
     let url =
         format!("http://{}/nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.9&port=1", second.settings.address());
     assert_eq!(reqwest::Client::new().delete(url).send().await.unwrap().status(), 200);
-    subscriber.told_ports(&[1]).await;
+    assert_eq!(ports(second, &name), [1]);
     // The client moves to the other member before this one notices.
     let moved = Client::start(second.settings.grpc_port().unwrap()).await;
     moved.done("InstanceRequest", registration(&name, 1)).await;
@@ -84,7 +99,7 @@ async fn instances_are_kept_at_the_responsible_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
-    let (nodes, _homes) = cluster().await;
+    let (nodes, _homes) = cluster(EARLIER).await;
     let provider = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
     let instance = json!({"instanceId": "mine", "ip": " 10.0.0.9", "port": 1, "weight": 0.001, "enabled": false,
         "marked": true, "clusterName": "", "metadata": {"z": "1", "a": "&=\"é"}});
@@ -119,7 +134,7 @@ async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
-    let (nodes, mut places) = cluster().await;
+    let (nodes, mut places) = cluster(EARLIER).await;
     let [first, second] = [&nodes[0], &nodes[1]];
     let is_elsewhere = |name: &String| !first.distro.responsible(&format!("DEFAULT_GROUP@@{name}"));
     let name = (0..).map(|number| format!("far{number}")).find(is_elsewhere).unwrap();
@@ -139,7 +154,11 @@ async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_is_ephemeral_before_its_owner_has_replicated_it() {
-    let (nodes, _homes) = cluster().await;
+    futures::future::join_all([PRESENT, EARLIER].map(is_ephemeral_at_once)).await;
+}
+
+async fn is_ephemeral_at_once(stream: &str) {
+    let (nodes, _homes) = cluster(stream).await;
     eventually("the rules of 2.x", async || nodes.iter().all(|node| node.naming.has_later_rules())).await;
     let unreplicated = nodes[0].naming.service("", "", "unreplicated").unwrap();
     assert!(nodes[0].naming.check_persistent_beside_connected(&unreplicated).is_err());
@@ -149,4 +168,65 @@ async fn a_service_is_ephemeral_before_its_owner_has_replicated_it() {
         assert_eq!(client.ask("PersistentInstanceRequest", registration(&name, 2)).await.0, "ErrorResponse", "{name}");
     };
     futures::future::join_all((0..40).map(|number| register_both(format!("kind{number}")))).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_instance_is_missing_while_a_member_is_upgraded_and_goes_back() {
+    let (nodes, _homes) = cluster(EARLIER).await;
+    let names: Vec<_> = (0..8).map(|number| format!("s{number}")).collect();
+    let mut providers = Vec::new();
+    for (node, port) in nodes.iter().zip(1..) {
+        let provider = Client::start(node.settings.grpc_port().unwrap()).await;
+        for name in &names {
+            provider.done("InstanceRequest", registration(name, port)).await;
+        }
+        providers.push(provider);
+    }
+    let everywhere =
+        |holds: &dyn Fn(&Node, &str) -> bool| nodes.iter().all(|node| names.iter().all(|name| holds(node, name)));
+    let is_whole = || everywhere(&|node, name| ports(node, name).len() == 2);
+    soon("known to both", async || is_whole()).await;
+    let mut changes = nodes.iter().map(|node| node.registry.subscribe()).collect::<Vec<_>>();
+    let watch = async {
+        loop {
+            futures::future::select_all(changes.iter_mut().map(|changes| changes.next().boxed())).await;
+            assert!(is_whole());
+        }
+    };
+    let lists = |node: &Node, name: &str| {
+        let service = node.registry.find("public", &format!("DEFAULT_GROUP@@{name}")).unwrap();
+        let state = service.read();
+        (state.ephemeral.len(), state.connected().count())
+    };
+    let change = async {
+        for (stream, expected) in [(PRESENT, (0, 2)), (EARLIER, (2, 0)), (PRESENT, (0, 2))] {
+            nodes[1].members.say("tandemStream", stream.into());
+            // A real node restarts to change its version. This one has to be told.
+            nodes[1].members.enter(nodes[1].members.phase());
+            eventually(stream, async || everywhere(&|node, name| lists(node, name) == expected)).await;
+        }
+    };
+    tokio::select! {
+        () = watch => {}
+        () = change => {}
+    }
+    drop(providers);
+    soon("gone", async || everywhere(&|node, name| ports(node, name).is_empty())).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deregistration_removes_what_an_abandoned_connection_holds() {
+    let (nodes, _homes) = cluster(PRESENT).await;
+    let mut abandoned = Client::connect(nodes[0].settings.grpc_port().unwrap()).await;
+    abandoned.set_up(json!({"abilityTable": {}}), false).await;
+    abandoned.told("SetupAckRequest").await;
+    abandoned.done("InstanceRequest", registration("shop", 1)).await;
+    soon("known to both", async || nodes.iter().all(|node| ports(node, "shop") == [1])).await;
+    let moved = Client::start(nodes[1].settings.grpc_port().unwrap()).await;
+    moved.done("InstanceRequest", with(registration("shop", 1), json!({"type": "deregisterInstance"}))).await;
+    abandoned.told("ClientDetectionRequest").await;
+    soon("gone", async || nodes.iter().all(|node| ports(node, "shop").is_empty())).await;
+    // It was a client of its own after all.
+    abandoned.done("HealthCheckRequest", json!({})).await;
+    soon("back", async || nodes.iter().all(|node| ports(node, "shop") == [1])).await;
 }

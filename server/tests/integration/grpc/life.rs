@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use tandem_test_support::wait::eventually;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -55,20 +56,26 @@ async fn a_batch_replaces_the_whole_set() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_node_beats_for_its_clients() {
+async fn times_of_heartbeats_do_not_apply_to_connected_clients() {
     let server = server(|_| {}).await;
     let provider = Client::start(port(&server)).await;
-    let times = json!({"preserved.heart.beat.interval": "3000", "preserved.heart.beat.timeout": "3000",
-         "preserved.ip.delete.timeout": "4000"});
-    let instance = json!({"ip": "10.0.0.9", "port": 1, "metadata": times});
-    let register = with(service("alive"), json!({"type": "registerInstance", "instance": instance}));
-    provider.done("InstanceRequest", register).await;
-    // One without beats, with the same times, is gone by then.
-    let query = "serviceName=dead&ip=10.0.0.9&port=1&metadata=preserved.heart.beat.timeout%3D3000%2Cpreserved.ip.delete.timeout%3D4000";
+    let mut changes = server.node.registry.subscribe_to(|id, _| id.name.ends_with("alive"));
+    let batch = [[5, 15, 30], [1000, 1000, 1000], [500, 1000, 1500], [5000, 15_000, 5000]].into_iter().zip(1..).map(
+        |([interval, timeout, deletion], port)| {
+            let times = json!({"preserved.heart.beat.interval": interval.to_string(),
+                "preserved.heart.beat.timeout": timeout.to_string(), "preserved.ip.delete.timeout": deletion.to_string()});
+            json!({"ip": "10.0.0.9", "port": port, "metadata": times})
+        },
+    );
+    let batch = json!({"type": "batchRegisterInstance", "instances": batch.collect::<Vec<_>>()});
+    provider.done("BatchInstanceRequest", with(service("alive"), batch)).await;
+    changes.next().await;
+    // One without beats, with the longest of these times, is gone by then.
+    let query = "serviceName=dead&ip=10.0.0.9&port=1&metadata=preserved.heart.beat.timeout%3D5000%2Cpreserved.ip.delete.timeout%3D5000";
     assert_eq!(server.ask(&format!("POST /nacos/v1/ns/instance?{query}")).await.status(), 200);
-    soon("the other one expired", async || http_ports(&server, "dead").await.is_empty()).await;
+    eventually("the other one expired", async || http_ports(&server, "dead").await.is_empty()).await;
     let list = provider.done("ServiceQueryRequest", with(service("alive"), json!({"healthyOnly": true}))).await;
-    assert_eq!(ports(&list["serviceInfo"]), [1]);
+    assert_eq!((ports(&list["serviceInfo"]), changes.waiting()), (vec![1, 2, 3, 4], 0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -82,10 +89,12 @@ async fn an_instance_stays_as_long_as_one_connection_holds_it() {
     drop(before);
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert_eq!(http_ports(&server, "moved").await, [1]);
-    // Nobody else can take it away for long.
+    // Nobody else can take it away.
     let removal = "DELETE /nacos/v1/ns/instance?serviceName=moved&ip=10.0.0.9&port=1";
     assert_eq!(server.ask(removal).await.status(), 200);
-    soon("registered again", async || http_ports(&server, "moved").await == [1]).await;
+    assert_eq!(http_ports(&server, "moved").await, [1]);
+    assert_eq!(server.ask("DELETE /nacos/v1/ns/service?serviceName=moved").await.status(), 200);
+    assert_eq!(http_ports(&server, "moved").await, [1]);
     drop(after);
     soon("gone", async || http_ports(&server, "moved").await.is_empty()).await;
 }

@@ -139,10 +139,10 @@ async fn an_instance_that_a_cancelled_call_replaced_does_not_stay() {
     let batch = json!({"type": "batchRegisterInstance", "serviceName": "shop", "instances": instances});
     tokio::select! {
         _ = client.done("BatchInstanceRequest", batch) => {}
-        () = soon("the batch has begun", async || service.read().ephemeral.len() > 1) => {}
+        () = soon("the batch has begun", async || service.read().count() > 1) => {}
     }
     drop(client);
-    soon("no instance", async || service.read().ephemeral.is_empty()).await;
+    soon("no instance", async || service.read().is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -32,6 +32,7 @@ use tandem_naming::expiry::beat_grace::SETTLING_MS;
 use tandem_naming::model::checksum;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 
+use super::connection_checks::ConnectionChecks;
 use super::network::Host;
 use super::plan::Plan;
 use tandem_server::node::Node;
@@ -102,6 +103,7 @@ pub(super) struct Checks {
     nodes: usize,
     all_stream: bool,
     book: Arc<Mutex<Book>>,
+    pub(super) connections: ConnectionChecks,
 }
 
 /// The request of a client, until this is dropped.
@@ -138,6 +140,7 @@ impl Checks {
             nodes: plan.nodes,
             all_stream: plan.stream.iter().all(|it| *it),
             book: Arc::new(Mutex::new(book)),
+            connections: ConnectionChecks::new(plan),
         }
     }
 
@@ -344,6 +347,7 @@ impl Checks {
             }
         }
         for (at, host) in hosts {
+            self.connections.final_state(*at, &host.node, over).unwrap_or_else(|what| self.violated(what));
             for what in host.node.distro.left_over() {
                 self.violated(format!("node {at}: {what}"));
             }

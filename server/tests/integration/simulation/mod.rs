@@ -1,6 +1,6 @@
 //! Simulates the replication of ephemeral instances in clusters with faults.
 //!
-//! The code under test is the server itself: members and reports, registry, expiry, Distro with its stream, and the
+//! The code under test is the server itself: members and reports, registry, sessions, expiry, Distro, and the
 //! whole request pipeline with the controllers. Only three things are simulated:
 //! - the network, which replaces sockets in [`tandem_common::peers::transport`], one request and its answer at a time;
 //! - the clock: the paused clock of tokio, from which [`tandem_common::clock`] takes the wall time as well;
@@ -20,6 +20,7 @@
 //! - `network`: requests in progress
 //! - `plan`: derives the properties of a world from its seed
 //! - `clients`: clients that register, send beats, leave and die
+//! - `connections`: gRPC clients, which move from node to node; `connection_checks`: their invariants
 //! - `trouble`: starts and ends faults
 //! - `checks`: the invariants
 //! - `world`: puts everything together
@@ -27,6 +28,8 @@
 
 mod checks;
 mod clients;
+mod connection_checks;
+mod connections;
 mod network;
 mod plan;
 mod tests;

@@ -306,7 +306,7 @@ impl Network {
         headers.entry("host").or_insert(http::HeaderValue::from_static("node"));
         let head = Head::new(call.method.clone(), &format!("/{path}"), headers.iter().collect());
         self.record(|| format!("#{number} {} > {to}: {} /{path}", name(from), call.method));
-        let is_list = path.contains("/distro/datum") || path.contains("/distro/tandem/changes");
+        let is_list = ["/distro/datum", "/tandem/changes", "/tandem/client"].iter().any(|part| path.contains(part));
         if is_list {
             self.note(|| format!("#{number} takes {}", in_short(&call.body)));
         }

@@ -33,6 +33,16 @@ pub(super) enum Kind {
     Unready,
 }
 
+impl Kind {
+    /// Whether the fault changes what every node reaches.
+    pub(super) fn concerns_all(self) -> bool {
+        matches!(self, Kind::Split | Kind::Replace | Kind::Unlist)
+    }
+}
+
+/// Worlds from this seed on have [one victim](Plan::with_one_victim).
+pub(super) const ONE_VICTIM: u64 = 1_000_000;
+
 const KINDS: [Kind; 9] = [
     Kind::Isolate,
     Kind::Split,
@@ -76,6 +86,14 @@ pub(super) struct Plan {
     pub(super) troubled_ms: u64,
     /// Whether the members find each other, as by DNS. Otherwise they have a list.
     pub(super) discovery: bool,
+    /// Number of clients with a connection.
+    pub(super) connected: usize,
+    /// Whether a further connection registers the address of the first of them now and then.
+    pub(super) has_passer_by: bool,
+    /// Whether nodes may start as a release without the table of clients.
+    pub(super) earlier_releases: bool,
+    /// Number of nodes that faults strike, from the first one on.
+    pub(super) victims: usize,
 }
 
 impl Plan {
@@ -111,10 +129,26 @@ impl Plan {
             cleaning: one_of(&[0, 1]) == 1,
             troubled_ms: one_of(&[25_000, 40_000, 60_000]),
             discovery: all_stream && one_of(&[0, 0, 0, 1]) == 1,
+            connected: 0,
+            has_passer_by: false,
+            earlier_releases: false,
+            victims: nodes,
         };
         let of_platforms = [Kind::Leave, Kind::Unlist, Kind::Unready];
         plan.kinds.extend(of_platforms.into_iter().filter(|_| all_stream && one_of(&[0, 0, 1]) == 1));
+        plan.connected = one_of(&[2, 4, 6]) as usize;
+        plan.has_passer_by = one_of(&[0, 1]) == 1;
+        plan.earlier_releases = all_stream && one_of(&[0, 0, 0, 1]) == 1;
         plan
+    }
+
+    /// The same with long faults of one node alone, which the other nodes and their clients must not notice.
+    pub(super) fn with_one_victim(mut self) -> Self {
+        self.kinds.retain(|kind| !kind.concerns_all());
+        self.kinds.push(Kind::Pause);
+        self.stream.fill(true);
+        let fault_ms_max = 25_000;
+        Plan { victims: 1, lost: 0, late: 0, earlier_releases: false, fault_pause_ms_max: 25_000, fault_ms_max, ..self }
     }
 
     /// The largest difference between two clocks.

@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use tandem_common::flaw::Flaw;
+use tandem_common::flaw::{ClientFlaw, Flaw};
 use tandem_test_support::sweep;
 
 use super::checks::Violation;
-use super::world::{Outcome, run};
+use super::plan::ONE_VICTIM;
+use super::world::{Bug, Outcome, run};
 
 /// Number of worlds in which a planted bug must be found.
 const BROKEN_WORLDS: u64 = 400;
@@ -19,7 +20,7 @@ const FAILED_MAX: usize = 10;
 /// Runs these worlds on all cores until `failed_max` have failed. Returns the failed ones by seed.
 fn run_all(
     seeds: std::ops::Range<u64>,
-    flaw: Option<Flaw>,
+    flaw: Option<Bug>,
     failed_max: usize,
 ) -> Result<Outcome, Vec<(u64, Violation)>> {
     let next = AtomicU64::new(seeds.start);
@@ -50,6 +51,7 @@ fn add(sum: &mut Outcome, one: Outcome) {
     sum.emptied += one.emptied;
     sum.starts += one.starts;
     sum.moves += one.moves;
+    sum.judged += one.judged;
 }
 
 fn number(name: &str) -> Option<u64> {
@@ -62,19 +64,30 @@ fn replay(seed: u64) -> String {
     )
 }
 
-/// `DISTRO_WORLDS` sets the number of worlds.
-#[test]
-fn troubled_worlds_keep_every_promise() {
+/// Runs worlds from this seed on, and returns their number. `DISTRO_WORLDS` sets it, and `DISTRO_FIRST` skips some.
+fn keep_every_promise(first: u64) -> (u64, Outcome) {
     let worlds = number("DISTRO_WORLDS").unwrap_or(sweep::size(12, 60));
-    let first = number("DISTRO_FIRST").unwrap_or(0);
+    let first = first + number("DISTRO_FIRST").unwrap_or(0);
     let began = Instant::now();
     let sum = run_all(first..first + worlds, None, FAILED_MAX).unwrap_or_else(|failed| {
         let line = |(seed, violation): &(u64, Violation)| format!("seed {seed}: {}\n{}", violation.0, replay(*seed));
         panic!("{}", failed.iter().map(line).collect::<Vec<_>>().join("\n"))
     });
     println!("{worlds} worlds in {:?}: {sum:?}", began.elapsed());
+    (worlds, sum)
+}
+
+#[test]
+fn troubled_worlds_keep_every_promise() {
+    let (worlds, sum) = keep_every_promise(0);
     // A simulation without enough events proves nothing.
     assert!(sum.requests > 500 * worlds && sum.starts > 3 * worlds && sum.moves > 4 * worlds, "{sum:?}");
+}
+
+#[test]
+fn troubled_nodes_do_no_harm_to_the_clients_of_others() {
+    let (worlds, sum) = keep_every_promise(ONE_VICTIM);
+    assert!(sum.judged > 50 * worlds, "{sum:?}");
 }
 
 /// In the first three a node leaves while the faults end. In the fourth an owner gets its last beat in a batch. In the
@@ -112,7 +125,7 @@ fn equal_seeds_make_equal_worlds_and_others_differ() {
 
 /// Checks that the flaw is found in one of the worlds from `first` on, that the same world finds it again, and that this
 /// world succeeds without the flaw.
-fn is_caught(flaw: Flaw, first: u64) {
+fn is_caught(flaw: Bug, first: u64) {
     let Err(failed) = run_all(first..first + BROKEN_WORLDS, Some(flaw), 1) else { panic!("{flaw:?} is not found") };
     let (seed, violation) = failed.into_iter().next().unwrap();
     println!("{flaw:?}: seed {seed}: {}", violation.0);
@@ -121,21 +134,25 @@ fn is_caught(flaw: Flaw, first: u64) {
 }
 
 macro_rules! caught {
-    ($($name:ident: $flaw:ident from $first:literal,)*) => {
+    ($($name:ident: $bug:ident($flaw:expr) from $first:literal,)*) => {
         $(#[test]
         fn $name() {
-            is_caught(Flaw::$flaw, $first);
+            is_caught(Bug::$bug($flaw), $first);
         })*
     };
 }
 
 // Each search begins at a seed that is known to find the flaw. After a change of the server, another one may.
 caught! {
-    checksums_never_sent_are_caught: NeverVerifies from 168,
-    forgotten_removals_are_caught: ForgetsRemovals from 0,
-    lists_kept_from_their_new_owner_are_caught: KeepsToItself from 0,
-    judging_services_of_others_is_caught: JudgesOthers from 1,
-    judging_copies_of_beats_is_caught: JudgesCopies from 230,
-    an_ignored_snapshot_is_caught: IgnoresSnapshot from 0,
-    a_dropped_retry_is_caught: DropsRetry from 3,
+    checksums_never_sent_are_caught: InLists(Flaw::NeverVerifies) from 168,
+    forgotten_removals_are_caught: InLists(Flaw::ForgetsRemovals) from 0,
+    lists_kept_from_their_new_owner_are_caught: InLists(Flaw::KeepsToItself) from 0,
+    judging_services_of_others_is_caught: InLists(Flaw::JudgesOthers) from 1,
+    judging_copies_of_beats_is_caught: InLists(Flaw::JudgesCopies) from 230,
+    an_ignored_snapshot_is_caught: InLists(Flaw::IgnoresSnapshot) from 0,
+    a_dropped_retry_is_caught: InLists(Flaw::DropsRetry) from 3,
+    an_old_connection_that_stays_listed_is_caught: InClients(ClientFlaw::NeverDoubts) from 1_000_000,
+    a_live_connection_that_is_not_confirmed_is_caught: InClients(ClientFlaw::NeverConfirms) from 1_000_000,
+    clients_that_are_never_pulled_are_caught: InClients(ClientFlaw::NeverPulls) from 0,
+    clients_of_a_dead_node_that_stay_are_caught: InClients(ClientFlaw::KeepsDeadHolders) from 0,
 }

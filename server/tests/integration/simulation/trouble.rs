@@ -21,7 +21,7 @@ impl World {
                 return;
             }
             let kind = self.plan.kinds[self.network.random(0..self.plan.kinds.len())];
-            let (node, other) = (self.network.random(0..self.plan.nodes), self.network.random(1..self.plan.nodes));
+            let (node, other) = (self.network.random(0..self.plan.victims), self.network.random(1..self.plan.nodes));
             let fault = Arc::clone(&self).fault(kind, node, (node + other) % self.plan.nodes);
             self.network.spawn(fault);
         }
@@ -38,6 +38,14 @@ impl World {
 
     async fn fault(self: Arc<Self>, kind: Kind, node: usize, other: usize) {
         self.network.record(|| format!("{kind:?} {node} {other}"));
+        let concerned = if kind.concerns_all() { 0..self.plan.nodes } else { node..node + 1 };
+        self.network.checks.connections.fault(concerned.clone(), true);
+        self.apply(kind, node, other).await;
+        self.network.checks.connections.fault(concerned, false);
+        self.network.record(|| format!("end of {kind:?} {node} {other}"));
+    }
+
+    async fn apply(&self, kind: Kind, node: usize, other: usize) {
         match kind {
             Kind::Isolate => {
                 let others = (0..self.plan.nodes).filter(|one| *one != node);
@@ -108,7 +116,6 @@ impl World {
                 self.boot_with_delay(node, PAST_EXPIRY);
             }
         }
-        self.network.record(|| format!("end of {kind:?} {node} {other}"));
     }
 
     async fn cut(&self, cuts: Vec<(usize, usize)>) {

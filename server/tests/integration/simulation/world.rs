@@ -11,7 +11,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::ring::Ring;
-use tandem_common::flaw::Flaw;
+use tandem_common::flaw::{ClientFlaw, Flaw};
 use tandem_common::peers::transport::Call;
 use tandem_common::settings::discovery::Discovery;
 use tandem_common::settings::{LookupKind, Settings};
@@ -20,8 +20,9 @@ use tokio::time::{Instant, sleep};
 
 use super::checks::{CLIENT_IP, Violation, service, shown};
 use super::clients::Client;
+use super::connections;
 use super::network::{Connected, FIRST_PORT, Host, Network, OUTSIDE, address, index};
-use super::plan::Plan;
+use super::plan::{ONE_VICTIM, Plan};
 use tandem_server::node::Node;
 
 /// Time after the last fault until the nodes must agree.
@@ -55,13 +56,22 @@ pub(super) struct Outcome {
     pub(super) emptied: u64,
     pub(super) starts: u64,
     pub(super) moves: u64,
+    /// Looks at connected clients while another node had a fault.
+    pub(super) judged: u64,
+}
+
+/// A planted bug.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Bug {
+    InLists(Flaw),
+    InClients(ClientFlaw),
 }
 
 /// A world.
 pub(super) struct World {
     pub(super) plan: Plan,
     pub(super) network: Arc<Network>,
-    flaw: Option<Flaw>,
+    flaw: Option<Bug>,
     /// The members in the list of the operators.
     pub(super) listed: Mutex<BTreeSet<usize>>,
     starts: Mutex<u64>,
@@ -70,12 +80,13 @@ pub(super) struct World {
 
 /// Runs a world: first faults, then healing, after which all invariants must hold. With `keeps_log`, returns the events
 /// as well.
-pub(super) fn run(seed: u64, flaw: Option<Flaw>, keeps_log: bool) -> (Result<Outcome, Violation>, Vec<String>) {
+pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outcome, Violation>, Vec<String>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(async {
         let _clock = Clock::start();
         let mut rng = SmallRng::seed_from_u64(seed);
         let plan = Plan::draw(&mut rng);
+        let plan = if seed >= ONE_VICTIM { plan.with_one_victim() } else { plan };
         let network = Network::new(plan.clone(), seed, keeps_log);
         network.record(|| format!("{plan:?}"));
         let listed = Mutex::new((0..plan.nodes).collect());
@@ -84,8 +95,8 @@ pub(super) fn run(seed: u64, flaw: Option<Flaw>, keeps_log: bool) -> (Result<Out
         let ended = Arc::clone(&world).live().await;
         let (requests, trace) = world.network.summary();
         let (starts, moves) = (*world.starts.lock(), *world.moves.lock());
-        let emptied = world.network.checks.emptied();
-        (ended.map(|()| Outcome { requests, trace, emptied, starts, moves }), world.network.log())
+        let (emptied, judged) = (world.network.checks.emptied(), *world.network.checks.connections.judged.lock());
+        (ended.map(|()| Outcome { requests, trace, emptied, starts, moves, judged }), world.network.log())
     })
 }
 
@@ -96,6 +107,11 @@ impl World {
         (0..self.plan.nodes).for_each(|node| self.boot(node));
         for number in 0..self.plan.clients {
             self.network.spawn(Client::new(number, self.plan.clone(), Arc::clone(&self.network)).run());
+        }
+        let connected = |number| connections::Client::new(number, self.plan.clone(), Arc::clone(&self.network));
+        (0..self.plan.connected).for_each(|number| self.network.spawn(connected(number).run()));
+        if self.plan.has_passer_by {
+            self.network.spawn(connected(0).pass_by());
         }
         self.network.spawn(Arc::clone(&self).trouble());
         self.pass(Duration::from_millis(self.plan.troubled_ms)).await?;
@@ -123,6 +139,7 @@ impl World {
     async fn pass(&self, time: Duration) -> Result<(), Violation> {
         let end = Instant::now() + time;
         while Instant::now() < end {
+            self.hosts().iter().for_each(|(at, host)| look_at_connections(*at, &host.node, &self.network));
             self.network.checks.verdict()?;
             sleep(LOOK).await;
         }
@@ -165,10 +182,12 @@ impl World {
         probe(&self.network, *owner, Method::POST, removed).await;
         self.pass(RETRIED).await?;
         self.network.record(|| format!("node {new_owner} is told nothing by {owner}, which dies"));
+        self.network.checks.connections.fault(new_owner..new_owner + 1, true);
         self.network.drop_replication_to(vec![new_owner]);
         probe(&self.network, *owner, Method::DELETE, removed).await;
         probe(&self.network, *owner, Method::POST, added).await;
         self.pass(RETRIED).await?;
+        self.network.checks.connections.fault(*owner..*owner + 1, true);
         self.stop(*owner);
         self.network.drop_replication_to(Vec::new());
         for time in [TAKEN_OVER, VERIFIED] {
@@ -230,8 +249,15 @@ impl World {
         *self.starts.lock() += 1;
         let connected = Arc::new(Connected(Arc::clone(&self.network)));
         let scheduler = Arc::clone(&self.network.scheduler);
-        let process = Process::new(node, connected, scheduler, self.flaw, self.plan.clocks_ahead_ms[node]);
+        let in_lists = if let Some(Bug::InLists(flaw)) = self.flaw { Some(flaw) } else { None };
+        let process = Process::new(node, connected, scheduler, in_lists, self.plan.clocks_ahead_ms[node]);
+        if let Some(Bug::InClients(flaw)) = self.flaw {
+            process.plant(flaw);
+        }
         let host = process.within(|| Host { process: Arc::clone(&process), node: Node::new(self.settings(node)) });
+        if self.plan.earlier_releases && self.network.random(0..3) == 0 {
+            process.within(|| host.node.members.say("tandemStream", "5".into()));
+        }
         self.network.open(node, host.clone());
         self.tell_members(node);
         let (network, moves) = (Arc::clone(&self.network), Arc::clone(&self.moves));
@@ -329,6 +355,10 @@ async fn probe(network: &Arc<Network>, to: usize, method: Method, port: i32) {
     }
 }
 
+fn look_at_connections(at: usize, node: &Node, network: &Network) {
+    network.checks.connections.look(at, node).unwrap_or_else(|what| network.checks.violated(what));
+}
+
 /// Follows the instances that a node shows, and the services that it considers its own. Runs in the process of the
 /// node.
 fn watch(at: usize, host: &Host, network: &Arc<Network>, moves: &Arc<Mutex<u64>>) {
@@ -341,6 +371,7 @@ fn watch(at: usize, host: &Host, network: &Arc<Network>, moves: &Arc<Mutex<u64>>
                     watching.checks.look(at, &node);
                 }
             }
+            look_at_connections(at, &node, &watching);
         }
     });
     let mut rings = host.node.members.subscribe();

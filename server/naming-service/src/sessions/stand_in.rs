@@ -1,5 +1,5 @@
-//! Keeps the instances of connected clients registered. This node sends their heartbeats, so that every member, official or
-//! not, treats them as any other ephemeral instance.
+//! Stands in for connected clients while an official 1.4 node or an earlier Tandem is a member. This node registers their
+//! instances with the owner and sends their heartbeats, so that every member treats them as any other ephemeral instance.
 //!
 //! | event | write to the owner of the service |
 //! |---|---|
@@ -12,22 +12,28 @@
 //! A client that reconnects can be known twice for a while, here or at two nodes. [`tandem_naming::write::registrations`]
 //! says how the owner keeps the connections of one address apart.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt as _, stream};
+use indexmap::IndexMap;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
 use tandem_common::{clock, tasks};
-use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout};
+use tandem_naming::clients::Registrations;
+use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tokio::sync::Semaphore;
+use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::node::Node;
+use crate::NamingService;
 
+/// Addresses of a client that are registered or deregistered at a time.
+const AT_ONCE: usize = 16;
 /// Time between two looks for instances that are due.
 const TICK: Duration = Duration::from_secs(1);
 /// Shortest time between two looks for removed instances. Every registration would wake that task otherwise.
@@ -40,15 +46,15 @@ const PERIOD_MAX: Duration = Duration::from_secs(5);
 const RETRIED_FOR: Duration = Duration::from_secs(30);
 const RETRIES_MAX: usize = 10_000;
 
-/// The instances of all connected clients.
-pub(super) struct Instances {
-    node: Arc<Node>,
-    held: Mutex<HashMap<ServiceId, HashMap<InstanceKey, Held>>>,
+/// The instances that this node stands in for.
+pub(super) struct StandIn {
+    naming: Arc<NamingService>,
+    held: Mutex<IndexMap<ServiceId, IndexMap<InstanceKey, Held>>>,
     retries: Arc<Semaphore>,
 }
 
-/// What one connection has registered at one address: mostly one instance, and never none.
-pub(super) type Registrations = Arc<[Instance]>;
+/// Registrations with their services.
+pub(super) type Addresses = Vec<(ServiceId, Registrations)>;
 
 /// An address that clients hold.
 #[derive(Debug)]
@@ -60,33 +66,35 @@ struct Held {
     is_listed: bool,
 }
 
-impl fmt::Debug for Instances {
+impl fmt::Debug for StandIn {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Instances").field("held", &self.held).finish_non_exhaustive()
+        formatter.debug_struct("StandIn").field("held", &self.held).finish_non_exhaustive()
     }
 }
 
-impl Instances {
-    pub(super) fn new(node: Arc<Node>) -> Arc<Self> {
+impl StandIn {
+    pub(super) fn new(naming: Arc<NamingService>) -> Arc<Self> {
         let retries = Arc::new(Semaphore::new(RETRIES_MAX));
-        Arc::new(Instances { node, held: Mutex::default(), retries })
+        Arc::new(StandIn { naming, held: Mutex::default(), retries })
     }
 
     /// Sends beats, for ever.
     pub(super) async fn run(self: Arc<Self>) {
         let instances = Arc::downgrade(&self);
         let mut changes = self
-            .node
+            .naming
+            .parts
             .registry
             .subscribe_to(move |id, _| instances.upgrade().is_some_and(|instances| instances.has_service(id)))
             .with_rest(CHANGES_REST);
         loop {
             let due: Vec<_> = tokio::select! {
-                changed = changes.next() => changed.iter().flat_map(|(id, _)| self.removed(id)).collect(),
+                biased;
                 () = clock::next_tick(TICK) => self.due(),
+                changed = changes.next() => changed.iter().flat_map(|(id, _)| self.removed(id)).collect(),
             };
             for (id, given) in due {
-                let naming = &self.node.naming;
+                let naming = &self.naming;
                 let is_settled = naming.is_settled(&id, &given);
                 if is_settled && naming.beat_at_once(&id, given[0].key()) {
                     continue;
@@ -104,8 +112,45 @@ impl Instances {
         self.held.lock().contains_key(id)
     }
 
-    /// Notes that a connection holds these registrations.
-    pub(super) fn hold(&self, id: &ServiceId, given: &Registrations) {
+    /// Notes what a connection holds in a service in place of `former`. Returns what it has given up. If the caller never
+    /// gets to [`Self::send`], those instances expire.
+    pub(super) fn replace(&self, id: &ServiceId, former: &[Registrations], held: &[Registrations]) -> Addresses {
+        held.iter().for_each(|given| self.hold(id, given));
+        let kept: HashSet<_> = held.iter().map(|given| given[0].key()).collect();
+        let gone = former.iter().filter(|given| !kept.contains(&given[0].key()));
+        gone.filter_map(|given| Some((id.clone(), self.let_go(given[0].connection()?, id, &given[0].key())?))).collect()
+    }
+
+    /// Takes registrations and then removals to their owners. A failed removal is repeated only if the client `is_asking`
+    /// for it. A client that lost its connection registers at another node, and a late removal would take its instance
+    /// away there.
+    pub(super) async fn send(self: &Arc<Self>, held: Addresses, gone: Addresses, is_asking: bool) {
+        let register = |(id, given): (ServiceId, Registrations)| async move {
+            consume_budget().await;
+            self.register_anew(&id, &given).await;
+        };
+        stream::iter(held).for_each_concurrent(AT_ONCE, register).await;
+        let withdraw = |(id, given): (ServiceId, Registrations)| async move {
+            consume_budget().await;
+            if !self.withdraw(&id, &given, is_asking).await && is_asking {
+                self.withdraw_later(id, given);
+            }
+        };
+        stream::iter(gone).for_each_concurrent(AT_ONCE, withdraw).await;
+    }
+
+    /// Removes the records that a stand-in has left at these addresses. Its node may have stopped, and the record would
+    /// then outlive a deregistration of the client.
+    pub(super) fn clear(self: &Arc<Self>, id: &ServiceId, keys: impl Iterator<Item = InstanceKey>) {
+        let Some(service) = self.naming.parts.registry.get(id) else { return };
+        let state = service.read();
+        if !state.ephemeral.is_empty() {
+            let left = keys.filter_map(|key| state.ephemeral.get(&key)).filter(|record| record.connection().is_some());
+            left.for_each(|record| self.withdraw_later(id.clone(), Arc::new([record.clone()])));
+        }
+    }
+
+    fn hold(&self, id: &ServiceId, given: &Registrations) {
         let mut held = self.held.lock();
         let known = held.entry(id.clone()).or_default().entry(given[0].key()).or_insert_with(|| Held {
             holders: Vec::with_capacity(1),
@@ -119,7 +164,7 @@ impl Instances {
 
     /// Registers what a connection has just asked for. The owner may know another connection at the address only by the
     /// former registration of this one, which had the same data, so the others go first.
-    pub(super) async fn register_anew(&self, id: &ServiceId, given: &[Instance]) {
+    async fn register_anew(&self, id: &ServiceId, given: &[Instance]) {
         for other in self.holders(id, &given[0].key()) {
             if other[0].connection() != given[0].connection() {
                 self.register(id, &other).await;
@@ -130,13 +175,14 @@ impl Instances {
 
     /// Registers what is held. If the owner does not answer, beats try again.
     async fn register(&self, id: &ServiceId, given: &[Instance]) {
-        if let Err(error) = self.node.naming.register_all(id, given).await {
+        if let Err(error) = self.naming.register_all(id, given).await {
             debug!(service = %id.name, %error, "an instance cannot be registered yet");
             self.beat_soon(id, &given[0].key());
         } else if self.present(id, given).is_none() {
             // Its client left meanwhile.
             self.remove(id, given, false).await;
-        } else if self.node.registry.get(id).is_some_and(|it| it.read().ephemeral.contains_key(&given[0].key())) {
+        } else if self.naming.parts.registry.get(id).is_some_and(|it| it.read().ephemeral.contains_key(&given[0].key()))
+        {
             // It may be removed before the next look.
             self.change(id, &given[0].key(), |held| held.is_listed = true);
         }
@@ -151,12 +197,12 @@ impl Instances {
 
     /// Removes registrations that were given up, unless their connection holds the address again. Returns false if the
     /// owner failed.
-    pub(super) async fn withdraw(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
+    async fn withdraw(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
         if self.present(id, given).is_some() {
             return true;
         }
         // The other connections go first, so that the address is never missing.
-        let (key, has_later_rules) = (given[0].key(), || self.node.naming.has_later_rules());
+        let (key, has_later_rules) = (given[0].key(), || self.naming.has_later_rules());
         let others = self.holders(id, &key);
         for other in &others {
             self.register(id, other).await;
@@ -172,8 +218,8 @@ impl Instances {
         is_done
     }
 
-    /// Repeats a failed withdrawal in the background, until the instance would have expired anyway.
-    pub(super) fn withdraw_later(self: &Arc<Self>, id: ServiceId, given: Registrations) {
+    /// Withdraws in the background, and repeats that until the instance would have expired anyway.
+    fn withdraw_later(self: &Arc<Self>, id: ServiceId, given: Registrations) {
         let Ok(permit) = Arc::clone(&self.retries).try_acquire_owned() else { return };
         let (instances, end) = (Arc::clone(self), Instant::now() + RETRIED_FOR);
         tasks::spawn(async move {
@@ -188,16 +234,16 @@ impl Instances {
     }
 
     /// A connection gives an address up. Returns its registrations there, which get no more beats.
-    pub(super) fn let_go(&self, connection: &SmolStr, id: &ServiceId, key: &InstanceKey) -> Option<Registrations> {
+    fn let_go(&self, connection: &SmolStr, id: &ServiceId, key: &InstanceKey) -> Option<Registrations> {
         let mut held = self.held.lock();
         let of_service = held.get_mut(id)?;
         let holders = &mut of_service.get_mut(key)?.holders;
         let gone = holders.remove(holders.iter().position(|one| one[0].connection() == Some(connection))?);
         if holders.is_empty() {
-            of_service.remove(key);
+            of_service.swap_remove(key);
         }
         if of_service.is_empty() {
-            held.remove(id);
+            held.swap_remove(id);
         }
         Some(gone)
     }
@@ -214,12 +260,12 @@ impl Instances {
     }
 
     async fn remove(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
-        let answer = self.node.naming.withdraw(id, &given[0], is_asking).await;
+        let answer = self.naming.withdraw(id, &given[0], is_asking).await;
         answer.inspect_err(|error| debug!(service = %id.name, %error, "an instance cannot be deregistered")).is_ok()
     }
 
     async fn beat(&self, id: &ServiceId, given: &[Instance]) {
-        match self.node.naming.beat(id, &given[0]).await {
+        match self.naming.beat(id, &given[0]).await {
             Ok(true) => {}
             Ok(false) => self.repeat(id, given).await,
             Err(error) => {
@@ -238,7 +284,7 @@ impl Instances {
     }
 
     /// Instances whose beat is due.
-    fn due(&self) -> Vec<(ServiceId, Registrations)> {
+    fn due(&self) -> Addresses {
         let now = Instant::now();
         let mut due = Vec::new();
         for (id, instances) in self.held.lock().iter_mut() {
@@ -251,10 +297,10 @@ impl Instances {
     }
 
     /// Instances of a service that have disappeared from the registry.
-    fn removed(&self, id: &ServiceId) -> Vec<(ServiceId, Registrations)> {
+    fn removed(&self, id: &ServiceId) -> Addresses {
         let mut held = self.held.lock();
         let Some(instances) = held.get_mut(id) else { return Vec::new() };
-        let service = self.node.registry.get(id);
+        let service = self.naming.parts.registry.get(id);
         let state = service.as_ref().map(|service| service.read());
         let mut removed = Vec::new();
         for (key, held) in instances {
@@ -270,6 +316,6 @@ impl Instances {
 
 /// Time between two beats: some of them may get lost before the instance counts as unhealthy.
 fn period(instance: &Instance) -> Duration {
-    let asked = heart_beat_interval(instance).min(heart_beat_timeout(instance) / 3);
+    let asked = heart_beat_interval(instance).min(heart_beat_timeout(instance).min(ip_delete_timeout(instance)) / 3);
     Duration::from_millis(u64::try_from(asked).unwrap_or(0)).clamp(PERIOD_MIN, PERIOD_MAX)
 }

@@ -1,0 +1,147 @@
+//! The connections of this node's clients, each with the ephemeral instances that live as long as it does.
+//!
+//! Instances reach the other members by the table of clients ([`tandem_naming::clients`]). While a member lacks that table,
+//! they go by the `stand_in`. When the members change, the new way is opened for all sessions before the old one is closed,
+//! so no instance is missing in between.
+
+mod session;
+mod stand_in;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use indexmap::IndexMap;
+use parking_lot::Mutex;
+use smol_str::SmolStr;
+use tandem_common::flaw::{ClientFlaw, has_client_flaw};
+use tandem_naming::model::{Instance, ServiceId};
+
+pub use self::session::{Ending, Session};
+use self::stand_in::StandIn;
+use crate::NamingService;
+use crate::rules::Rejection;
+
+/// How long both ways stay open after the members that are up have all instances by the new one.
+const OVERLAP: Duration = Duration::from_secs(3);
+
+/// How instances reach the other members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Way {
+    Table,
+    StandIn,
+    Both,
+}
+
+impl Way {
+    fn has_table(self) -> bool {
+        self != Way::StandIn
+    }
+
+    fn has_stand_in(self) -> bool {
+        self != Way::Table
+    }
+}
+
+/// All sessions of this node.
+#[derive(Debug)]
+pub struct Sessions {
+    naming: Arc<NamingService>,
+    stand_in: Arc<StandIn>,
+    open: Mutex<Open>,
+}
+
+#[derive(Debug)]
+struct Open {
+    sessions: IndexMap<SmolStr, Arc<Session>>,
+    /// The way of new sessions.
+    way: Way,
+}
+
+impl Sessions {
+    /// Creates the sessions of a node. They need [`Self::run`].
+    pub fn new(naming: Arc<NamingService>) -> Arc<Self> {
+        let open = Mutex::new(Open { sessions: IndexMap::new(), way: Self::fitting_way(&naming) });
+        Arc::new(Sessions { stand_in: StandIn::new(Arc::clone(&naming)), naming, open })
+    }
+
+    /// Opens the session of the connection with this id. `probe` asks its client for a sign of life.
+    pub fn open(self: &Arc<Self>, id: SmolStr, probe: impl Fn() + Send + Sync + 'static) -> Arc<Session> {
+        let mut open = self.open.lock();
+        let session = Arc::new(Session::new(Arc::clone(self), id.clone(), open.way, Box::new(probe)));
+        open.sessions.insert(id, Arc::clone(&session));
+        session
+    }
+
+    /// Validates and registers a persistent instance of a connected client. No session holds it.
+    ///
+    /// # Errors
+    /// When the instance is invalid, the service is ephemeral, or the Raft group does not commit the write.
+    pub async fn register_persistent(&self, id: &ServiceId, given: Instance) -> Result<(), Rejection> {
+        let instance = self.naming.admitted(id, session::asked(given, false), &SmolStr::default())?;
+        if self.stand_in.has_service(id) {
+            self.naming.check_persistent_beside_connected(id)?;
+        }
+        Ok(self.naming.register_all(id, &[instance]).await?)
+    }
+
+    /// Follows the members, asks doubted clients for a sign of life, and sends the heartbeats of the stand-in, until
+    /// dropped.
+    pub async fn run(self: Arc<Self>) {
+        futures::future::join3(self.follow_members(), self.probe_doubted(), Arc::clone(&self.stand_in).run()).await;
+    }
+
+    fn fitting_way(naming: &NamingService) -> Way {
+        if naming.parts.members.all_replicate_clients() { Way::Table } else { Way::StandIn }
+    }
+
+    async fn follow_members(&self) {
+        let mut members = self.naming.parts.members.subscribe();
+        loop {
+            members.mark_unchanged();
+            let way = Self::fitting_way(&self.naming);
+            if way == self.open.lock().way {
+                // The sender lives as long as the members.
+                let _ = members.changed().await;
+                continue;
+            }
+            if self.take(Way::Both).await {
+                self.naming.parts.distro.flush().await;
+                tokio::time::sleep(OVERLAP).await;
+            }
+            let way = Self::fitting_way(&self.naming);
+            self.take(way).await;
+            match way {
+                Way::Table => tracing::info!("the instances of gRPC clients are replicated with their clients"),
+                _ => tracing::info!("a member lacks the table of clients, so this node sends heartbeats for its own"),
+            }
+        }
+    }
+
+    /// Puts all sessions on a way. Returns whether one of them has instances.
+    async fn take(&self, way: Way) -> bool {
+        let sessions: Vec<_> = {
+            let mut open = self.open.lock();
+            open.way = way;
+            open.sessions.values().cloned().collect()
+        };
+        let (mut held, mut gone) = (Vec::new(), Vec::new());
+        let mut has_instances = false;
+        for session in sessions {
+            has_instances |= session.take(way, &mut held, &mut gone);
+            tokio::task::coop::consume_budget().await;
+        }
+        self.stand_in.send(held, gone, false).await;
+        has_instances
+    }
+
+    async fn probe_doubted(&self) {
+        loop {
+            for id in self.naming.parts.distro.clients().doubted().await {
+                let session = self.open.lock().sessions.get(&id).cloned();
+                if let Some(session) = session.filter(|_| !has_client_flaw(ClientFlaw::NeverConfirms)) {
+                    session.doubt();
+                }
+            }
+        }
+    }
+}

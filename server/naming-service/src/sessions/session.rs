@@ -1,0 +1,175 @@
+//! The instances of one connection.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use indexmap::IndexMap;
+use parking_lot::Mutex;
+use smol_str::SmolStr;
+use tandem_common::tasks;
+use tandem_naming::clients::{Clients, Registrations};
+use tandem_naming::model::{Instance, InstanceId, InstanceKey, ServiceId};
+
+use super::stand_in::Addresses;
+use super::{Sessions, Way};
+use crate::rules::{self, Rejection};
+
+/// How long the instances of a client that was sent away stay. Official clients register again within 3 s of connecting.
+const LINGER: Duration = Duration::from_secs(15);
+
+/// Why a connection ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Ending {
+    /// The client has gone. Its instances are removed.
+    Gone,
+    /// This node sent the client to another one. Its instances stay until it has had time to register them there.
+    SentAway,
+    /// This node stops. The other members keep the instances as those of a dead node.
+    NodeStops,
+}
+
+/// The ephemeral instances of one connection. It must be closed.
+pub struct Session {
+    sessions: Arc<Sessions>,
+    id: SmolStr,
+    probe: Box<dyn Fn() + Send + Sync>,
+    /// Whether the next sign of life confirms the instances.
+    is_doubted: AtomicBool,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    published: IndexMap<ServiceId, Box<[Registrations]>>,
+    way: Way,
+    is_closed: bool,
+}
+
+impl fmt::Debug for Session {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Session").field("id", &self.id).field("state", &self.state).finish_non_exhaustive()
+    }
+}
+
+/// An instance as its client means it: the request says its kind, and the server makes a missing id.
+pub(super) fn asked(given: Instance, ephemeral: bool) -> Instance {
+    let instance_id = match given.instance_id {
+        InstanceId::Other(text) if !text.is_empty() => InstanceId::Other(text),
+        _ => InstanceId::Usual,
+    };
+    Instance { instance_id, ephemeral, ..given }
+}
+
+impl Session {
+    pub(super) fn new(sessions: Arc<Sessions>, id: SmolStr, way: Way, probe: Box<dyn Fn() + Send + Sync>) -> Self {
+        let state = Mutex::new(State { published: IndexMap::new(), way, is_closed: false });
+        Session { sessions, id, probe, is_doubted: AtomicBool::new(false), state }
+    }
+
+    fn clients(&self) -> &Clients {
+        self.sessions.naming.parts.distro.clients()
+    }
+
+    /// Replaces the instances of the connection in a service.
+    ///
+    /// # Errors
+    /// When one of them is invalid. Nothing changes then.
+    pub async fn register(&self, id: ServiceId, given: Vec<Instance>) -> Result<(), Rejection> {
+        let admitted = |one| self.sessions.naming.admitted(&id, asked(one, true), &self.id);
+        let mut instances = given.into_iter().map(admitted).collect::<Result<Vec<_>, _>>()?;
+        let id = self.clients().share(id, &mut instances);
+        self.publish(id, rules::by_address(instances)?.into(), None).await;
+        Ok(())
+    }
+
+    /// Removes the instances of the connection in a service, whichever one the client has `named`.
+    pub async fn deregister(&self, id: ServiceId, named: Option<Instance>) {
+        let named = named.and_then(|named| self.sessions.naming.addressed(named).ok());
+        self.publish(id, Box::default(), named.as_ref().map(Instance::key)).await;
+    }
+
+    async fn publish(&self, id: ServiceId, held: Box<[Registrations]>, named: Option<InstanceKey>) {
+        let stand_in = &self.sessions.stand_in;
+        let gone = {
+            let mut state = self.state.lock();
+            if state.is_closed {
+                return;
+            }
+            let former = match held.is_empty() {
+                true => state.published.swap_remove(&id),
+                false => state.published.insert(id.clone(), held.clone()),
+            };
+            let former = former.unwrap_or_default();
+            if state.way.has_table() {
+                self.clients().publish(&self.id, &id, &held, named.clone());
+            }
+            if !state.way.has_stand_in() {
+                return stand_in.clear(&id, held.iter().chain(&former).map(|given| given[0].key()).chain(named));
+            }
+            stand_in.replace(&id, &former, &held)
+        };
+        // Boxed, so that other requests need no room for it.
+        Box::pin(stand_in.send(held.into_iter().map(|given| (id.clone(), given)).collect(), gone, true)).await;
+    }
+
+    /// Notes a sign of life of the client.
+    pub fn heard(&self) {
+        if self.is_doubted.load(Ordering::Relaxed) && self.is_doubted.swap(false, Ordering::Relaxed) {
+            self.clients().confirm(&self.id);
+        }
+    }
+
+    pub(super) fn doubt(&self) {
+        self.is_doubted.store(true, Ordering::Relaxed);
+        (self.probe)();
+    }
+
+    /// Puts the instances on another way, and adds what the stand-in must send for that. Returns whether there are any.
+    pub(super) fn take(&self, way: Way, held: &mut Addresses, gone: &mut Addresses) -> bool {
+        let (mut state, stand_in) = (self.state.lock(), &self.sessions.stand_in);
+        let former = std::mem::replace(&mut state.way, way);
+        for (id, addresses) in &state.published {
+            if way.has_table() && !former.has_table() {
+                self.clients().publish(&self.id, id, addresses, None);
+            }
+            if way.has_stand_in() && !former.has_stand_in() {
+                stand_in.replace(id, &[], addresses);
+                held.extend(addresses.iter().map(|given| (id.clone(), Arc::clone(given))));
+            } else if !way.has_stand_in() {
+                gone.extend(stand_in.replace(id, addresses, &[]));
+            }
+        }
+        if !way.has_table() && !state.is_closed {
+            self.clients().end(&self.id);
+        }
+        !state.published.is_empty()
+    }
+
+    /// Ends the session with its connection.
+    pub async fn close(self: &Arc<Self>, ending: Ending) {
+        self.sessions.open.lock().sessions.swap_remove(&self.id);
+        let published = {
+            let mut state = self.state.lock();
+            state.is_closed = true;
+            std::mem::take(&mut state.published)
+        };
+        if published.is_empty() || ending == Ending::NodeStops {
+            return;
+        }
+        let stand_in = &self.sessions.stand_in;
+        let gone = published.iter().flat_map(|(id, addresses)| stand_in.replace(id, addresses, &[])).collect();
+        if ending == Ending::Gone {
+            self.clients().end(&self.id);
+            return stand_in.send(Vec::new(), gone, false).await;
+        }
+        // The records of the stand-in expire without their heartbeats.
+        let session = Arc::clone(self);
+        tasks::spawn(async move {
+            tokio::time::sleep(LINGER).await;
+            session.clients().end(&session.id);
+        });
+    }
+}
