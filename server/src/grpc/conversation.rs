@@ -73,12 +73,16 @@ fn next_message(unread: &mut BytesMut) -> Result<Option<Bytes>, Failure> {
 
 /// Sends messages only as fast as the client reads. The rest stays in the outbox, where later messages replace earlier ones.
 async fn send(client: &Client, outgoing: &mut SendStream<Bytes>) -> Result<(), h2::Error> {
-    while let Some(message) = poll_fn(|context| client.outbox.poll_next(context)).await {
+    loop {
         outgoing.reserve_capacity(1);
-        while outgoing.capacity() == 0 {
-            poll_fn(|context| outgoing.poll_capacity(context)).await.ok_or(h2::Reason::STREAM_CLOSED)??;
+        if outgoing.capacity() == 0 {
+            client.outbox.set_blocked(true);
+            while outgoing.capacity() == 0 {
+                poll_fn(|context| outgoing.poll_capacity(context)).await.ok_or(h2::Reason::STREAM_CLOSED)??;
+            }
         }
+        client.outbox.set_blocked(false);
+        let Some(message) = poll_fn(|context| client.outbox.poll_next(context)).await else { return Ok(()) };
         outgoing.send_data(message, false)?;
     }
-    Ok(())
 }

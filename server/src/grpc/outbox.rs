@@ -3,6 +3,8 @@
 //!
 //! A message without an acknowledgement is repeated once after [`ACK_TIMEOUT`], and counts as failed after the same time
 //! again. The connection is reliable, so a client that is alive has got it.
+//!
+//! A list for which there is no memory is postponed. Its service stays due, and the client gets the latest list later.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -55,6 +57,10 @@ pub(super) struct Outbox {
 struct Messages {
     waiting: IndexMap<Subject, Message>,
     unacknowledged: HashMap<Subject, Sent>,
+    /// Services whose list is postponed, each with its last known size.
+    postponed: IndexMap<ServiceId, usize>,
+    /// Since when the client has not read the last message.
+    blocked: Option<Instant>,
     /// The last number of a message that only this client gets.
     number: u64,
     reader: Option<Waker>,
@@ -76,6 +82,31 @@ struct Sent {
     is_repeated: bool,
 }
 
+impl Messages {
+    fn next_number(&mut self) -> u64 {
+        self.number += 1;
+        self.number
+    }
+
+    fn put(&mut self, subject: Subject, message: Message) {
+        if self.is_closed {
+            return;
+        }
+        if let Subject::Service(service) = &subject {
+            self.postponed.swap_remove(service);
+        }
+        self.waiting.insert(subject, message);
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
+        }
+    }
+
+    fn postpone(&mut self, service: &ServiceId, bytes: usize) {
+        self.waiting.shift_remove(&Subject::Service(service.clone()));
+        self.postponed.insert(service.clone(), bytes);
+    }
+}
+
 impl Outbox {
     pub(super) fn new(asker: Asker, answers: Arc<Budget>, count: Arc<PushCount>) -> Arc<Self> {
         Arc::new(Outbox { asker, answers, count, messages: Mutex::default() })
@@ -84,27 +115,16 @@ impl Outbox {
     /// Sends a message without an acknowledgement.
     pub(super) fn tell(&self, kind: &'static str, json: Vec<u8>) {
         let bytes = payload::write(kind, json);
-        self.put(Subject::Connection(kind), Message { bytes, number: None, is_repeated: false });
+        self.messages.lock().put(Subject::Connection(kind), Message { bytes, number: None, is_repeated: false });
     }
 
     /// Sends a request of this type, which the client has to acknowledge. `fields` are its own fields as JSON, each
     /// after a comma.
     pub(super) fn ask(&self, subject: Subject, kind: &'static str, fields: &[u8], is_repeated: bool) {
-        let number = {
-            let mut messages = self.messages.lock();
-            messages.number += 1;
-            messages.number
-        };
+        let mut messages = self.messages.lock();
+        let number = messages.next_number();
         let bytes = payload::write(kind, request(number, fields));
-        let bytes = match subject {
-            // Each client gets a copy of its own, and may never read it.
-            Subject::Service(_) => match self.answers.take(self.asker, bytes.len()) {
-                Some(share) => share.hold(bytes),
-                None => return self.count.failed(),
-            },
-            _ => bytes,
-        };
-        self.put(subject, Message { bytes, number: Some(number), is_repeated });
+        messages.put(subject, Message { bytes, number: Some(number), is_repeated });
     }
 
     /// Asks the client for a sign of life.
@@ -120,26 +140,47 @@ impl Outbox {
         self.ask(subject, kind, format!(",{fields}").as_bytes(), false);
     }
 
-    /// Sends the list of a service to this client alone.
-    pub(super) fn list(&self, service: &ServiceId, list: &[u8], is_repeated: bool) {
-        self.ask(Subject::Service(service.clone()), LIST, &list_fields(list), is_repeated);
+    /// Sends the list of a service to this client alone. It is written under the lock, so that it cannot replace a later one.
+    pub(super) fn list(&self, service: &ServiceId, is_repeated: bool, write: impl FnOnce() -> Vec<u8>) {
+        let mut messages = self.messages.lock();
+        let number = messages.next_number();
+        let bytes = payload::write(LIST, request(number, &list_fields(&write())));
+        match self.answers.take(self.asker, bytes.len()) {
+            Some(share) => {
+                let message = Message { bytes: share.hold(bytes), number: Some(number), is_repeated };
+                messages.put(Subject::Service(service.clone()), message);
+            }
+            None => messages.postpone(service, bytes.len()),
+        }
+    }
+
+    /// The postponed services for whose lists there is room now.
+    pub(super) fn resumable(&self) -> Vec<ServiceId> {
+        let (messages, mut room) = (self.messages.lock(), self.answers.open(self.asker));
+        let postponed = messages.postponed.iter().filter(|(_, bytes)| messages.blocked.is_none() && room.grow(**bytes));
+        postponed.map(|(service, _)| service.clone()).collect()
+    }
+
+    /// Whether the client reads, and a list waits for room.
+    pub(super) fn lacks_room(&self) -> bool {
+        let messages = self.messages.lock();
+        messages.blocked.is_none() && !messages.postponed.is_empty()
+    }
+
+    /// Notes whether the last message still waits for the client to read it.
+    pub(super) fn set_blocked(&self, is_blocked: bool) {
+        self.messages.lock().blocked = is_blocked.then(Instant::now);
+    }
+
+    /// Whether the client has not finished reading a message within [`ACK_TIMEOUT`].
+    pub(super) fn is_stalled(&self) -> bool {
+        self.messages.lock().blocked.is_some_and(|since| since.elapsed() >= ACK_TIMEOUT)
     }
 
     /// The number of messages that wait for the client or for its acknowledgement.
     pub(super) fn under_way(&self) -> usize {
         let messages = self.messages.lock();
         messages.waiting.len() + messages.unacknowledged.len()
-    }
-
-    fn put(&self, subject: Subject, message: Message) {
-        let mut messages = self.messages.lock();
-        if messages.is_closed {
-            return;
-        }
-        messages.waiting.insert(subject, message);
-        if let Some(reader) = messages.reader.take() {
-            reader.wake();
-        }
     }
 
     /// The client has acknowledged the message with this number.
@@ -158,9 +199,10 @@ impl Outbox {
         }
     }
 
-    /// Whether a message waits for its acknowledgement.
-    pub(super) fn has_unacknowledged(&self) -> bool {
-        !self.messages.lock().unacknowledged.is_empty()
+    /// Whether something waits for the client, for its acknowledgement or for room.
+    pub(super) fn is_waiting(&self) -> bool {
+        let messages = self.messages.lock();
+        !messages.unacknowledged.is_empty() || !messages.postponed.is_empty() || messages.blocked.is_some()
     }
 
     /// Subjects to tell the client once more, because it did not acknowledge the last message about them.
@@ -185,6 +227,9 @@ impl Outbox {
         let mut messages = self.messages.lock();
         messages.waiting.swap_remove(subject);
         messages.unacknowledged.remove(subject);
+        if let Subject::Service(service) = subject {
+            messages.postponed.swap_remove(service);
+        }
     }
 
     /// The next message. `None` after the end.
@@ -234,15 +279,22 @@ impl Connection for Outbox {
     }
 
     fn send(&self, service: &ServiceId, message: &ListMessage) {
-        let bytes = match message.has_room {
-            true => message.bytes.clone(),
-            // A client that finds no room is told with the next change, or when it asks again.
-            false => match self.answers.take(self.asker, message.bytes.len()) {
-                Some(share) => share.hold(message.bytes.clone()),
-                None => return self.count.failed(),
-            },
-        };
-        let subject = Subject::Service(service.clone());
-        self.put(subject, Message { bytes, number: Some(message.number), is_repeated: false });
+        let mut messages = self.messages.lock();
+        if !message.has_room {
+            return messages.postpone(service, message.bytes.len());
+        }
+        let message = Message { bytes: message.bytes.clone(), number: Some(message.number), is_repeated: false };
+        messages.put(Subject::Service(service.clone()), message);
+    }
+
+    fn find_room(&self, message: &mut ListMessage) {
+        if let Some(share) = self.answers.take(self.asker, message.bytes.len()) {
+            (message.bytes, message.has_room) = (share.hold(message.bytes.clone()), true);
+        }
+    }
+
+    fn postpone(&self, service: &ServiceId) {
+        self.count.sent();
+        self.messages.lock().postpone(service, 0);
     }
 }

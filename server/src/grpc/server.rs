@@ -39,6 +39,8 @@ const HEADER_BYTES_MAX: u32 = 16 * 1024;
 const HEADER_TABLE_BYTES: u32 = 0;
 /// Bytes of pushed messages that may wait for the socket of a client.
 const UNSENT_BYTES_MAX: usize = 64 * 1024;
+/// How long a large response waits for memory. Clients wait for 3 s.
+const ROOM_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long clients may take to move to another node when this one stops.
 const MOVE_MAX: Duration = Duration::from_secs(2);
 /// How long connections may take to close then.
@@ -216,14 +218,21 @@ fn fail(respond: &mut SendResponse<Bytes>, failure: &Failure) -> Result<(), h2::
 async fn answer(client: &Arc<Client>, body: RecvStream) -> Result<Bytes, Failure> {
     let message = read(client, body).await?;
     let received = payload::read(message).ok_or_else(|| Failure(Code::Internal, "not a payload".to_owned()))?;
-    let work = pin!(requests::answer(client, &received));
-    let (kind, json) = client.node.large_requests.handle(received.json.len(), client.asker.is_member, work).await;
-    let message = payload::write(kind, json);
-    let budgets = &client.node.budgets;
-    let large = message.len().saturating_sub(client.node.settings.limits.small_bytes);
-    match budgets.answers.take(client.asker, large) {
-        Some(share) => Ok(share.hold(message)),
-        None => Err(Failure(Code::ResourceExhausted, "too many answers wait for their clients".to_owned())),
+    let mut share = client.node.budgets.answers.open(client.asker);
+    let give_up = Instant::now() + ROOM_WAIT_MAX;
+    loop {
+        let work = pin!(requests::answer(client, &received));
+        let (kind, json) = client.node.large_requests.handle(received.json.len(), client.asker.is_member, work).await;
+        let message = payload::write(kind, json);
+        let more = message.len().saturating_sub(client.node.settings.limits.small_bytes).saturating_sub(share.amount());
+        if share.grow(more) {
+            return Ok(share.hold(message));
+        }
+        // Only reads have large responses. One waits without its memory, and is then handled again.
+        drop(message);
+        if !share.grow_within(more, give_up.saturating_duration_since(Instant::now())).await {
+            return Err(Failure(Code::ResourceExhausted, "too many answers wait for their clients".to_owned()));
+        }
     }
 }
 

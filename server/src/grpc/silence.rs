@@ -1,9 +1,11 @@
-//! Finds clients that are gone although their connection looks open, and repeats what they did not acknowledge.
+//! Finds clients that are gone although their connection looks open, repeats what they did not acknowledge, and sends
+//! them postponed lists.
 //!
 //! | a client that | is |
 //! |---|---|
 //! | says nothing for 20 s | asked for a sign of life |
 //! | says nothing for 5 s more | dropped |
+//! | has not read a push within 5 s, while the lists of others wait for memory | dropped |
 //! | does not set up its connection within the idle time of connections | dropped |
 
 use std::collections::HashMap;
@@ -12,9 +14,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use smol_str::SmolStr;
+use tandem_common::telemetry::logs::Seldom;
 use tandem_common::{clock, tasks};
 use tokio::time::Instant;
-use tracing::debug;
+use tracing::{debug, warn};
 
 use super::client::Client;
 use super::outbox::ACK_TIMEOUT;
@@ -24,6 +27,8 @@ use crate::node::Node;
 
 /// Time between two looks at a client whose deadline is near.
 const PERIOD: Duration = Duration::from_secs(1);
+
+static LACKS_ROOM: Seldom = Seldom::every(Duration::from_secs(10));
 
 /// All connected clients, by id.
 #[derive(Debug, Default)]
@@ -48,7 +53,14 @@ impl Clients {
     pub(super) async fn watch(&self) {
         loop {
             clock::next_tick(PERIOD).await;
-            self.due().iter().for_each(look);
+            let due = self.due();
+            for client in &due {
+                look(client);
+                tokio::task::coop::consume_budget().await;
+            }
+            if due.iter().any(|client| client.outbox.lacks_room()) {
+                make_room(&due);
+            }
         }
     }
 
@@ -94,14 +106,23 @@ impl Connections for Clients {
 
 /// The time before which the client cannot become overdue, even if it gets a message right now.
 fn earliest_deadline(client: &Client, now: Instant) -> Instant {
-    if client.about().is_none() || client.outbox.has_unacknowledged() {
+    if client.about().is_none() || client.outbox.is_waiting() {
         return now;
     }
     let (last_heard, _) = client.silence();
     (last_heard + client.node.settings.limits.silence).min(now + ACK_TIMEOUT)
 }
 
+/// Drops the clients whose unread pushes hold the memory that others wait for. They reconnect and subscribe again.
+fn make_room(clients: &[Arc<Client>]) {
+    let dropped = clients.iter().filter(|client| client.outbox.is_stalled()).map(|client| client.hang_up()).count();
+    if LACKS_ROOM.is_due() {
+        warn!(dropped, "pushes wait for memory; subscribers that have stopped reading are disconnected");
+    }
+}
+
 fn look(client: &Arc<Client>) {
+    requests::resume(client);
     for subject in client.outbox.overdue() {
         requests::repeat(client, subject);
     }

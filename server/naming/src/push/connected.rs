@@ -14,6 +14,12 @@ pub trait Connection: fmt::Debug + Send + Sync {
 
     /// Sends a message with the list of this service. It replaces an earlier one that still waits.
     fn send(&self, service: &ServiceId, message: &ListMessage);
+
+    /// Tries to give a message without room a share of other memory, once for all who get it.
+    fn find_room(&self, _message: &mut ListMessage) {}
+
+    /// Notes that the list of this service has changed. The connection has to make its message itself.
+    fn postpone(&self, _service: &ServiceId) {}
 }
 
 /// A message with a list.
@@ -23,8 +29,7 @@ pub struct ListMessage {
     pub number: u64,
     /// The whole message, shared by all who get it.
     pub bytes: Bytes,
-    /// Whether it has its share of the memory for unacknowledged pushes. Otherwise each connection has to account for
-    /// it.
+    /// Whether it has a share of memory. Otherwise a connection must not keep it, and sends the list when there is room.
     pub has_room: bool,
 }
 

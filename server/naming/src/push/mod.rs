@@ -199,8 +199,13 @@ impl Push {
                     let message = messages
                         .entry(&subscriber.clusters)
                         .or_insert_with(|| self.message(service, &subscriber.clusters, &**connection, cache_millis));
+                    if !message.has_room {
+                        connection.find_room(message);
+                    }
                     self.count.sent();
                     connection.send(service, message);
+                } else {
+                    connection.postpone(service);
                 }
                 continue;
             }

@@ -267,6 +267,11 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     if large_requests::is_large(received.json.len()) { work.await } else { client.turns.start(work.as_mut()).await }
 }
 
+/// Sends a client the postponed lists for which there is room now.
+pub(super) fn resume(client: &Client) {
+    client.outbox.resumable().iter().for_each(|id| naming::tell(client, id, false));
+}
+
 /// Tells a client once more what it did not acknowledge.
 pub(super) fn repeat(client: &Arc<Client>, subject: Subject) {
     match &subject {

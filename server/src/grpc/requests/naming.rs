@@ -15,6 +15,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
 use crate::grpc::client::Client;
+use crate::grpc::outbox::Subject;
 
 const REGISTER: &str = "registerInstance";
 const DEREGISTER: &str = "deregisterInstance";
@@ -152,6 +153,7 @@ fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
     AbortOnDropHandle::new(tasks::spawn(async move {
         tokio::time::sleep(FOLLOWING_PUSH).await;
         if let Some(client) = client.upgrade() {
+            client.node.pushes.sent();
             tell(&client, &id, false);
             client.follow(&id, None);
         }
@@ -160,13 +162,12 @@ fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
 
 /// Sends the present list of a service to a subscriber. `is_repeated` means that it did not acknowledge an earlier one.
 pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
-    let Some(clusters) = client.subscription(id) else { return };
-    let mut list = JsonBuffer::new();
-    write_list(&mut list, client, id, &clusters, false);
-    if !is_repeated {
-        client.node.pushes.sent();
-    }
-    client.outbox.list(id, &list.into_bytes(), is_repeated);
+    let Some(clusters) = client.subscription(id) else { return client.outbox.forget(&Subject::Service(id.clone())) };
+    client.outbox.list(id, is_repeated, || {
+        let mut list = JsonBuffer::new();
+        write_list(&mut list, client, id, &clusters, false);
+        list.into_bytes()
+    });
 }
 
 /// `ServiceListRequest`.

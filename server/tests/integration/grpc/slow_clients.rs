@@ -8,11 +8,12 @@ use h2::SendStream;
 use h2::client::{ResponseFuture, SendRequest};
 use serde_json::json;
 use tandem_common::budget::Shares;
+use tandem_test_support::wait::eventually;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::client::{Client, framed};
-use super::{port, registration, server, soon, subscription};
+use super::client::{Client, framed, ports};
+use super::{port, registration, server, service, soon, subscription, with};
 use crate::wire::Server;
 
 const REQUEST: &str = "/Request/request";
@@ -24,8 +25,13 @@ struct SlowClient(SendRequest<Bytes>);
 
 impl SlowClient {
     async fn connect(server: &Server) -> Self {
+        SlowClient::taking(100, server).await
+    }
+
+    async fn taking(bytes: u32, server: &Server) -> Self {
         let stream = TcpStream::connect(("127.0.0.1", port(server))).await.unwrap();
-        let (calls, connection) = h2::client::Builder::new().initial_window_size(100).handshake(stream).await.unwrap();
+        let (calls, connection) =
+            h2::client::Builder::new().initial_window_size(bytes).handshake(stream).await.unwrap();
         tokio::spawn(connection);
         SlowClient(calls)
     }
@@ -99,6 +105,81 @@ async fn a_client_that_reads_late_skips_outdated_lists() {
         text += &String::from_utf8_lossy(&unread);
     }
     assert!(text.matches("NotifySubscriberRequest").count() <= 3, "{text}");
+}
+
+/// A node with room for about four lists of [`fill`].
+async fn server_for_four_lists() -> Server {
+    server(|settings| {
+        (settings.limits.push_bytes, settings.limits.answers) = (0, Shares { all: 2_000_000, reserved: 0 })
+    })
+    .await
+}
+
+async fn fill(provider: &Client, name: &str) {
+    let instances: Vec<_> = (1..=1000).map(|port| json!({"ip": "10.0.0.9", "port": port})).collect();
+    let batch = json!({"type": "batchRegisterInstance", "instances": instances});
+    provider.done("BatchInstanceRequest", with(service(name), batch)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscribers_end_with_the_latest_list_while_others_have_stopped_reading() {
+    let server = server_for_four_lists().await;
+    let (provider, mut stalled, mut readers) = (Client::start(port(&server)).await, Vec::new(), Vec::new());
+    for _ in 0..20 {
+        let mut reader = Client::start(port(&server)).await;
+        reader.done("SubscribeServiceRequest", subscription("shop")).await;
+        reader.told_ports(&[]).await;
+        readers.push(reader);
+    }
+    for name in (0..4).map(|number| format!("slow{number}")) {
+        let mut slow = SlowClient::taking(10_000, &server).await;
+        let (pushed, outgoing) = slow.call(STREAM, framed("ConnectionSetupRequest", &json!({})), false).await;
+        let mut pushed = pushed.await.unwrap().into_body();
+        slow.call(REQUEST, framed("SubscribeServiceRequest", &subscription(&name)), true).await.0.await.unwrap();
+        pushed.data().await.unwrap().unwrap();
+        fill(&provider, &name).await;
+        pushed.data().await.unwrap().unwrap();
+        stalled.push((slow, pushed, outgoing));
+    }
+    fill(&provider, "shop").await;
+    // Before their silence would end these connections.
+    let dropped = eventually("a stalled subscriber is dropped", async || server.node.connected().len() < 25);
+    timeout(server.node.settings.limits.silence, dropped).await.unwrap();
+    for reader in &mut readers {
+        reader.told_ports(&Vec::from_iter(1..=1000)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_subscription_waits_for_room() {
+    let server = server_for_four_lists().await;
+    let client = Client::start(port(&server)).await;
+    fill(&client, "shop").await;
+    let all_room = server.node.budgets.answers.take(server.node.asker([127, 0, 0, 1].into()), 1_500_000).unwrap();
+    let give_back = async {
+        soon("subscribed", async || !server.node.subscribers.search("DEFAULT_GROUP@@shop", "public").is_empty()).await;
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        drop(all_room);
+    };
+    let (response, ()) = tokio::join!(client.done("SubscribeServiceRequest", subscription("shop")), give_back);
+    assert_eq!(ports(&response["serviceInfo"]).len(), 1000);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscribers_beyond_the_limit_of_filters_get_their_list() {
+    let server = server(|settings| settings.limits.lists_per_push = 1).await;
+    let mut subscribers = Vec::new();
+    for clusters in ["DEFAULT", "DEFAULT,other"] {
+        let mut subscriber = Client::start(port(&server)).await;
+        subscriber.done("SubscribeServiceRequest", with(subscription("shop"), json!({"clusters": clusters}))).await;
+        subscriber.told_ports(&[]).await;
+        subscribers.push(subscriber);
+    }
+    let provider = Client::start(port(&server)).await;
+    provider.done("InstanceRequest", registration("shop", 1)).await;
+    for subscriber in &mut subscribers {
+        subscriber.told_ports(&[1]).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
