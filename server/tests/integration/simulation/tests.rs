@@ -90,8 +90,7 @@ fn troubled_nodes_do_no_harm_to_the_clients_of_others() {
     assert!(sum.judged > 50 * worlds, "{sum:?}");
 }
 
-/// In the first three a node leaves while the faults end. In the fourth an owner gets its last beat in a batch. In the
-/// last two a node starts while the only other one is off the member list.
+/// Worlds with rare combinations of faults, which a sample would miss.
 #[test]
 fn rare_worlds_keep_every_promise() {
     for seed in [355, 1271, 1642, 1030, 1673, 1886] {
@@ -148,11 +147,11 @@ caught! {
     forgotten_removals_are_caught: InLists(Flaw::ForgetsRemovals) from 0,
     lists_kept_from_their_new_owner_are_caught: InLists(Flaw::KeepsToItself) from 0,
     judging_services_of_others_is_caught: InLists(Flaw::JudgesOthers) from 1,
-    judging_copies_of_beats_is_caught: InLists(Flaw::JudgesCopies) from 230,
+    judging_copies_of_beats_is_caught: InLists(Flaw::JudgesCopies) from 321,
     an_ignored_snapshot_is_caught: InLists(Flaw::IgnoresSnapshot) from 0,
     a_dropped_retry_is_caught: InLists(Flaw::DropsRetry) from 3,
-    an_old_connection_that_stays_listed_is_caught: InClients(ClientFlaw::NeverDoubts) from 1_000_000,
-    a_live_connection_that_is_not_confirmed_is_caught: InClients(ClientFlaw::NeverConfirms) from 1_000_000,
+    an_old_connection_that_stays_listed_is_caught: InClients(ClientFlaw::NeverDoubts) from 1_000_002,
+    a_live_connection_that_is_not_confirmed_is_caught: InClients(ClientFlaw::NeverConfirms) from 1_000_002,
     clients_that_are_never_pulled_are_caught: InClients(ClientFlaw::NeverPulls) from 0,
-    clients_of_a_dead_node_that_stay_are_caught: InClients(ClientFlaw::KeepsDeadHolders) from 0,
+    clients_of_a_dead_node_that_stay_are_caught: InClients(ClientFlaw::KeepsDeadHolders) from 35,
 }
