@@ -69,7 +69,11 @@ impl Link {
             }
         });
         let answers = to_node.downgrade();
-        let probe = move || drop(answers.upgrade().map(|to_node| to_node.send((Request::Check, oneshot::channel().0))));
+        let probe = move || {
+            if let Some(to_node) = answers.upgrade() {
+                let _ = to_node.send((Request::Check, oneshot::channel().0));
+            }
+        };
         let id = format_smolstr!("{}_{client}", network.random(0..u64::MAX));
         let session = host.process.within(|| host.node.sessions().open(id, probe));
         network.spawn(Arc::clone(&host.process).run(serve(session, arrived, client)));
