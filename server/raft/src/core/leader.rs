@@ -155,6 +155,8 @@ impl Member {
         let entry = self.next_entry(Payload::Configuration(configuration));
         self.log.push(entry.clone());
         self.persist(Change::Append(vec![entry]));
+        // The voters that have confirmed the waiting reads may be a majority now.
+        self.finish_round();
         self.feed_all(store)
     }
 

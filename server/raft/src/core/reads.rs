@@ -133,7 +133,7 @@ impl Member {
         }
     }
 
-    fn finish_round(&mut self) {
+    pub(super) fn finish_round(&mut self) {
         let configuration = self.log.configuration();
         let done = |round: &mut Round| configuration.is_majority(|peer| round.confirmed.contains(peer));
         let Some(round) = self.reads.current.take_if(done) else { return };
@@ -182,5 +182,54 @@ impl Member {
             (Reader::Peer(call), Ok(index)) => self.reply(call, Response::ReadIndex { index }),
             (Reader::Peer(call), Err(error)) => self.reply(call, Response::Error(error)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::memory::MemoryStore;
+    use super::super::message::{AppendKind, Input, MembershipChange};
+    use super::super::options::{Options, Timing};
+    use super::super::store::Store as _;
+    use super::*;
+
+    #[test]
+    fn a_read_ends_when_the_voter_that_it_waits_for_has_left() {
+        const READ_MS: u64 = 10_000;
+        const CHANGE_MS: u64 = READ_MS + 100;
+        let peers = [1, 2, 3, 4].map(|number| PeerId::parse(&format!("h:{number}")).unwrap());
+        let (store, voters) = (MemoryStore::default(), Configuration::of(peers.clone()));
+        let mut member = Member::load(peers[0].clone(), Options::default(), voters, 1, 0, &store).unwrap();
+        let change = Input::ChangePeers(2, MembershipChange::Remove(peers[3].clone()));
+        let mut pending = vec![(0, Input::Timing(Timing::FAST)), (READ_MS, Input::Read(1)), (CHANGE_MS, change)];
+        for now_ms in (0..CHANGE_MS + 1_000).step_by(10) {
+            let due: Vec<_> = pending.extract_if(.., |(at_ms, _)| *at_ms <= now_ms).map(|(_, input)| input).collect();
+            for output in due.into_iter().chain([Input::Tick]).flat_map(|input| member.step(now_ms, input, &store)) {
+                match output {
+                    Output::Persist(ticket, changes) => {
+                        store.write(&changes).unwrap();
+                        pending.push((now_ms, Input::Persisted(ticket)));
+                    }
+                    Output::Call { id, to, request, .. } => {
+                        let answer = match request {
+                            Request::Vote(_) => Ok(Response::Vote { term: 0, granted: true }),
+                            // Two voters stop. They still take the entries of the change.
+                            Request::Append(it)
+                                if it.kind == AppendKind::Heartbeat && to != peers[1] && now_ms >= READ_MS =>
+                            {
+                                Err(NoAnswer)
+                            }
+                            _ => Ok(Response::Append { term: 1, success: true, last_log_index: None }),
+                        };
+                        pending.push((now_ms, Input::Answer(id, answer)));
+                    }
+                    Output::Read(_, read) => {
+                        return assert!(read.is_ok() && now_ms > CHANGE_MS, "{read:?} at {now_ms} ms");
+                    }
+                    _ => {}
+                }
+            }
+        }
+        panic!("the read still waits");
     }
 }
