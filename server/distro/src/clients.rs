@@ -31,6 +31,8 @@ use super::pace::{Pace, retry_pause};
 
 /// Time between two pulls from a peer.
 pub const PERIOD: Duration = Duration::from_secs(3);
+/// The same while the peer refuses this node: it may read the new member list a moment later.
+const REFUSED_PERIOD: Duration = Duration::from_millis(500);
 /// Time between two ticks of the table.
 const TICK: Duration = Duration::from_secs(1);
 /// A process whose last tick is older than this was suspended.
@@ -114,6 +116,7 @@ pub(super) async fn load(distro: &Distro) {
     let mut fetched: FuturesUnordered<_> =
         peers.iter().map(|peer| peer.address.as_str()).filter(may_have_clients).map(fetch).collect();
     while fetched.next().await.is_some_and(|is_loaded| is_loaded != Ok(true)) {}
+    distro.clients.has_loaded();
     distro.exchange.is_loaded.store(true, Ordering::Relaxed);
 }
 
@@ -166,19 +169,19 @@ async fn push(distro: &Distro, peer: &str) {
 }
 
 async fn pull(distro: &Distro, peer: &str) {
-    let (mut membership, mut has_timed_out) = (distro.members.subscribe(), false);
+    let (mut membership, mut error) = (distro.members.subscribe(), None);
     loop {
-        if !has_timed_out {
+        if error != Some(PeerError::Timeout) {
+            let period = if matches!(error, Some(PeerError::Status(..))) { REFUSED_PERIOD } else { PERIOD };
             tokio::select! {
                 biased;
                 _ = membership.changed() => {}
-                () = clock::next_tick(PERIOD) => {}
+                () = clock::next_tick(period) => {}
             }
         }
         let is_due = distro.members.replicates_clients(peer) && distro.exchange.is_loaded.load(Ordering::Relaxed);
-        let error = if is_due { catch_up(distro, peer).await.err() } else { None };
-        has_timed_out = error == Some(PeerError::Timeout);
-        error.inspect(|error| tracing::debug!(peer, %error, "clients could not be pulled"));
+        error = if is_due { catch_up(distro, peer).await.err() } else { None };
+        error.iter().for_each(|error| tracing::debug!(peer, %error, "clients could not be pulled"));
     }
 }
 

@@ -56,6 +56,13 @@ impl Lists {
         }
     }
 
+    /// Ends the time that doubted connections have to answer.
+    pub(super) fn settle(&mut self) {
+        while !self.doubts.is_empty() {
+            self.tick();
+        }
+    }
+
     fn change<R>(&mut self, id: &ServiceId, change: impl FnOnce(&mut Connected, &mut Effects) -> R) -> Option<R> {
         self.registry.get(id)?;
         let (mut effects, mut result) = (Effects::default(), None);

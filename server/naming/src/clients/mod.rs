@@ -247,6 +247,11 @@ impl Clients {
         lists.tick();
     }
 
+    /// Notes that this node has loaded the logs of its peers. The doubts in them are old, in whatever order they arrived.
+    pub fn has_loaded(&self) {
+        self.table().lists.settle();
+    }
+
     /// Notes that this process was suspended. Its copies are stale, so it relays none until a member has compared it.
     pub fn was_suspended(&self) {
         self.table().replicas.values_mut().for_each(|replica| replica.is_whole = false);

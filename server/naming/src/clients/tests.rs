@@ -93,7 +93,7 @@ fn a_deregistration_after_a_move_hides_the_registration_at_a_paused_node() {
     new.end("second");
     let started = node("c");
     pull(&started, &new);
-    ticks(&started, 3);
+    started.has_loaded();
     assert_eq!(listed(&started), [0; 0]);
 }
 
