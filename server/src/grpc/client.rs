@@ -8,6 +8,7 @@ mod rights;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -56,6 +57,8 @@ pub(super) struct Client {
     state: Mutex<State>,
     /// Notified when the set-up has been handled.
     set_up: Notify,
+    /// Whether the client was asked to connect to another node.
+    is_sent_away: AtomicBool,
     hung_up: CancellationToken,
 }
 
@@ -139,6 +142,7 @@ impl Client {
             outbox,
             state: Mutex::new(state),
             set_up: Notify::new(),
+            is_sent_away: AtomicBool::new(false),
             hung_up: CancellationToken::new(),
         })
     }
@@ -200,7 +204,10 @@ impl Client {
 
     /// Notes that the client is alive.
     pub(super) fn heard(&self) {
-        self.session.heard();
+        // A client that moves still answers here for a moment. That must not undo what it does at its next node.
+        if !self.is_sent_away.load(Ordering::Relaxed) {
+            self.session.heard();
+        }
         let mut state = self.state.lock();
         (state.last_heard, state.asked) = (Instant::now(), None);
     }
@@ -229,6 +236,7 @@ impl Client {
             module: &'a str,
         }
         const KIND: &str = "ConnectResetRequest";
+        self.is_sent_away.store(true, Ordering::Relaxed);
         let (server_ip, server_port) = to.map(|(host, port)| (host, port.to_string())).unzip();
         self.outbox.request(Subject::Connection(KIND), KIND, &Reset { server_ip, server_port, module: "internal" });
     }

@@ -229,4 +229,10 @@ async fn a_deregistration_removes_what_an_abandoned_connection_holds() {
     // It was a client of its own after all.
     abandoned.done("HealthCheckRequest", json!({})).await;
     soon("back", async || nodes.iter().all(|node| ports(node, "shop") == [1])).await;
+    // Once it is sent away, its signs of life confirm nothing.
+    assert!(nodes[0].connections.get().unwrap().reset(&nodes[0].connected()[0].id, None));
+    moved.done("InstanceRequest", with(registration("shop", 1), json!({"type": "deregisterInstance"}))).await;
+    abandoned.told("ClientDetectionRequest").await;
+    abandoned.done("HealthCheckRequest", json!({})).await;
+    soon("gone again", async || nodes.iter().all(|node| ports(node, "shop").is_empty())).await;
 }
