@@ -35,9 +35,9 @@ pub const PERIOD: Duration = Duration::from_secs(3);
 const REFUSED_PERIOD: Duration = Duration::from_millis(500);
 /// Time between two ticks of the table.
 const TICK: Duration = Duration::from_secs(1);
-/// A process whose last tick is older than this was suspended.
+/// Gap between two ticks from which the process counts as suspended.
 const SUSPENDED: Duration = Duration::from_secs(3);
-/// How long such a process sends nothing. Its clients have moved, and it must first find their connections closed.
+/// Pause of replication after a suspension. Clients have moved meanwhile, so their closed connections must be read first.
 const WAKING: Duration = Duration::from_secs(1);
 
 /// The response to a pull.

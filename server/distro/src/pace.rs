@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep_until};
 const PACE: Duration = Duration::from_millis(6);
 /// Time between two requests of a busy node. Fewer requests save about a tenth of its processor time.
 const BUSY_PACE: Duration = Duration::from_millis(18);
-/// A node is busy when this many changes came since its last request. That takes over a thousand changes a second.
+/// Changes since the last request from which a node is busy: over a thousand changes a second.
 const BUSY_CHANGES: usize = 24;
 /// So many requests follow each other without a pause after a calm, so that single changes never wait.
 const BURST: u32 = 4;

@@ -23,15 +23,15 @@ const LINGER: Duration = Duration::from_secs(15);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Ending {
-    /// The client has gone. Its instances are removed.
+    /// The client has gone, so the instances are removed.
     Gone,
-    /// This node sent the client to another one. Its instances stay until it has had time to register them there.
+    /// This node sent the client to another one. The instances stay while the client registers them there.
     SentAway,
     /// This node stops. The other members keep the instances as those of a dead node.
     NodeStops,
 }
 
-/// The ephemeral instances of one connection. It must be closed.
+/// The ephemeral instances of one connection. A session stays in memory until it is closed.
 pub struct Session {
     sessions: Arc<Sessions>,
     id: SmolStr,

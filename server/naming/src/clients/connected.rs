@@ -38,7 +38,7 @@ pub(crate) struct Connected {
 struct Address {
     /// At most one for each connection.
     claims: Vec<Claim>,
-    /// What lists show, as one instance.
+    /// The listed registrations, joined into one record.
     record: Option<Registrations>,
 }
 
@@ -47,7 +47,7 @@ struct Claim {
     of: Arc<Publication>,
     /// `None` if the address is withdrawn.
     held: Option<Registrations>,
-    /// Whether nobody has heard of the holder for a while.
+    /// Whether the pulse of the holder is overdue.
     is_silent: bool,
     /// For how many ticks the claim has been doubted.
     doubted: Option<u8>,
