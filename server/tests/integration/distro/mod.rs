@@ -28,6 +28,9 @@ mod strangers;
 mod stream;
 mod wire;
 
+/// On the paused clock: longer than the pace of messages, and shorter than a retry.
+const AT_ONCE: Duration = Duration::from_millis(50);
+
 /// A node that serves. Dropping it stops it at once, as a kill would.
 struct Running {
     node: Arc<Node>,

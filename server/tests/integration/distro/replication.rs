@@ -8,21 +8,16 @@ use super::*;
 
 const SOON: Duration = Duration::from_secs(1);
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_registration_at_any_node_is_at_the_others_within_milliseconds() {
-    let cluster = Cluster::start(3).await;
-    let mut delays = Vec::new();
+    let (cluster, _) = on_paused_clock(Cluster::start(3)).await;
     for round in 0..60 {
         let owner = round % 3;
         let id = cluster.service_of(owner, "sync");
         register(cluster.node(owner), &id, 1000 + round as i32);
         let all = seen(cluster.node(owner), &id);
-        delays.push(within("seen everywhere", SOON, || (0..3).all(|node| seen(cluster.node(node), &id) == all)).await);
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        within("seen everywhere", AT_ONCE, || (0..3).all(|node| seen(cluster.node(node), &id) == all)).await;
     }
-    delays.sort_unstable();
-    println!("idle sync: p50 {:?}, p90 {:?}, max {:?}", delays[30], delays[54], delays[59]);
-    assert!(delays[54] < Duration::from_millis(100), "{delays:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -27,21 +27,17 @@ async fn tarpit(cluster: &mut Cluster) -> JoinHandle<()> {
     })
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_peer_that_accepts_and_never_answers_delays_nobody() {
-    let mut cluster = Cluster::start(3).await;
+    let (mut cluster, _) = on_paused_clock(Cluster::start(3)).await;
     let id = cluster.service_of(0, "tarpit");
     let tarpit = tarpit(&mut cluster).await;
     assert!(cluster.node(0).members.stream_version(&cluster.addresses[2].to_string()).is_some());
-    let mut delays = Vec::new();
     for port in 1..=40 {
         register(cluster.node(0), &id, port);
         let all = seen(cluster.node(0), &id);
-        delays.push(within("at the living peer", SOON, || seen(cluster.node(1), &id) == all).await);
+        within("at the living peer", AT_ONCE, || seen(cluster.node(1), &id) == all).await;
     }
-    delays.sort_unstable();
-    println!("beside a silent peer: p50 {:?}, p90 {:?}, max {:?}", delays[20], delays[36], delays[39]);
-    assert!(delays[36] < Duration::from_millis(100), "{delays:?}");
     tarpit.abort();
 }
 
