@@ -35,8 +35,6 @@ pub const ALARMS: &str = "tandemAlarms";
 pub const STREAM_VERSION: u32 = 6;
 /// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
 pub const LATER_RULES_SINCE: u32 = 5;
-/// The first version of the peer stream that replicates connected clients.
-pub(crate) const CLIENTS_SINCE: u32 = 6;
 /// `extendInfo` key that orders the reports of one process: its start in ms since the epoch, and a counter.
 pub(crate) const REVISION: &str = "tandemRevision";
 const RAFT_PORT: &str = "raftPort";

@@ -21,8 +21,9 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use self::discovered::Discovered;
+use super::ability::Ability;
 use super::conf_syntax::Entry;
-use super::member::{CLIENTS_SINCE, LAST_REFRESH_TIME, LATER_RULES_SINCE, Member, MemberState, Outcome, REVISION};
+use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION};
 use super::phase::{self, PHASE, Phase};
 use super::ring::Ring;
 
@@ -177,26 +178,23 @@ impl Members {
     /// Whether all other members speak the peer stream.
     pub fn all_stream(&self) -> bool {
         let list = self.list.read();
-        list.values().all(|member| member.stream_version().is_some())
+        list.values().all(|member| member.can(Ability::Stream))
     }
 
     /// A member that cannot hold instances by the rules of Nacos 2.x: an official node, or an earlier Tandem.
     pub fn lacking_later_rules(&self) -> Option<String> {
-        self.lacking(LATER_RULES_SINCE)
+        self.lacking(Ability::LaterRules)
     }
 
-    /// Whether no member is known to lack the table of connected clients.
-    pub fn all_replicate_clients(&self) -> bool {
-        self.standalone || self.lacking(CLIENTS_SINCE).is_none()
+    /// Whether this node and that member both have an ability.
+    pub fn can(&self, address: &str, ability: Ability) -> bool {
+        let list = self.list.read();
+        [address, &self.self_address].iter().all(|address| list.get(*address).is_some_and(|it| it.can(ability)))
     }
 
-    /// Whether this node and that member exchange connected clients.
-    pub fn replicates_clients(&self, address: &str) -> bool {
-        self.stream_version(address) >= Some(CLIENTS_SINCE)
-    }
-
-    fn lacking(&self, version: u32) -> Option<String> {
-        let lacks = |it: &&Member| it.has_reported() && it.stream_version() < Some(version);
+    /// A member that has reported without this ability.
+    pub fn lacking(&self, ability: Ability) -> Option<String> {
+        let lacks = |it: &&Member| it.has_reported() && !it.can(ability);
         self.list.read().values().find(lacks).map(|member| member.address.clone())
     }
 

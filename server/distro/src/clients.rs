@@ -17,6 +17,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tandem_cluster::ability::Ability;
 use tandem_common::flaw::{ClientFlaw, has_client_flaw};
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::{CLIENT_CHANGES, CLIENTS};
@@ -85,7 +86,7 @@ impl Distro {
     pub(super) fn has_unsent_clients(&self, revision: u64) -> bool {
         let acknowledged = self.exchange.acknowledged.lock().clone();
         let lacks = |peer: &str| acknowledged.get(peer).copied().unwrap_or(0) < revision;
-        let counts = |peer: &str| self.members.is_up(peer) && self.members.replicates_clients(peer);
+        let counts = |peer: &str| self.members.is_up(peer) && self.members.can(peer, Ability::Clients);
         self.members.peers().iter().any(|peer| lacks(&peer.address) && counts(&peer.address))
     }
 }
@@ -107,8 +108,9 @@ pub(super) async fn tick(distro: Arc<Distro>) {
 /// Fetches the clients of all holders. Returns when a peer that has them is through, or when no peer has more to give.
 pub(super) async fn load(distro: &Distro) {
     let (members, peers) = (&distro.members, distro.members.peers());
-    let may_have_clients =
-        |peer: &&str| distro.settings.peer_stream && (!members.has_reported(peer) || members.replicates_clients(peer));
+    let may_have_clients = |peer: &&str| {
+        distro.settings.peer_stream && (!members.has_reported(peer) || members.can(peer, Ability::Clients))
+    };
     let fetch = async |peer| {
         distro.client.reach(peer, ACCEPT_MAX).await?;
         catch_up(distro, peer).await
@@ -134,7 +136,7 @@ async fn push(distro: &Distro, peer: &str) {
             waiting_since = Instant::now();
         }
         membership.mark_unchanged();
-        if !distro.members.replicates_clients(peer) {
+        if !distro.members.can(peer, Ability::Clients) {
             let _ = membership.changed().await;
             continue;
         }
@@ -179,7 +181,7 @@ async fn pull(distro: &Distro, peer: &str) {
                 () = clock::next_tick(period) => {}
             }
         }
-        let is_due = distro.members.replicates_clients(peer) && distro.exchange.is_loaded.load(Ordering::Relaxed);
+        let is_due = distro.members.can(peer, Ability::Clients) && distro.exchange.is_loaded.load(Ordering::Relaxed);
         error = if is_due { catch_up(distro, peer).await.err() } else { None };
         error.iter().for_each(|error| tracing::debug!(peer, %error, "clients could not be pulled"));
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
-use tandem_cluster::member::LATER_RULES_SINCE;
+use tandem_cluster::ability::Ability;
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::WRITES;
 use tandem_common::telemetry::metrics;
@@ -24,8 +24,6 @@ use super::Distro;
 pub(super) const BATCH_MAX: usize = 500;
 /// Writes waiting for one peer. Further ones are forwarded one by one.
 const WAITING_MAX: usize = 10_000;
-/// First version of the stream between Tandem nodes that has batches of writes and of answered beats.
-const SINCE: u32 = 4;
 
 /// What a write does with an instance.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +59,7 @@ pub struct Write {
     pub typed: Option<Box<Typed>>,
 }
 
-/// A write that the parameters of HTTP v1 cannot express. Nodes take it from [`LATER_RULES_SINCE`] on.
+/// A write that the parameters of HTTP v1 cannot express. It needs [`Ability::LaterRules`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Typed {
     /// The namespace of the service.
@@ -100,12 +98,12 @@ pub(super) struct Queues(Mutex<BTreeMap<SmolStr, Vec<Waiting>>>);
 impl Distro {
     /// Whether a node accepts batches of writes and of answered beats.
     pub fn takes_batches(&self, owner: &str) -> bool {
-        self.members.stream_version(owner) >= Some(SINCE)
+        self.members.can(owner, Ability::Batches)
     }
 
     /// Whether a node accepts [`Typed`] writes.
     pub fn takes_typed(&self, owner: &str) -> bool {
-        self.members.stream_version(owner) >= Some(LATER_RULES_SINCE)
+        self.members.can(owner, Ability::LaterRules)
     }
 
     /// Forwards a write as a batch of its own.

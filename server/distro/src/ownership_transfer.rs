@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use indexmap::IndexMap;
 use parking_lot::Mutex;
+use tandem_cluster::ability::Ability;
 use tandem_cluster::ring::Ring;
 use tandem_common::clock::now_ms;
 use tandem_common::flaw::{Flaw, is_broken};
@@ -237,7 +238,7 @@ impl Distro {
         !self.members.has_reported(new_owner)
             || if offer.is_digest && !offer.was_owner {
                 // Plain Distro has no way to say that a list is a mere copy.
-                self.members.stream_version(new_owner).is_some()
+                self.members.can(new_owner, Ability::Stream)
             } else {
                 self.members.is_tandem(new_owner)
             }

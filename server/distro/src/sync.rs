@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use indexmap::IndexSet;
+use tandem_cluster::ability::Ability;
 use tandem_cluster::ring::Ring;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::peers::PeerError;
@@ -144,7 +145,7 @@ impl Peer {
     }
 
     fn speaks_stream(&self) -> bool {
-        self.distro.members.stream_version(&self.address).is_some()
+        self.distro.members.can(&self.address, Ability::Stream)
     }
 
     /// Sends changes to a Tandem peer.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tandem_cluster::ability::Ability;
 use tandem_cluster::ring::Ring;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::tasks;
@@ -21,9 +22,6 @@ use tokio::time::Instant;
 use super::Distro;
 use super::one_call_per_peer::OneCallPerPeer;
 use super::receive::Sender;
-
-/// The version of the peer stream from which on nodes answer digests.
-const DIGEST_SINCE: u32 = 2;
 
 /// Digests are computed anew after this time, even if no change was announced.
 const DIGESTS_MAX_AGE: Duration = Duration::from_secs(60);
@@ -76,7 +74,7 @@ fn send(distro: &Arc<Distro>, calls: &mut OneCallPerPeer) {
         let (ring, digest, address) = (ring.clone(), digest.clone(), peer.address.clone());
         let is_tandem = peer.is_tandem();
         calls.start(&peer.address, async move {
-            let answers_digests = distro.members.stream_version(&address) >= Some(DIGEST_SINCE);
+            let answers_digests = distro.members.can(&address, Ability::Digests);
             if answers_digests && distro.client.has_digest(&address, &digest, &ring).await.unwrap_or(false) {
                 return;
             }

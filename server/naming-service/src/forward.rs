@@ -15,6 +15,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use tandem_cluster::ability::Ability;
 use tandem_cluster::member::Outcome;
 use tandem_common::clock::now_ms;
 use tandem_common::peers::PeerError;
@@ -28,6 +29,10 @@ use crate::{NamingService, v1};
 pub const MISDIRECTED: &str = "receive invalid redirect request from peer";
 /// See [`MISDIRECTED`].
 pub const OTHER_OWNER: &str = "the members disagree about the owner of";
+/// The status of that response for a Tandem node that understands it. Other callers get 400, or 503 for a typed write.
+pub const MISDIRECTED_STATUS: u16 = 421;
+/// The header by which a single forwarded request asks for that status.
+pub const FORWARDED_BY_TANDEM: &str = "tandem-forwarded";
 
 /// How long a write looks for its owner. Clients wait for 3 s.
 const SEARCH_MAX: Duration = Duration::from_millis(1500);
@@ -106,11 +111,11 @@ impl NamingService {
 
     /// Whether a write has missed its owner among Tandem nodes. Beside official members the rings differ for many seconds.
     fn has_missed(&self, owner: &str, response: &Result<(u16, Bytes), PeerError>) -> bool {
-        let says = |body: &Bytes, text| String::from_utf8_lossy(body).contains(text);
         let members = &self.parts.members;
         let has_missed = match response {
-            Ok((400, body)) => says(body, MISDIRECTED),
-            Ok((503, body)) => says(body, OTHER_OWNER),
+            Ok((MISDIRECTED_STATUS, _)) => true,
+            // An earlier release has no status of its own for it. Repeating an invalid write only delays its error.
+            Ok((400 | 503, _)) => members.can(owner, Ability::Stream) && !members.can(owner, Ability::Misdirection),
             Err(PeerError::Refused | PeerError::NoMember | PeerError::Transport(_)) => true,
             Ok(_) | Err(PeerError::Timeout | PeerError::ConnectTimeout | PeerError::Status(..)) => false,
         };

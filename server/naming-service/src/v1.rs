@@ -1,4 +1,4 @@
-//! Sends a write to another member. Official members understand only HTTP v1, so every write travels as the parameters of
+//! Sends a write to another member. Official members understand only HTTP v1, so the write travels as the parameters of
 //! that API: alone, or to a Tandem node in a batch ([`tandem_distro::forward_writes`]).
 
 use bytes::Bytes;
@@ -9,9 +9,10 @@ use tandem_common::java::jackson::{self, bean};
 use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::{Kind, Write};
 use tandem_naming::json::JsonBuffer;
-use tandem_naming::model::{Instance, ServiceId};
+use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 
 use crate::NamingService;
+use crate::forward::FORWARDED_BY_TANDEM;
 
 /// Path of single instances.
 pub const INSTANCE: &str = "/v1/ns/instance";
@@ -86,6 +87,9 @@ impl NamingService {
     /// When the owner does not respond.
     pub async fn send_alone(&self, owner: &str, request: Single<'_>) -> Result<(u16, Bytes), PeerError> {
         let Single { method, path, mut headers, query, body } = request;
+        if self.parts.members.is_tandem(owner) {
+            headers.insert(FORWARDED_BY_TANDEM, HeaderValue::from_static("true"));
+        }
         let (path, body) = if body.is_empty() && query.len() >= QUERY_BYTES_MAX && method != Method::GET {
             headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(FORM));
             (path.to_owned(), query.into())
@@ -109,12 +113,33 @@ impl NamingService {
         {
             return response;
         }
-        let (method, path) = endpoint(kind);
+        self.send_params(owner, endpoint(kind), params(kind, id, instance)).await
+    }
+
+    /// Sends a change of weight and `enabled`.
+    pub(crate) async fn send_patch(
+        &self,
+        owner: SmolStr,
+        id: &ServiceId,
+        key: &InstanceKey,
+        (weight, enabled): (f64, bool),
+    ) -> Result<(u16, Bytes), PeerError> {
+        let mut params = address(id, key.clone());
+        params.extend([("weight".into(), java::double_text(weight)), ("enabled".into(), enabled.to_smolstr())]);
+        self.send_params(&owner, ("PATCH", INSTANCE), params).await
+    }
+
+    async fn send_params(
+        &self,
+        owner: &str,
+        (method, path): (&str, &str),
+        params: Params,
+    ) -> Result<(u16, Bytes), PeerError> {
         let request = Single {
             method: Method::try_from(method).unwrap_or_default(),
             path: &[&self.context_path, path].concat(),
             headers: HeaderMap::new(),
-            query: query(params(kind, id, instance).iter().map(|(name, value)| (name.as_str(), value.as_str()))),
+            query: query(params.iter().map(|(name, value)| (name.as_str(), value.as_str()))),
             body: Bytes::new(),
         };
         // Boxed, so that writes in a batch need no room for it.
@@ -122,15 +147,20 @@ impl NamingService {
     }
 }
 
-/// The parameters of a write. A heartbeat only names its instance.
-fn params(kind: Kind, id: &ServiceId, instance: &Instance) -> Params {
-    let mut params: Params = vec![
+/// The parameters that name an instance.
+fn address(id: &ServiceId, InstanceKey { ip, port, cluster }: InstanceKey) -> Params {
+    vec![
         ("namespaceId".into(), (&*id.namespace).into()),
         ("serviceName".into(), (&*id.name).into()),
-        ("ip".into(), instance.ip.clone()),
-        ("port".into(), instance.port.to_smolstr()),
-        ("clusterName".into(), instance.cluster_name.clone()),
-    ];
+        ("ip".into(), ip),
+        ("port".into(), port.to_smolstr()),
+        ("clusterName".into(), cluster),
+    ]
+}
+
+/// The parameters of a write. A heartbeat only names its instance.
+fn params(kind: Kind, id: &ServiceId, instance: &Instance) -> Params {
+    let mut params = address(id, instance.key());
     if kind == Kind::Beat {
         return params;
     }

@@ -10,9 +10,8 @@ use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, validate};
-use tandem_naming::write::beat;
 
-use crate::forward::{Effect, Forwarded, Search};
+use crate::forward::{Effect, Forwarded, MISDIRECTED_STATUS, Search};
 use crate::{NamingService, v1};
 
 /// Validates an instance as its owner will, and returns the record to register. The fields that a server assigns, such as
@@ -76,7 +75,7 @@ impl NamingService {
     pub async fn beat(&self, id: &ServiceId, instance: &Instance) -> Result<bool, NamingError> {
         Ok(match self.at_owner(Kind::Beat, id, instance).await? {
             Some(body) => !v1::is_unknown(&body),
-            None => self.beat_here(id, &instance.key()),
+            None => self.beat_here(id, &instance.key()).is_some(),
         })
     }
 
@@ -85,12 +84,8 @@ impl NamingService {
     pub fn beat_at_once(&self, id: &ServiceId, key: InstanceKey) -> bool {
         match self.other_owner(id) {
             Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), key).is_some(),
-            None => self.beat_here(id, &key),
+            None => self.beat_here(id, &key).is_some(),
         }
-    }
-
-    fn beat_here(&self, id: &ServiceId, key: &InstanceKey) -> bool {
-        beat::refresh(&self.parts.registry, id, key, now_ms()).is_some()
     }
 
     pub(crate) fn other_owner(&self, id: &ServiceId) -> Option<SmolStr> {
@@ -133,6 +128,7 @@ impl NamingService {
                 Forwarded::AlsoHere => break,
                 Forwarded::Answered(200, body) => return Ok(Some(body)),
                 Forwarded::Answered(status, body) => {
+                    let status = if status == MISDIRECTED_STATUS { 503 } else { status };
                     return Err(NamingError::Nacos(status, String::from_utf8_lossy(&body).into()));
                 }
             }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | for a service that this node owns | served here |
 //! | update of an instance that follows the rules of Nacos 2.x | served here: the Raft group keeps the change |
-//! | from a member that takes this node for the owner by mistake | 400: the members disagree about the owner |
+//! | from a member that takes this node for the owner by mistake | 400, or 421 for a Tandem node, which looks for the owner again |
 //! | beat, and the owner is a Tandem node | mostly answered here (`answer_beats` in Distro), or as the next |
 //! | write of an ephemeral instance, and the owner is a Tandem node | forwarded in a batch ([`tandem_distro::forward_writes`]) |
 //! | any other | forwarded alone ([`tandem_common::peers::client`]) |
@@ -23,7 +23,7 @@ use tandem_common::java;
 use tandem_common::peers::PeerError;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_distro::forward_writes::{Kind, Write};
-use tandem_naming_service::forward::{Effect, Forwarded, MISDIRECTED, Search};
+use tandem_naming_service::forward::{Effect, FORWARDED_BY_TANDEM, Forwarded, MISDIRECTED, MISDIRECTED_STATUS, Search};
 use tandem_naming_service::v1::{self, Single};
 
 use super::api::{instance, instance_beat};
@@ -71,7 +71,9 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         return Filtered::Here;
     }
     if request.header("user-agent").contains(PEER_AGENT) {
-        return Filtered::Answered(misdirected(request.peer, name, &request.raw_path, Accept(&accept())));
+        let refusal = misdirected(request.peer, name, &request.raw_path, Accept(&accept()));
+        let status = if request.header(FORWARDED_BY_TANDEM).is_empty() { refusal.status } else { MISDIRECTED_STATUS };
+        return Filtered::Answered(Response { status, ..refusal });
     }
     let Some(mut owner) = node.naming.owner(name) else { return Filtered::Here };
     if usual_write(route) == Some(Kind::Beat)
@@ -87,6 +89,7 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         // Boxed, so that requests that stay here need no room for it.
         match Box::pin(node.naming.forward(&owner, effect, &mut search, sending)).await {
             Forwarded::AlsoHere => return Filtered::AlsoHere,
+            Forwarded::Answered(MISDIRECTED_STATUS, body) => return Filtered::Answered(answer(400, body)),
             Forwarded::Answered(status, body) => return Filtered::Answered(answer(status, body)),
             Forwarded::Again => match node.naming.owner(name).filter(|_| !node.naming.owns(name)) {
                 Some(next) => owner = next,

@@ -13,6 +13,7 @@ use std::time::Duration;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
+use tandem_cluster::ability::Ability;
 use tandem_common::flaw::{ClientFlaw, has_client_flaw};
 use tandem_naming::model::{Instance, ServiceId};
 
@@ -91,7 +92,8 @@ impl Sessions {
     }
 
     fn fitting_way(naming: &NamingService) -> Way {
-        if naming.parts.members.all_replicate_clients() { Way::Table } else { Way::StandIn }
+        let needs_stand_in = !naming.is_standalone && naming.parts.members.lacking(Ability::Clients).is_some();
+        if needs_stand_in { Way::StandIn } else { Way::Table }
     }
 
     async fn follow_members(&self) {

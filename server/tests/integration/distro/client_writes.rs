@@ -79,6 +79,8 @@ async fn d20_d21_d23_d24_requests_that_cannot_be_forwarded() {
     let (status, content_type, body) = call(at, "POST", &query(&id, 1), &["User-Agent: Nacos-Server:1.4.1"], "").await;
     assert_eq!((status, content_type.as_str()), (400, "application/json;charset=UTF-8"));
     assert!(body.contains(r#""message":"receive invalid redirect request from peer 127.0.0.1""#), "{body}");
+    let by_tandem = ["User-Agent: Nacos-Server:1.4.1", "tandem-forwarded: true"];
+    assert_eq!(call(at, "POST", &query(&id, 1), &by_tandem, "").await.0, 421);
     let (status, _, body) = call(at, "POST", &format!("{INSTANCE}?ip=10.0.0.1&port=1"), &[], "").await;
     assert_eq!(status, 500);
     assert!(body.contains(r#""message":"Server failed,caused: "#), "{body}");
