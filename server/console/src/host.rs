@@ -9,6 +9,7 @@ use tandem_config::Configs;
 use tandem_config::key::ConfigKey;
 use tandem_database::Database;
 use tandem_naming::model::{InstanceKey, ServiceId};
+use tandem_naming::read::Reader;
 use tandem_naming::registry::Registry;
 
 use crate::exchange::Failure;
@@ -46,8 +47,12 @@ pub trait Host: Sync {
     fn auth(&self) -> Result<&Arc<Auth>, Failure>;
     /// The database with the namespaces.
     fn database(&self) -> Result<&Arc<Database>, Failure>;
-    /// Services and instances.
+    /// Where [`Self::naming`] reads.
     fn registry(&self) -> &Registry;
+    /// Services and instances.
+    fn naming(&self) -> Reader<'_> {
+        Reader::new(self.registry())
+    }
     /// The members of the cluster.
     fn members(&self) -> &Members;
     /// The figures of the last minutes.

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use tandem_common::clock::now_ms;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId};
 use tandem_naming::registry::Registry;
+use tandem_naming::write::beat::{self, BeatAnswer};
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
 
@@ -41,6 +43,19 @@ impl NamingService {
             return Err(NamingError::invalid(format!("instance not exist: {}", instance.text())));
         }
         self.register_here(id, instance).await
+    }
+
+    /// Notes a heartbeat. Returns `None` for an unknown instance.
+    pub fn beat_here(&self, id: &ServiceId, key: &InstanceKey) -> Option<BeatAnswer> {
+        beat::refresh(&self.parts.registry, id, key, now_ms())
+    }
+
+    /// Sets the health of an instance by hand.
+    ///
+    /// # Errors
+    /// When its cluster is unknown or has a health check.
+    pub async fn set_health_here(&self, id: &ServiceId, key: &InstanceKey, healthy: bool) -> Result<(), NamingError> {
+        instances::set_health(&self.parts.registry, id, key, healthy)
     }
 
     /// Deregisters an instance. An unknown instance is no error, and one that a connection holds stays.

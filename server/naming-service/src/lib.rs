@@ -7,17 +7,21 @@
 //! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
 //! - [`sessions`]: connections of clients, with their instances
 //! - [`overrides`]: an operator's changes to instances
+//! - [`edits`]: changes of single fields, in the record or as such a layer
+//! - [`services`]: writes to services and their clusters
 //! - [`permitted`]: what a user may read and change
 //! - `here`: the same writes at the owner
 //! - [`forward`]: what this node does after a write went to another member
 //! - [`v1`]: how a write travels to another member
 
+pub mod edits;
 pub mod forward;
 mod here;
 pub mod overrides;
 pub mod permitted;
 mod registrations;
 pub mod rules;
+pub mod services;
 pub mod sessions;
 pub mod v1;
 pub mod write;
@@ -30,6 +34,8 @@ use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
 use tandem_common::settings::{NamingSettings, Settings};
 use tandem_distro::Distro;
+use tandem_naming::error::NamingError;
+use tandem_naming::read::Reader;
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::Consistency;
 use tandem_persistent::member::GroupMember;
@@ -61,6 +67,8 @@ pub struct NamingService {
     is_standalone: bool,
     context_path: String,
     settings: NamingSettings,
+    /// Maximum bytes by which one request lets the records of a service grow.
+    growth_max: usize,
     group: OnceLock<Arc<GroupMember>>,
 }
 
@@ -68,13 +76,27 @@ impl NamingService {
     /// Creates the service of a node with these settings.
     pub fn new(settings: &Settings, parts: Parts) -> Self {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
-        NamingService { parts, is_standalone, context_path, settings: settings.naming.clone(), group: OnceLock::new() }
+        let (growth_max, settings) = (settings.limits.client_body_bytes, settings.naming.clone());
+        NamingService { parts, is_standalone, context_path, settings, growth_max, group: OnceLock::new() }
     }
 
     /// Passes persistent writes to this member of the Raft group from now on. Only the first call counts.
     pub fn join(&self, member: Arc<GroupMember>) {
         self.parts.consistency.join(Arc::clone(&member.writer) as _);
         self.group.get_or_init(|| member);
+    }
+
+    /// Reads services and instances.
+    pub fn read(&self) -> Reader<'_> {
+        Reader::new(&self.parts.registry)
+    }
+
+    /// Sets a switch on all members.
+    ///
+    /// # Errors
+    /// When the value is invalid, or the Raft group does not commit it.
+    pub async fn switch(&self, entry: &str, value: &str) -> Result<(), NamingError> {
+        self.parts.consistency.switch(entry, value).await
     }
 
     /// Waits a moment until this node has the lists of its peers. Returns false if it still loads them.

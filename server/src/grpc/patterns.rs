@@ -59,7 +59,7 @@ impl Pattern {
         let mut found: Vec<Arc<str>> = Vec::new();
         match kind {
             Kind::Services => {
-                let services = node.registry.namespace(namespace).unwrap_or_default();
+                let services = node.naming.read().namespace(namespace).unwrap_or_default();
                 let names = services.iter().map(|service| &service.id().name);
                 let names =
                     names.filter(|name| validate::split_group(name).is_some_and(|(group, name)| is_meant(group, name)));

@@ -2,7 +2,7 @@
 //!
 //! Its routes have no guard: a browser proves its user by a cookie, which only the console reads.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use http::Method;
@@ -20,15 +20,13 @@ use tandem_console::trends::{self, Sample, Trends};
 use tandem_database::Database;
 use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
-use tandem_naming_service::v1::INSTANCE;
 
-use super::api::{config_listener, config_transfer, instance};
-use super::connection::head::Head;
+use super::api::{config_listener, config_transfer};
+use super::guard;
 use super::operators::{backup, status_page};
 use super::request::Request;
 use super::response::{ApiError, Response};
-use super::routes::{Answer, Family, Route, Router};
-use super::{guard, pipeline};
+use super::routes::{Answer, Family, Route};
 use crate::node::Node;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -64,7 +62,7 @@ fn sample(node: &Node) -> Sample {
         state.count() as u64
     };
     Sample {
-        instances: node.registry.services().iter().map(count).sum(),
+        instances: node.naming.read().services().iter().map(count).sum(),
         clients: node.connected().len() as u64,
         listeners: configs.map_or(0, |configs| configs.polls.len() as u64),
         pushes: node.pushes.get().0 as u64,
@@ -182,27 +180,11 @@ impl Host for Serving<'_> {
         })
     }
 
-    /// Passes the pipeline as a request of v1, because the owner may be an official member.
-    fn change_instance<'a>(&'a self, user: Option<&'a User>, change: InstanceChange) -> Pending<'a, ()> {
-        static ROUTER: LazyLock<Router> = LazyLock::new(|| Router::new(Family::NamingV1.of([instance::routes()])));
-        Box::pin(async move {
-            let InstanceChange { service, key, weight, enabled } = change;
-            let query = url::form_urlencoded::Serializer::new(String::new())
-                .extend_pairs([("namespaceId", &*service.namespace), ("serviceName", &service.name)])
-                .extend_pairs([("ip", &*key.ip), ("clusterName", &key.cluster), ("port", &key.port.to_string())])
-                .extend_pairs([("weight", weight.to_string()), ("enabled", enabled.to_string())])
-                .finish();
-            let bearer =
-                user.map(|user| self.auth().map(|auth| format!("Bearer {}", auth.token(user).0))).transpose()?;
-            let headers = bearer.map(|bearer| ("authorization", bearer));
-            let target = format!("{}{INSTANCE}?{query}", self.node.settings.context_path);
-            let head = Head::new(Method::PATCH, &target, headers.into_iter().collect());
-            let response = pipeline::handle(self.node, &ROUTER, head, Default::default(), self.request.peer).await;
-            match response.status {
-                200 => Ok(()),
-                status => Err(Failure::new(status, String::from_utf8_lossy(&response.body))),
-            }
-        })
+    fn change_instance<'a>(&'a self, _: Option<&'a User>, change: InstanceChange) -> Pending<'a, ()> {
+        let InstanceChange { service, key, weight, enabled } = change;
+        Box::pin(
+            async move { Ok(self.node.naming.steer(&service, &key, weight, enabled).await.map_err(ApiError::from)?) },
+        )
     }
 
     fn import<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, serde_json::Value> {

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
+mod adapters;
 mod auth;
 mod command_line;
 mod config;

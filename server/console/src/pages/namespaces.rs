@@ -39,7 +39,7 @@ pub(super) async fn visible(visit: &Visit<'_>) -> Result<Vec<Namespace>, Failure
             all.push(Namespace { id, name, description, is_created: true });
         }
     }
-    let mut named: BTreeSet<_> = visit.host.registry().namespaces().into_iter().collect();
+    let mut named: BTreeSet<_> = visit.host.naming().namespaces().into_iter().collect();
     for known in &all {
         named.remove(in_registry(&known.id));
     }
@@ -59,7 +59,7 @@ pub(crate) async fn choices(visit: &Visit<'_>) -> Value {
 }
 
 fn services_in(visit: &Visit<'_>, id: &str) -> usize {
-    let services = visit.host.registry().namespace(in_registry(id)).unwrap_or_default();
+    let services = visit.host.naming().namespace(in_registry(id)).unwrap_or_default();
     services.iter().filter(|service| visit.may(&super::services::resource_of(service.id()), Action::Read)).count()
 }
 

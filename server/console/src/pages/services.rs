@@ -44,10 +44,8 @@ fn metadata(metadata: Option<&Metadata>) -> Value {
 pub(super) fn list(visit: &Visit<'_>) -> Outcome {
     let (namespace, name, group) =
         (visit.need_namespace()?, visit.search("q")?.to_lowercase(), visit.search("g")?.to_lowercase());
-    let (all, only_troubled) = (
-        visit.host.registry().namespace(in_registry(namespace)).unwrap_or_default(),
-        visit.given("troubled").is_some(),
-    );
+    let (all, only_troubled) =
+        (visit.host.naming().namespace(in_registry(namespace)).unwrap_or_default(), visit.given("troubled").is_some());
     let mut found = BTreeMap::new();
     tasks::wait(|| {
         for service in &all {
@@ -76,7 +74,7 @@ fn gone(visit: &Visit<'_>) -> Failure {
 
 pub(super) fn instances(visit: &Visit<'_>) -> Outcome {
     let (id, search) = (service(visit, Action::Read)?, visit.search("q")?.to_lowercase());
-    let found = visit.host.registry().get(&id).ok_or_else(|| gone(visit))?;
+    let found = visit.host.naming().get(&id).ok_or_else(|| gone(visit))?;
     let is_wanted = |it: &Instance| {
         search.is_empty()
             || is_found(&format!("{}:{} {}", it.ip, it.port, it.cluster_name), &search)
@@ -107,7 +105,7 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
     let id = service(visit, Action::Write)?;
     let port = visit.text("port").parse().map_err(|_| gone(visit))?;
     let key = InstanceKey { ip: visit.raw("ip").into(), port, cluster: visit.raw("cluster").into() };
-    let present = visit.host.registry().get(&id).and_then(|service| {
+    let present = visit.host.naming().get(&id).and_then(|service| {
         let state = service.read();
         state.shown(state.record(&key)?).next().map(|it| (it.weight, it.enabled))
     });

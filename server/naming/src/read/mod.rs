@@ -1,6 +1,7 @@
 //! Answers to clients and to the console: lists, details and checksums.
 //!
 //! # Layout
+//! - [`Reader`]: finds services for adapters
 //! - [`listing`]: the list of instances that clients get, with the protection against too few healthy ones
 //! - [`service_info`]: the same list for clients from 2.0 on
 //! - [`service_names`]: a page of the names of services
@@ -10,7 +11,10 @@
 
 pub mod catalog;
 pub mod listing;
+mod reader;
 pub mod service_checksum;
 pub mod service_info;
 pub mod service_names;
 pub mod view;
+
+pub use reader::Reader;

@@ -24,6 +24,25 @@ pub struct InfoQuery<'a> {
     pub cache_millis: i64,
 }
 
+impl InfoQuery<'_> {
+    /// The instances that pass the filters, and whether they reach the protect threshold. `facts` returns the cluster of an
+    /// instance, and whether it is enabled and healthy.
+    pub(super) fn select<T>(
+        &self,
+        all: impl Iterator<Item = T>,
+        protection: Option<f32>,
+        facts: impl Fn(&T) -> (&str, bool, bool),
+    ) -> (Vec<T>, bool) {
+        let is_named = cluster_filter(self.clusters);
+        let passes = |(cluster, enabled, healthy): (&str, bool, bool)| {
+            enabled && (healthy || !self.healthy_only) && is_named(cluster)
+        };
+        let shown: Vec<_> = all.filter(|it| passes(facts(it))).collect();
+        let protected = is_protected(protection, shown.iter().map(|it| facts(it).2));
+        (shown, protected)
+    }
+}
+
 /// The clusters in a text with commas, as a test of their names. A text without any names all.
 pub fn cluster_filter(clusters: &str) -> impl Fn(&str) -> bool {
     let named: HashSet<_> =
@@ -60,14 +79,13 @@ pub fn write(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, query: 
 
 /// Writes the instances. Returns whether the protect threshold is reached.
 fn hosts(json: &mut JsonBuffer, view: &ServiceView, query: &InfoQuery<'_>) -> bool {
-    let is_named = cluster_filter(query.clusters);
-    let named = view.clusters.iter().filter(|(name, _)| is_named(name)).flat_map(|(_, hosts)| hosts);
-    let shown: Vec<_> = named.filter(|host| host.enabled && (host.healthy || !query.healthy_only)).collect();
-    let protected = is_protected(view.protection, shown.iter().map(|host| host.healthy));
+    let all = view.clusters.iter().flat_map(|(cluster, hosts)| hosts.iter().map(move |host| (cluster, host)));
+    let (shown, protected) =
+        query.select(all, view.protection, |(cluster, host)| (cluster, host.enabled, host.healthy));
     let mut name = JsonBuffer::new();
     name.raw(",\"serviceName\":").string(&view.name);
     let name = name.into_bytes();
-    json.array(shown, |json, host| {
+    json.array(shown, |json, (_, host)| {
         json.raw_bytes(&host.head).raw(",\"healthy\":").bool(host.healthy || protected).raw_bytes(&host.middle);
         json.raw_bytes(&name).raw(&host.times).raw(host.tail);
     });

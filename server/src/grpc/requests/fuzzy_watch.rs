@@ -103,7 +103,7 @@ pub(super) async fn watch(request: Request<'_>, kind: Kind) -> Answer {
         other => return Err(Refusal::answer(INVALID_PARAM, format!("Unsupported request type {other}"))),
     };
     let mut revision = match kind {
-        Kind::Services => client.node.registry.names_revision(),
+        Kind::Services => client.node.naming.read().names_revision(),
         Kind::Configs => config::configs(client)?.cache.names_revision(),
     };
     let matches = client.patterns.matches(&pattern).filter(|_| client.other_watches(&pattern) < WATCHES_MAX);

@@ -8,7 +8,7 @@ use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, ServiceId};
-use tandem_naming::read::service_info::{self, InfoQuery};
+use tandem_naming::read::service_info::InfoQuery;
 use tandem_naming::read::service_names::{self, Query};
 use tandem_naming_service::{permitted, rules};
 use tokio_util::task::AbortOnDropHandle;
@@ -145,7 +145,7 @@ fn with_list(mut json: JsonBuffer, client: &Client, id: &ServiceId, clusters: &s
 fn write_list(json: &mut JsonBuffer, client: &Client, id: &ServiceId, clusters: &str, healthy_only: bool) {
     let cache_millis = client.node.switches.get().default_push_cache_millis;
     let query = InfoQuery { clusters, healthy_only, cache_millis };
-    service_info::write(json, &client.node.registry, id, &query);
+    client.node.naming.read().write_served(json, id, &query);
 }
 
 fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {

@@ -31,7 +31,7 @@ pub fn routes() -> Vec<Route> {
 /// The service of this name in the namespace of a request, if the user may read it.
 fn find(node: &Node, request: &Request, name: &str) -> Result<Option<Arc<Service>>, ApiError> {
     let id = ServiceId::new(request.params.spring_optional("namespaceId", "public"), name);
-    Ok(node.registry.get(&checked(request.user.as_ref(), id, Action::Read)?))
+    Ok(node.naming.read().get(&checked(request.user.as_ref(), id, Action::Read)?))
 }
 
 fn services<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

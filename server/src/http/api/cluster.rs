@@ -6,9 +6,6 @@ use tandem_common::java;
 use tandem_naming::error::NamingError;
 use tandem_naming::json;
 use tandem_naming::model::{Cluster, ServiceId, health_checker, metadata, validate};
-use tandem_naming::registry::Registry;
-use tandem_naming::write::clusters;
-use tandem_naming::write::consistency::{Consistency, Subject};
 
 use super::instance::namespace;
 use crate::http::guard::Resource;
@@ -29,7 +26,7 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let name = params.required("serviceName")?;
         let id = ServiceId::new(namespace(params), name.as_ref());
         let check_port = params.required("checkPort")?;
-        if node.registry.get(&id).is_none() {
+        if node.naming.read().get(&id).is_none() {
             return Err(NamingError::invalid(format!("service not found:{name}")).into());
         }
         validate::cluster_name_syntax(&cluster)?;
@@ -44,11 +41,7 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             use_instance_port: java::lang_bool(&use_instance_port),
             metadata: metadata::parse(&params.optional("metadata", ""))?.unwrap_or_default(),
         };
-        let update = |registry: &Registry, consistency: &Consistency| {
-            clusters::update(registry, consistency, &id, &cluster, settings.clone())
-        };
-        let written = node.consistency.write_persistent(&node.registry, &id, Subject::Service, update).await;
-        written.map_err(|error| as_shown(node, error))?;
+        node.naming.update_cluster(&id, &cluster, &settings).await.map_err(|error| as_shown(node, error))?;
         Ok(Response::text("ok"))
     })
 }

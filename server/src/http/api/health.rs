@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tandem_common::java;
 use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, ServiceId};
-use tandem_naming::write::instances;
 
 use super::instance::{int, namespace};
 use crate::http::guard::Resource;
@@ -43,7 +42,7 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let cluster = params.optional("clusterName", DEFAULT_CLUSTER).into();
         let id = ServiceId::new(namespace(params), name.as_ref());
         let key = InstanceKey { ip, port, cluster };
-        instances::set_health(&node.registry, &id, &key, java::lang_bool(&healthy))?;
+        node.naming.set_health_here(&id, &key, java::lang_bool(&healthy)).await?;
         Ok(Response::text("ok"))
     })
 }
@@ -52,7 +51,7 @@ fn server<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         Ok(Response::json_text(format!(
             "{{\"msg\":\"Hello! I am Nacos-Naming and healthy! total services: raft {}, local port:{}\"}}",
-            node.registry.len(),
+            node.naming.read().count(),
             node.settings.port
         )))
     })

@@ -13,10 +13,7 @@ use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, metadata, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::view::instances_in_order;
-use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::{Consistency, Subject};
-use tandem_naming::write::instances;
-use tandem_naming_service::overrides::Patch;
+use tandem_naming_service::edits::Edit;
 use tandem_naming_service::v1::{BEAT, INSTANCE};
 
 use super::{instance_beat, instance_list, instance_metadata};
@@ -132,14 +129,10 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 /// `PUT instance`. Java clients can only update an existing instance. For other clients this is a registration.
 pub(in crate::http) async fn update_by(node: &Node, params: &Params, agent: &str) -> Result<Response, ApiError> {
     let (id, instance) = parse(node, params)?;
-    let (agent, key) = (Agent::parse(agent), instance.key());
+    let agent = Agent::parse(agent);
     let strict = agent.client == ClientType::Java
         && agent.version.ok_or_else(|| ApiError::internal(instance_list::NO_VERSION))? >= [1, 0, 0];
-    match strict {
-        _ if node.naming.is_layered(&id, &key) => node.naming.patch(&id, &key, instance.into()).await?,
-        true => node.naming.update_here(&id, instance).await?,
-        false => node.naming.register_here(&id, instance).await?,
-    }
+    node.naming.replace_here(&id, instance, strict).await?;
     Ok(Response::text("ok"))
 }
 
@@ -156,46 +149,24 @@ fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let ip = params.required("ip")?.into();
         let port = int(&params.required("port")?)?;
         let key = InstanceKey { ip, port, cluster: cluster(params) };
-        let is_registered = || !node.naming.registered(&id, std::slice::from_ref(&key)).is_empty();
-        if node.naming.is_layered(&id, &key) && is_registered() {
-            node.naming.patch(&id, &key, layer_patch(params)?).await?;
-            return Ok(Response::text("ok"));
-        }
-        let patch = |registry: &Registry, consistency: &Consistency| {
-            instances::patch(registry, consistency, &id, &key, |instance| apply_patch(params, instance))
-        };
-        node.consistency.write(&node.registry, &id, Subject::Instances, patch).await?;
+        // Official nodes look for the instance before they parse its fields.
+        let not_found = || NamingError::illegal("instance not found");
+        let edit =
+            edit(params).map_err(|error| if node.naming.is_registered(&id, &key) { error } else { not_found() })?;
+        node.naming.edit_here(&id, &key, edit).await?;
         Ok(Response::text("ok"))
     })
 }
 
-fn layer_patch(params: &Params) -> Result<Patch, NamingError> {
+fn edit(params: &Params) -> Result<Edit, NamingError> {
     let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
-    Ok(Patch {
-        weight: given("weight").map(|text| double(&text)).transpose()?,
-        enabled: given("enabled").map(|text| java::lang_bool(&text)),
-        metadata: given("metadata").map(|text| metadata::parse(&text)).transpose()?.flatten(),
-    })
-}
-
-fn apply_patch(params: &Params, instance: &mut Instance) -> Result<(), NamingError> {
-    let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
-    if let Some(text) = given("metadata") {
-        instance.metadata = metadata::parse(&text)?;
-    }
-    if let Some(app) = given("app") {
-        instance.app = Some(app.into());
-    }
-    if let Some(weight) = given("weight") {
-        instance.weight = double(&weight)?;
-    }
-    if let Some(healthy) = given("healthy") {
-        instance.healthy = java::lang_bool(&healthy);
-    }
-    if let Some(enabled) = given("enabled") {
-        instance.enabled = java::lang_bool(&enabled);
-    }
-    Ok(())
+    let mut edit = Edit::default();
+    edit.metadata = given("metadata").map(|text| metadata::parse(&text)).transpose()?;
+    edit.app = given("app").map(Into::into);
+    edit.weight = given("weight").map(|text| double(&text)).transpose()?;
+    edit.healthy = given("healthy").map(|text| java::lang_bool(&text));
+    edit.enabled = given("enabled").map(|text| java::lang_bool(&text));
+    Ok(edit)
 }
 
 fn deregister<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -221,8 +192,11 @@ fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let cluster = params.optional("clusterName", DEFAULT_CLUSTER);
         let ip = params.required("ip")?;
         let port = int(&params.required("port")?)?;
-        let service =
-            node.registry.get(&id).ok_or_else(|| NamingError::not_found(format!("no service {} found!", id.name)))?;
+        let service = node
+            .naming
+            .read()
+            .get(&id)
+            .ok_or_else(|| NamingError::not_found(format!("no service {} found!", id.name)))?;
         let state = service.read();
         if !state.all().any(|instance| *instance.cluster_name == *cluster) {
             let message = format!("no ips found for cluster {cluster} in service {}", id.name);
@@ -257,7 +231,8 @@ fn statuses<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         };
         validate::service_name_format(name)?;
         let service = node
-            .registry
+            .naming
+            .read()
             .find(namespace, name)
             .ok_or_else(|| NamingError::not_found(format!("service: {name} not found.")))?;
         let state = service.read();

@@ -15,7 +15,7 @@ use tandem_common::java::jackson::{self, bean};
 use tandem_common::telemetry::metrics;
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, Metadata, ServiceId, validate};
-use tandem_naming::write::beat::{self, BeatAnswer};
+use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming_service::v1::UNKNOWN_INSTANCE;
 
 use super::instance::{int, namespace, service_id};
@@ -125,7 +125,7 @@ async fn answer(
         // Official Nacos gives the same answer, but can apply no later write to the service (compat/DIFFERENCES.md).
         return Ok(written(node, Some(BeatAnswer { interval: None })));
     };
-    let known = match (beat::refresh(&node.registry, id, &key, now_ms()), full) {
+    let known = match (node.naming.beat_here(id, &key), full) {
         // Boxed, so that other beats need no room for it.
         (None, Some(full)) => Some(Box::pin(register(node, id, full, key)).await?),
         (known, _) => known,
@@ -179,5 +179,5 @@ async fn register(node: &Node, id: &ServiceId, full: RsInfo, key: InstanceKey) -
         ..Instance::default()
     };
     node.naming.register_here(id, instance).await?;
-    Ok(beat::refresh(&node.registry, id, &key, now_ms()).unwrap_or(BeatAnswer { interval: None }))
+    Ok(node.naming.beat_here(id, &key).unwrap_or(BeatAnswer { interval: None }))
 }

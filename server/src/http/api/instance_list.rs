@@ -70,7 +70,7 @@ fn answer(node: &Node, request: &Request, id: &ServiceId) -> Result<Response, Ap
             cache_millis = switches.default_push_cache_millis;
         }
     }
-    let Some(service) = node.registry.get(id) else {
+    let Some(service) = node.naming.read().get(id) else {
         return Ok(Response::json_text(listing::unknown(&id.name, &clusters, cache_millis)));
     };
     let query = ListQuery {

@@ -7,9 +7,7 @@ use tandem_common::java;
 use tandem_common::java::jackson::{self, Jackson};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, metadata, validate};
-use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::{Consistency, Subject};
-use tandem_naming::write::metadata_batch::{self, Action, Targets};
+use tandem_naming::write::metadata_batch::{Action, Targets};
 
 use super::instance::namespace;
 use crate::http::request::Request;
@@ -35,24 +33,11 @@ async fn apply(node: &Node, request: &Request, action: Action) -> Result<Respons
     let given = metadata::parse(&params.required("metadata")?)?;
     // From here on every error gives an empty answer, also the metadata `null`.
     let id = ServiceId::new(namespace(params), name.as_ref());
-    // A request that names nothing changes nothing in Nacos 1.4, and all instances in Nacos 2.x.
-    let all_later = || {
-        let mut all = node.naming.registered(&id, &[]);
-        all.retain(|(key, _)| node.naming.is_layered(&id, key));
-        (!all.is_empty()).then_some(Targets::Instances(all))
-    };
-    let targets = if kind.is_empty() && named.is_empty() { all_later() } else { targets(&kind, &named) };
+    let targets = if kind.is_empty() && named.is_empty() { Some(None) } else { targets(&kind, &named).map(Some) };
     let updated = match targets.zip(given) {
         Some((targets, given)) if validate::service_name_format(&name).is_ok() => {
-            let (layered, targets) = split(node, &id, targets, &named);
-            let mut updated = node.naming.edit_metadata(&id, &layered, &given, action).await?;
-            // The limit is the size that a single request could add.
-            let bytes_max = node.settings.limits.client_body_bytes;
-            let batch = |registry: &Registry, consistency: &Consistency| {
-                metadata_batch::apply(registry, consistency, &id, &targets, &given, action, bytes_max)
-            };
-            updated.extend(node.consistency.write(&node.registry, &id, Subject::Instances, batch).await?);
-            updated
+            let named = addresses(&named).unwrap_or_default();
+            node.naming.edit_all_here(&id, targets, &named, &given, action).await?
         }
         _ => Vec::new(),
     };
@@ -62,26 +47,6 @@ async fn apply(node: &Node, request: &Request, action: Action) -> Result<Respons
     });
     json.raw("}");
     Ok(Response::json_text(json.into_bytes()))
-}
-
-/// Takes the instances out of `targets` whose changes are a layer. For them `named` counts beside a kind, as in Nacos 2.x.
-fn split(node: &Node, id: &ServiceId, targets: Targets, named: &str) -> (Vec<(InstanceKey, bool)>, Targets) {
-    let is_layered = |(key, _): &(InstanceKey, bool)| node.naming.is_layered(id, key);
-    let all = match &targets {
-        Targets::Instances(named) => named.clone(),
-        Targets::Kind { ephemeral } => {
-            node.naming.registered(id, &[]).into_iter().filter(|(_, kind)| kind == ephemeral).collect()
-        }
-    };
-    let (layered, others): (Vec<_>, Vec<_>) = all.into_iter().partition(is_layered);
-    if layered.is_empty() {
-        return (layered, targets);
-    }
-    let layered = match addresses(named).filter(|named| !named.is_empty()) {
-        Some(named) => node.naming.registered(id, &named).into_iter().filter(is_layered).collect(),
-        None => layered,
-    };
-    (layered, Targets::Instances(others))
 }
 
 /// The addresses in the parameter `instances`. `None` if it cannot be parsed.

@@ -7,10 +7,9 @@ use tandem_common::java::{self, charset::Charset};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Selector, ServiceId, metadata, selector};
 use tandem_naming::read::catalog;
-use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::services;
 use tandem_naming_service::permitted::checked;
+use tandem_naming_service::services::{Rules, ServiceError};
 
 use super::instance::namespace;
 use super::service_list;
@@ -52,14 +51,24 @@ pub(in crate::http) fn parse_selector(text: &str) -> Result<Selector, NamingErro
     selector::parse(&java::url_decode(text, Charset::Utf8).map_err(NamingError::Illegal)?)
 }
 
+/// The official error for a write to a service.
+fn failed(id: &ServiceId, error: ServiceError) -> ApiError {
+    match error {
+        ServiceError::Exists => {
+            ApiError::illegal(format!("specified service already exists, serviceName : {}", id.name))
+        }
+        ServiceError::Unknown => ApiError::illegal(format!("specified service not exist, serviceName : {}", id.name)),
+        other => NamingError::from(other).into(),
+    }
+}
+
 fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
         let id = spring_id(request, Action::Write)?;
         let protect_threshold = params.spring_float("protectThreshold", 0.0)?;
-        if node.registry.get(&id).is_some() {
-            let message = format!("specified service already exists, serviceName : {}", id.name);
-            return Err(ApiError::illegal(message));
+        if node.naming.read().get(&id).is_some() {
+            return Err(failed(&id, ServiceError::Exists));
         }
         let metadata = metadata::parse(params.spring_optional("metadata", ""))?.unwrap_or_default();
         let selector = parse_selector(params.spring_optional("selector", ""))?;
@@ -67,11 +76,7 @@ fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         // Nacos 2.x has added this parameter.
         let kind =
             params.get("ephemeral").filter(|it| !it.is_empty()).map(|_| params.spring_bool("ephemeral")).transpose()?;
-        let create = |registry: &Registry, consistency: &Consistency| {
-            services::create(registry, consistency, &id, settings.clone())?;
-            kind.map_or(Ok(()), |kind| services::declare(registry, consistency, &id, settings.clone(), kind))
-        };
-        node.consistency.write_persistent(&node.registry, &id, Subject::Service, create).await?;
+        node.naming.create_service(Rules::V1, &id, &settings, kind).await.map_err(|error| failed(&id, error))?;
         Ok(Response::text("ok"))
     })
 }
@@ -79,8 +84,7 @@ fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let id = spring_id(request, Action::Write)?;
-        let delete = |registry: &Registry, consistency: &Consistency| services::delete(registry, consistency, &id);
-        node.consistency.write_persistent(&node.registry, &id, Subject::Service, delete).await?;
+        node.naming.delete_service(Rules::V1, &id).await.map_err(|error| failed(&id, error))?;
         Ok(Response::text("ok"))
     })
 }
@@ -89,7 +93,8 @@ fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let id = spring_id(request, Action::Read)?;
         let service = node
-            .registry
+            .naming
+            .read()
             .get(&id)
             .ok_or_else(|| NamingError::not_found(format!("service {} is not found!", id.name)))?;
         Ok(Response::json_text(catalog::service_detail(&service)))
@@ -102,7 +107,7 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let name = params.required("serviceName")?;
         let id = ServiceId::new(namespace(params), name.as_ref());
         let threshold = params.required("protectThreshold")?;
-        if node.registry.get(&id).is_none() {
+        if node.naming.read().get(&id).is_none() {
             return Err(NamingError::invalid(format!("service {name} not found!")).into());
         }
         let settings = services::Settings {
@@ -111,10 +116,7 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             metadata: metadata::parse(&params.optional("metadata", ""))?.unwrap_or_default(),
             selector: parse_selector(&params.optional("selector", ""))?,
         };
-        let update = |registry: &Registry, consistency: &Consistency| {
-            services::update(registry, consistency, &id, settings.clone())
-        };
-        node.consistency.write_persistent(&node.registry, &id, Subject::Service, update).await?;
+        node.naming.update_service(Rules::V1, &id, &settings).await.map_err(|error| failed(&id, error))?;
         Ok(Response::text("ok"))
     })
 }
@@ -124,7 +126,8 @@ fn checksum<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let params = &request.params;
         let name = params.required("serviceName")?;
         let service = node
-            .registry
+            .naming
+            .read()
             .find(&namespace(params), &name)
             .ok_or_else(|| NamingError::not_found(format!("serviceName not found: {name}")))?;
         service.refresh_checksum();

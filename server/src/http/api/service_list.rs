@@ -48,7 +48,7 @@ pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
         let user = request.user.as_ref();
         let mut namespaces = vec![namespace.into()];
         if java::is_blank(namespace) {
-            namespaces = node.registry.namespaces();
+            namespaces = node.naming.read().namespaces();
             namespaces.retain(|it| user.is_none_or(|user| user.may_some(Kind::Service, Some(it), Action::Read)));
         }
         java::hash_order(&mut namespaces, false, |name| name.to_string());
@@ -97,7 +97,7 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
         let mut json = JsonBuffer::new();
         if agent.client == ClientType::Dns && agent.version.is_some_and(|version| version <= [1, 0, 1]) {
             // Sorted by grouped names, with one name per service.
-            let services = node.registry.namespace("public").unwrap_or_default();
+            let services = node.naming.read().namespace("public").unwrap_or_default();
             let names: Vec<&str> = services
                 .iter()
                 .filter(|service| shown(service))
@@ -109,12 +109,12 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
             json.raw("}");
             return Ok(Response::json_text(json.into_bytes()));
         }
-        let mut namespaces = node.registry.namespaces();
+        let mut namespaces = node.naming.read().namespaces();
         java::hash_order(&mut namespaces, false, |name| name.to_string());
         let all: Vec<(_, Vec<Arc<Service>>)> = namespaces
             .into_iter()
             .map(|namespace| {
-                let mut services = node.registry.namespace(&namespace).unwrap_or_default();
+                let mut services = node.naming.read().namespace(&namespace).unwrap_or_default();
                 services.retain(&shown);
                 (namespace, services)
             })

@@ -112,12 +112,12 @@ pub(super) fn census(node: &Node, services: &[Arc<Service>]) -> IndexMap<String,
 }
 
 async fn list(call: Call<'_>) -> Outcome {
-    ok(census(call.node, &call.node.registry.services()).keys().collect::<Vec<_>>())
+    ok(census(call.node, &call.node.naming.read().services()).keys().collect::<Vec<_>>())
 }
 
 fn asked(call: Call<'_>) -> Result<(&str, Client), Failure> {
     let id = call.argument("clientId", "String")?;
-    let client = census(call.node, &call.node.registry.services()).swap_remove(id);
+    let client = census(call.node, &call.node.naming.read().services()).swap_remove(id);
     Ok((id, client.ok_or_else(|| NOT_FOUND.with_status(404, format!("clientId [ {id} ] not exist")))?))
 }
 
@@ -196,7 +196,7 @@ fn address_filter(call: Call<'_>) -> Result<impl Fn(&str, i32) -> bool, Failure>
 }
 
 async fn publishers(call: Call<'_>) -> Outcome {
-    let (service, is_meant) = (call.node.registry.get(&call.asked_service()?), address_filter(call)?);
+    let (service, is_meant) = (call.node.naming.read().get(&call.asked_service()?), address_filter(call)?);
     let mut shown = Vec::new();
     for (id, client) in census(call.node, service.as_slice()) {
         let keys = client.published.iter().map(|(_, key)| key).filter(|key| is_meant(&key.ip, key.port));
@@ -246,7 +246,7 @@ async fn of_all_members(call: Call<'_>) -> Outcome {
 /// Nacos has an owner for each client, Tandem for each service. This is that of the first service with the address.
 async fn responsible(call: Call<'_>) -> Outcome {
     let id = format!("{}:{}#true", call.argument("ip", "String")?, call.argument("port", "String")?);
-    let client = census(call.node, &call.node.registry.services()).swap_remove(&id).unwrap_or_default();
+    let client = census(call.node, &call.node.naming.read().services()).swap_remove(&id).unwrap_or_default();
     let owner = client.published.first().and_then(|(service, _)| call.node.members.owner(&service.name));
     ok(json!({"responsibleServer": owner.unwrap_or_else(|| call.node.settings.address())}))
 }

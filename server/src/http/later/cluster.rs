@@ -4,9 +4,6 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::model::{Cluster, HealthChecker, Metadata, health_checker};
-use tandem_naming::registry::Registry;
-use tandem_naming::write::clusters;
-use tandem_naming::write::consistency::{Consistency, Subject};
 
 use super::call::Call;
 use super::envelope::{Outcome, PARAMETER_INVALID, SERVER_ERROR, ok};
@@ -67,7 +64,7 @@ async fn update(call: Call<'_>) -> Outcome {
     let health_checker = health_checker::parse(call.field("healthChecker", "String")?)?;
     let port = call.number::<u16>("checkPort")?.filter(|port| *port > 0);
     let port = port.ok_or_else(|| PARAMETER_INVALID.because("Param 'checkPort' must not be 0"))?.into();
-    if call.node.registry.get(&id).is_none() {
+    if call.node.naming.read().get(&id).is_none() {
         let (group, name) = (group_of(&id.name), name_of(&id.name));
         return Err(SERVER_ERROR.because(format!("service not found groupName: {group},serviceName: {name}")));
     }
@@ -78,15 +75,14 @@ async fn update(call: Call<'_>) -> Outcome {
         use_instance_port: call.flag("useInstancePort4Check")? == Some(true),
         metadata: call.metadata()?.unwrap_or_default(),
     };
-    let update = |to: &Registry, by: &Consistency| clusters::update(to, by, &id, name, settings.clone());
-    call.node.consistency.write_persistent(&call.node.registry, &id, Subject::Service, update).await?;
+    call.node.naming.update_cluster(&id, name, &settings).await?;
     ok("ok")
 }
 
 async fn set_health(call: Call<'_>) -> Outcome {
     call.field("healthy", "Boolean")?;
     let (id, key) = (call.service()?, call.address()?.key());
-    let is_unchecked = call.node.registry.get(&id).is_some_and(|service| {
+    let is_unchecked = call.node.naming.read().get(&id).is_some_and(|service| {
         service.read().clusters.get(&*key.cluster).is_some_and(|cluster| cluster.health_checker == HealthChecker::None)
     });
     if !is_unchecked {

@@ -52,6 +52,6 @@ impl From<&Instance> for Host {
 
 /// All instances of a service, disabled ones included. An unknown service has none.
 pub(super) fn all(node: &Node, id: &ServiceId) -> Vec<Host> {
-    let Some(service) = node.registry.get(id) else { return Vec::new() };
+    let Some(service) = node.naming.read().get(id) else { return Vec::new() };
     service.read().all_shown().map(|instance| Host::from(&*instance)).collect()
 }

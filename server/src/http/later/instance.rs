@@ -83,7 +83,8 @@ async fn beat(call: Call<'_>) -> Outcome {
     if !is_known && is_full {
         write(call, &id, instance).await?;
     }
-    let own = call.node.registry.get(&id).and_then(|service| BeatAnswer::of(service.read().record(&key)?).interval);
+    let own =
+        call.node.naming.read().get(&id).and_then(|service| BeatAnswer::of(service.read().record(&key)?).interval);
     let switches = call.node.switches.get();
     bare(&Beat {
         client_beat_interval: own.unwrap_or(switches.client_beat_interval),

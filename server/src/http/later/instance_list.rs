@@ -5,7 +5,7 @@ use serde_json::json;
 use smol_str::SmolStr;
 use tandem_common::clock::next_ms;
 use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, Metadata, ServiceId, validate};
-use tandem_naming::read::service_info::{cluster_filter, is_protected};
+use tandem_naming::read::service_info::InfoQuery;
 
 use super::call::Call;
 use super::envelope::{Failure, NOT_FOUND, Outcome, SERVER_ERROR, bare, ok};
@@ -30,13 +30,9 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// The instances that clients get, and whether the protect threshold is reached.
 fn served(call: Call<'_>, id: &ServiceId, clusters: &str, healthy_only: bool) -> (Vec<Host>, bool) {
-    let Some(service) = call.node.registry.get(id) else { return (Vec::new(), false) };
-    let (state, is_named) = (service.read(), cluster_filter(clusters));
-    let shown = state.all_shown().filter(|it| state.enabled && it.enabled && is_named(&it.cluster_name));
-    let mut hosts: Vec<_> = shown.filter(|it| it.healthy || !healthy_only).map(|it| Host::from(&*it)).collect();
-    let protected = is_protected(state.protection(), hosts.iter().map(|host| host.healthy));
-    hosts.iter_mut().for_each(|host| host.healthy |= protected);
-    (hosts, protected)
+    let (instances, protected) =
+        call.node.naming.read().served(id, &InfoQuery { clusters, healthy_only, cache_millis: 0 });
+    (instances.iter().map(Host::from).collect(), protected)
 }
 
 #[derive(Serialize)]
@@ -80,7 +76,7 @@ async fn client_list(call: Call<'_>) -> Outcome {
 /// The instances of one cluster or of all, disabled ones included.
 fn of_cluster(call: Call<'_>, cluster: Option<&str>) -> Result<Vec<Host>, Failure> {
     let id = call.asked_service()?;
-    if call.node.registry.get(&id).is_none() {
+    if call.node.naming.read().get(&id).is_none() {
         return Err(SERVER_ERROR.with_status(404, format!("service {} is not found!", id.name)));
     }
     let mut hosts = host::all(call.node, &id);

@@ -31,7 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
 /// Replaces all earlier changes. The instance need not be registered.
 async fn update(call: Call<'_>) -> Outcome {
     let (id, instance) = (call.service()?, call.instance()?);
-    if call.node.registry.get(&id).is_none() {
+    if call.node.naming.read().get(&id).is_none() {
         let (namespace, group, name) = (&id.namespace, group_of(&id.name), name_of(&id.name));
         return Err(INSTANCE_ERROR.because(format!(
             "service not found, namespace: {namespace}, service: Service{{namespace='{namespace}', group='{group}', \

@@ -43,10 +43,10 @@ fn labels(instance: &Instance, has_metadata: bool) -> Labels {
 }
 
 async fn targets(call: Call<'_>) -> Outcome {
-    let (registry, has_metadata) = (&call.node.registry, call.flag("metadata")? == Some(true));
+    let (reader, has_metadata) = (call.node.naming.read(), call.flag("metadata")? == Some(true));
     let mut services = match call.given("namespaceId") {
-        Some(namespace) => registry.namespace(namespace).unwrap_or_default(),
-        None => registry.services(),
+        Some(namespace) => reader.namespace(namespace).unwrap_or_default(),
+        None => reader.services(),
     };
     services.retain(|it| {
         call.given("service").is_none_or(|name| name == name_of(&it.id().name))

@@ -6,9 +6,8 @@ use serde_json::{Value, json};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::model::{Metadata, Selector, ServiceId, ServiceState};
-use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::{Consistency, Subject};
-use tandem_naming::write::services::{self, Settings};
+use tandem_naming::write::services::Settings;
+use tandem_naming_service::services::{Rules, ServiceError};
 
 use super::call::Call;
 use super::cluster::ClusterInfo;
@@ -44,57 +43,36 @@ fn settings(call: Call<'_>) -> Result<Settings, Failure> {
     })
 }
 
-/// Commits a write whose conditions are checked against the state of the Raft group.
-async fn write(
-    call: Call<'_>,
-    id: &ServiceId,
-    write: impl Fn(&Registry, &Consistency) -> Result<Result<(), Failure>, NamingError> + Send + Sync,
-) -> Outcome {
-    // A write that returns an error is not logged.
-    let failure = parking_lot::Mutex::new(None);
-    let checked = |registry: &Registry, consistency: &Consistency| {
-        *failure.lock() = write(registry, consistency)?.err();
-        if failure.lock().is_some() { Err(NamingError::illegal("refused")) } else { Ok(()) }
-    };
-    match call.node.consistency.write_persistent(&call.node.registry, id, Subject::Service, checked).await {
+/// The official response to a write.
+fn outcome(id: &ServiceId, written: Result<(), ServiceError>) -> Outcome {
+    let name = &id.name;
+    match written {
         Ok(()) => ok("ok"),
-        Err(error) => Err(failure.into_inner().unwrap_or_else(|| error.into())),
+        Err(ServiceError::Exists) => Err(EXISTS.because(format!("specified service {name} already exists!"))),
+        Err(ServiceError::Unknown) => Err(UNKNOWN.because(format!("service {name} not found!"))),
+        Err(ServiceError::InUse) => {
+            Err(IN_USE
+                .because(format!("Service {name} is not empty, can't be delete. Please unregister instance first")))
+        }
+        Err(other) => Err(NamingError::from(other).into()),
     }
-}
-
-fn not_found(id: &ServiceId) -> Failure {
-    UNKNOWN.because(format!("service {} not found!", id.name))
 }
 
 async fn create(call: Call<'_>) -> Outcome {
     let (id, settings, is_ephemeral) = (call.service()?, settings(call)?, call.flag("ephemeral")? == Some(true));
     call.node.naming.check_new_service(&id)?;
-    write(call, &id, |registry, consistency| match registry.get(&id) {
-        Some(_) => Ok(Err(EXISTS.because(format!("specified service {} already exists!", id.name)))),
-        None => services::declare(registry, consistency, &id, settings.clone(), is_ephemeral).map(Ok),
-    })
-    .await
+    outcome(&id, call.node.naming.create_service(Rules::Later, &id, &settings, Some(is_ephemeral)).await)
 }
 
 /// Replaces all settings but the kind of the service.
 async fn update(call: Call<'_>) -> Outcome {
     let (id, settings) = (call.service()?, settings(call)?);
-    write(call, &id, |registry, consistency| match registry.get(&id).map(|service| service.read().is_ephemeral()) {
-        Some(is_ephemeral) => services::declare(registry, consistency, &id, settings.clone(), is_ephemeral).map(Ok),
-        None => Ok(Err(not_found(&id))),
-    })
-    .await
+    outcome(&id, call.node.naming.update_service(Rules::Later, &id, &settings).await)
 }
 
 async fn remove(call: Call<'_>) -> Outcome {
     let id = call.asked_service()?;
-    let in_use = || format!("Service {} is not empty, can't be delete. Please unregister instance first", id.name);
-    write(call, &id, |registry, consistency| match registry.get(&id).map(|service| service.read().all().count()) {
-        Some(0) => services::delete(registry, consistency, &id).map(Ok),
-        Some(_) => Ok(Err(IN_USE.because(in_use()))),
-        None => Ok(Err(not_found(&id))),
-    })
-    .await
+    outcome(&id, call.node.naming.delete_service(Rules::Later, &id).await)
 }
 
 /// The official `ServiceDetailInfo`.
@@ -142,7 +120,7 @@ async fn detail(call: Call<'_>) -> Outcome {
     let id = call.asked_service()?;
     let unknown =
         || UNKNOWN.because(format!("service not found, namespace: {}, serviceName: {}", id.namespace, id.name));
-    let service = call.node.registry.get(&id).ok_or_else(unknown)?;
+    let service = call.node.naming.read().get(&id).ok_or_else(unknown)?;
     ok(Detail::of(call, &id, &service.read()))
 }
 

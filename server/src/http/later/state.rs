@@ -121,7 +121,7 @@ async fn metrics(call: Call<'_>) -> Outcome {
         return ok(json!({"status": status}));
     }
     let _turn = node.reads_of_all.acquire().await;
-    let clients = tandem_common::tasks::wait(|| census(node, &node.registry.services()));
+    let clients = tandem_common::tasks::wait(|| census(node, &node.naming.read().services()));
     let count = |kind| clients.values().filter(|client| client.kind == kind).count();
     let own = clients.values().filter(|client| match client.kind {
         Kind::Connection => client.connection.is_some(),
@@ -129,7 +129,7 @@ async fn metrics(call: Call<'_>) -> Outcome {
     });
     let mut shown = json!({
         "status": status,
-        "serviceCount": node.registry.len(),
+        "serviceCount": node.naming.read().count(),
         "instanceCount": clients.values().map(|client| client.published.len()).sum::<usize>(),
         "subscribeCount": clients.values().map(|client| client.subscribed.len()).sum::<usize>(),
         "clientCount": clients.len(),

@@ -54,7 +54,7 @@ fn prometheus<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 
 /// Figures of this node for the metrics.
 pub(crate) fn figures(node: &Node) -> Figures {
-    let services = node.registry.services();
+    let services = node.naming.read().services();
     let (pushed, unanswered) = node.pushes.get();
     let members = node.members.all();
     let configs = node.configs.get();

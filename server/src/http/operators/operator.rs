@@ -61,7 +61,7 @@ pub(in crate::http) async fn change_switch(node: &Node, entry: &str, value: &str
     switch_entries::apply(&mut changed, entry, value)?;
     match debug {
         true => Ok(node.switches.change_here(|switches| switch_entries::apply(switches, entry, value))?),
-        false => Ok(node.consistency.switch(entry, value).await?),
+        false => Ok(node.naming.switch(entry, value).await?),
     }
 }
 
@@ -73,7 +73,7 @@ fn metrics<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         }
         // The numbers of all services and instances, and of those that this node owns.
         let (mut services, mut instances, mut own_services, mut own_instances) = (0, 0, 0, 0);
-        for service in node.registry.services() {
+        for service in node.naming.read().services() {
             let held = {
                 let state = service.read();
                 state.count() as i64
@@ -110,7 +110,7 @@ fn responsible_server<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'
         let params = &request.params;
         let name = params.spring_required("serviceName")?;
         let namespace = params.spring_optional("namespaceId", "public");
-        if node.registry.find(namespace, name).is_none() {
+        if node.naming.read().find(namespace, name).is_none() {
             return Err(ApiError::illegal("service not found"));
         }
         let mut json = JsonBuffer::new();

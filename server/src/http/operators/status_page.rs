@@ -14,7 +14,7 @@ use tandem_common::clock;
 use tandem_common::peers::headers::VERSION;
 use tandem_common::telemetry::metrics::{self, Backlog};
 use tandem_naming::model::Service;
-use tandem_naming::registry::Registry;
+use tandem_naming::read::Reader;
 
 use crate::http::guard::Resource;
 use crate::http::request::Request;
@@ -167,9 +167,9 @@ fn kind(member: &Member, is_self: bool) -> String {
 }
 
 /// The services that match, in a fixed order.
-fn matching(registry: &Registry, query: &PageQuery) -> Vec<Arc<Service>> {
+fn matching(reader: Reader<'_>, query: &PageQuery) -> Vec<Arc<Service>> {
     let search = query.search.to_lowercase();
-    let mut found = registry.services();
+    let mut found = reader.services();
     found.retain(|it| {
         (query.namespace.is_empty() || *it.id().namespace == *query.namespace)
             && (search.is_empty() || it.id().name.to_lowercase().contains(&search))
@@ -179,7 +179,7 @@ fn matching(registry: &Registry, query: &PageQuery) -> Vec<Arc<Service>> {
 }
 
 fn services(html: &mut String, node: &Arc<Node>, query: &PageQuery) {
-    let found = matching(&node.registry, query);
+    let found = matching(node.naming.read(), query);
     let instances: usize = found.iter().map(|it| it.read().all().count()).sum();
     let plural = if instances == 1 { "" } else { "s" };
     let _ = writeln!(
@@ -223,7 +223,7 @@ fn instances(html: &mut String, node: &Arc<Node>, query: &PageQuery) {
         text(&query.service),
         text(&query.namespace)
     );
-    let Some(service) = node.registry.find(&query.namespace, &query.service) else {
+    let Some(service) = node.naming.read().find(&query.namespace, &query.service) else {
         html.push_str("<p>There is no such service on this node.</p></section>\n");
         return;
     };

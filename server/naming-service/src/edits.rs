@@ -1,0 +1,127 @@
+//! Changes of registered instances by HTTP v1 and the console. Those of clients of Nacos 2.x go into
+//! [the operator's layer](crate::overrides). The others change the record, at the owner of the service.
+
+use smol_str::SmolStr;
+use tandem_naming::error::NamingError;
+use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::consistency::{Consistency, Subject};
+use tandem_naming::write::instances;
+use tandem_naming::write::metadata_batch::{self, Action, Targets};
+
+use crate::forward::Effect;
+use crate::overrides::Patch;
+use crate::rules::Rejection;
+use crate::{NamingService, Parts};
+
+/// The fields of an instance that a request replaces. The layer has no application and no health.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the fields of `Instance`")]
+pub struct Edit {
+    pub metadata: Option<Option<Metadata>>,
+    pub app: Option<SmolStr>,
+    pub weight: Option<f64>,
+    pub healthy: Option<bool>,
+    pub enabled: Option<bool>,
+}
+
+impl Edit {
+    fn apply(&self, instance: &mut Instance) {
+        if let Some(metadata) = &self.metadata {
+            instance.metadata.clone_from(metadata);
+        }
+        instance.app = self.app.clone().or(instance.app.take());
+        instance.weight = self.weight.unwrap_or(instance.weight);
+        instance.healthy = self.healthy.unwrap_or(instance.healthy);
+        instance.enabled = self.enabled.unwrap_or(instance.enabled);
+    }
+}
+
+impl NamingService {
+    /// Whether the service has an instance at this address.
+    pub fn is_registered(&self, id: &ServiceId, key: &InstanceKey) -> bool {
+        self.parts.registry.get(id).is_some_and(|service| service.read().record(key).is_some())
+    }
+
+    /// Sets the weight of an instance and whether it is enabled, at whichever member must do it.
+    ///
+    /// # Errors
+    /// As [`Self::edit_here`], and when the owner does not respond.
+    pub async fn steer(&self, id: &ServiceId, key: &InstanceKey, weight: f64, enabled: bool) -> Result<(), Rejection> {
+        self.started().await?;
+        let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
+        let send = |owner| self.send_patch(owner, id, key, (weight, enabled));
+        if !self.is_layered(id, key) && self.send_to_owner(id, effect, send).await?.is_some() {
+            return Ok(());
+        }
+        self.edit_here(id, key, Edit { weight: Some(weight), enabled: Some(enabled), ..Edit::default() }).await
+    }
+
+    /// Changes some fields of an instance.
+    ///
+    /// # Errors
+    /// When it is not registered, the result is invalid, or the Raft group does not commit it.
+    pub async fn edit_here(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
+        if self.is_layered(id, key) && self.is_registered(id, key) {
+            let Edit { weight, enabled, metadata, .. } = edit;
+            return self.patch(id, key, Patch { weight, enabled, metadata: metadata.flatten() }).await;
+        }
+        let patch = |registry: &Registry, consistency: &Consistency| {
+            instances::patch(registry, consistency, id, key, |instance| {
+                edit.apply(instance);
+                Ok(())
+            })
+        };
+        let Parts { registry, consistency, .. } = &self.parts;
+        Ok(consistency.write(registry, id, Subject::Instances, patch).await?)
+    }
+
+    /// Replaces all fields of an instance. Unless it `must_exist`, an unknown one is registered.
+    ///
+    /// # Errors
+    /// As [`Self::patch`] and [`Self::update_here`].
+    pub async fn replace_here(&self, id: &ServiceId, instance: Instance, must_exist: bool) -> Result<(), Rejection> {
+        let key = instance.key();
+        match must_exist {
+            _ if self.is_layered(id, &key) => self.patch(id, &key, instance.into()).await,
+            true => Ok(self.update_here(id, instance).await?),
+            false => Ok(self.register_here(id, instance).await?),
+        }
+    }
+
+    /// Adds metadata to instances, or removes its keys. Returns the official names of the instances. As in Nacos 2.x, the
+    /// layer changes at the `named` addresses also beside a kind, and at all addresses without `targets`.
+    ///
+    /// # Errors
+    /// As [`Self::edit_metadata`].
+    pub async fn edit_all_here(
+        &self,
+        id: &ServiceId,
+        targets: Option<Targets>,
+        named: &[InstanceKey],
+        given: &Metadata,
+        action: Action,
+    ) -> Result<Vec<String>, Rejection> {
+        let is_layered = |(key, _): &(InstanceKey, bool)| self.is_layered(id, key);
+        let meant = match &targets {
+            Some(Targets::Instances(meant)) => meant.clone(),
+            Some(Targets::Kind { ephemeral }) => {
+                self.registered(id, &[]).into_iter().filter(|(_, kind)| kind == ephemeral).collect()
+            }
+            None => self.registered(id, &[]).into_iter().filter(is_layered).collect(),
+        };
+        let (mut layered, others): (Vec<_>, Vec<_>) = meant.into_iter().partition(is_layered);
+        let targets = targets.filter(|_| layered.is_empty()).unwrap_or(Targets::Instances(others));
+        if !layered.is_empty() && !named.is_empty() {
+            layered = self.registered(id, named).into_iter().filter(is_layered).collect();
+        }
+        let mut updated = self.edit_metadata(id, &layered, given, action).await?;
+        let batch = |registry: &Registry, consistency: &Consistency| {
+            metadata_batch::apply(registry, consistency, id, &targets, given, action, self.growth_max)
+        };
+        let Parts { registry, consistency, .. } = &self.parts;
+        updated.extend(consistency.write(registry, id, Subject::Instances, batch).await?);
+        Ok(updated)
+    }
+}

@@ -1,0 +1,138 @@
+//! Writes to services and their clusters. The Raft group commits them, and their conditions hold for its state.
+//!
+//! | | [`Rules::V1`] | [`Rules::Later`] |
+//! |---|---|---|
+//! | name of a new service | that of Nacos 1.4 | [that of Nacos 2.x](crate::rules) |
+//! | an update | keeps the kind open | fixes the kind that the service has |
+//! | a service with instances | is deleted with them | is not deleted |
+
+use parking_lot::Mutex;
+use tandem_naming::error::NamingError;
+use tandem_naming::model::{Cluster, ServiceId};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::clusters;
+use tandem_naming::write::consistency::{Consistency, Subject};
+use tandem_naming::write::services::{self, Settings};
+
+use crate::{NamingService, Parts};
+
+/// The generation of Nacos whose rules a write follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Rules {
+    /// HTTP v1 at Nacos 1.4.
+    V1,
+    /// Nacos 2.x and 3.x.
+    Later,
+}
+
+/// Why a service was not written. Each protocol renders the kinds in its own way.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ServiceError {
+    /// A service of this name exists.
+    #[error("the service exists")]
+    Exists,
+    /// No service has this name.
+    #[error("the service does not exist")]
+    Unknown,
+    /// The service has instances.
+    #[error("the service has instances")]
+    InUse,
+    /// The write is invalid, or was not committed.
+    #[error(transparent)]
+    Failed(#[from] NamingError),
+}
+
+impl From<ServiceError> for NamingError {
+    fn from(error: ServiceError) -> Self {
+        match error {
+            ServiceError::Failed(error) => error,
+            condition => NamingError::illegal(condition.to_string()),
+        }
+    }
+}
+
+impl NamingService {
+    /// Creates a service. `is_ephemeral` fixes the kind of its instances.
+    ///
+    /// # Errors
+    /// [`ServiceError::Exists`] and [`ServiceError::Failed`].
+    pub async fn create_service(
+        &self,
+        rules: Rules,
+        id: &ServiceId,
+        settings: &Settings,
+        is_ephemeral: Option<bool>,
+    ) -> Result<(), ServiceError> {
+        self.commit(id, |registry, consistency| {
+            if registry.get(id).is_some() {
+                return Err(ServiceError::Exists);
+            }
+            if rules == Rules::V1 || is_ephemeral.is_none() {
+                services::create(registry, consistency, id, settings.clone())?;
+            }
+            Ok(is_ephemeral
+                .map_or(Ok(()), |kind| services::declare(registry, consistency, id, settings.clone(), kind))?)
+        })
+        .await
+    }
+
+    /// Replaces the settings of a service.
+    ///
+    /// # Errors
+    /// [`ServiceError::Unknown`] by the later rules, and [`ServiceError::Failed`].
+    pub async fn update_service(&self, rules: Rules, id: &ServiceId, settings: &Settings) -> Result<(), ServiceError> {
+        self.commit(id, |registry, consistency| {
+            if rules == Rules::V1 {
+                return Ok(services::update(registry, consistency, id, settings.clone())?);
+            }
+            let is_ephemeral = registry.get(id).ok_or(ServiceError::Unknown)?.read().is_ephemeral();
+            Ok(services::declare(registry, consistency, id, settings.clone(), is_ephemeral)?)
+        })
+        .await
+    }
+
+    /// Deletes a service.
+    ///
+    /// # Errors
+    /// [`ServiceError::Unknown`], [`ServiceError::InUse`] and [`ServiceError::Failed`].
+    pub async fn delete_service(&self, rules: Rules, id: &ServiceId) -> Result<(), ServiceError> {
+        self.commit(id, |registry, consistency| {
+            let has_instances = registry.get(id).ok_or(ServiceError::Unknown)?.read().all().next().is_some();
+            if has_instances && rules == Rules::Later {
+                return Err(ServiceError::InUse);
+            }
+            Ok(services::delete(registry, consistency, id)?)
+        })
+        .await
+    }
+
+    /// Creates a cluster of a service, or replaces its settings.
+    ///
+    /// # Errors
+    /// When the service is unknown, the settings are invalid, or the Raft group does not commit them.
+    pub async fn update_cluster(&self, id: &ServiceId, name: &str, cluster: &Cluster) -> Result<(), NamingError> {
+        Ok(self.commit(id, |to, by| Ok(clusters::update(to, by, id, name, cluster.clone())?)).await?)
+    }
+
+    async fn commit(
+        &self,
+        id: &ServiceId,
+        write: impl Fn(&Registry, &Consistency) -> Result<(), ServiceError> + Send + Sync,
+    ) -> Result<(), ServiceError> {
+        // The group knows only `NamingError`, and may run the write several times. The last run counts.
+        let last = Mutex::new(None);
+        let noted = |registry: &Registry, consistency: &Consistency| {
+            let result = write(registry, consistency);
+            *last.lock() = result.clone().err();
+            Ok(result?)
+        };
+        let Parts { registry, consistency, .. } = &self.parts;
+        let committed = consistency.write_persistent(registry, id, Subject::Service, noted).await;
+        committed.map_err(|error| match last.into_inner() {
+            Some(last) if NamingError::from(last.clone()) == error => last,
+            _ => error.into(),
+        })
+    }
+}

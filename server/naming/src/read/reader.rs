@@ -1,0 +1,74 @@
+//! The registry as adapters see it: they can find services and read them, and change nothing.
+
+use std::sync::Arc;
+
+use smol_str::SmolStr;
+use tokio::sync::watch;
+
+use super::service_info::{self, InfoQuery};
+use crate::json::JsonBuffer;
+use crate::model::{Instance, Service, ServiceId};
+use crate::registry::Registry;
+
+/// Reads the services of this node.
+#[derive(Debug, Clone, Copy)]
+pub struct Reader<'a>(&'a Registry);
+
+impl<'a> Reader<'a> {
+    /// A reader of this registry.
+    pub fn new(registry: &'a Registry) -> Self {
+        Reader(registry)
+    }
+
+    /// The service with this identity.
+    pub fn get(self, id: &ServiceId) -> Option<Arc<Service>> {
+        self.0.get(id)
+    }
+
+    /// The service with this namespace and grouped name.
+    pub fn find(self, namespace: &str, name: &str) -> Option<Arc<Service>> {
+        self.0.find(namespace, name)
+    }
+
+    /// All services, sorted by name inside each namespace.
+    pub fn services(self) -> Vec<Arc<Service>> {
+        self.0.services()
+    }
+
+    /// Number of services.
+    pub fn count(self) -> usize {
+        self.0.len()
+    }
+
+    /// The services of a namespace by grouped name. `None` if nothing was ever registered there.
+    pub fn namespace(self, namespace: &str) -> Option<Vec<Arc<Service>>> {
+        self.0.namespace(namespace)
+    }
+
+    /// All namespaces that were ever used, in order of first use.
+    pub fn namespaces(self) -> Vec<SmolStr> {
+        self.0.namespaces()
+    }
+
+    /// Changes whenever a service is created or removed.
+    pub fn names_revision(self) -> watch::Receiver<u64> {
+        self.0.names_revision()
+    }
+
+    /// The instances that clients of Nacos 2.x get, and whether the protect threshold is reached. All are healthy then.
+    pub fn served(self, id: &ServiceId, query: &InfoQuery<'_>) -> (Vec<Instance>, bool) {
+        let Some(service) = self.get(id) else { return (Vec::new(), false) };
+        let state = service.read();
+        let all = state.all_shown().filter(|_| state.enabled);
+        let (shown, protected) = query.select(all, state.protection(), |it| (&it.cluster_name, it.enabled, it.healthy));
+        (
+            shown.into_iter().map(|it| Instance { healthy: it.healthy || protected, ..it.into_owned() }).collect(),
+            protected,
+        )
+    }
+
+    /// Writes that list as gRPC clients get it.
+    pub fn write_served(self, json: &mut JsonBuffer, id: &ServiceId, query: &InfoQuery<'_>) {
+        service_info::write(json, self.0, id, query);
+    }
+}
