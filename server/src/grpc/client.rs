@@ -8,7 +8,6 @@ mod rights;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -57,8 +56,6 @@ pub(super) struct Client {
     state: Mutex<State>,
     /// Notified when the set-up has been handled.
     set_up: Notify,
-    /// Whether the client was asked to connect to another node.
-    is_sent_away: AtomicBool,
     hung_up: CancellationToken,
 }
 
@@ -142,7 +139,6 @@ impl Client {
             outbox,
             state: Mutex::new(state),
             set_up: Notify::new(),
-            is_sent_away: AtomicBool::new(false),
             hung_up: CancellationToken::new(),
         })
     }
@@ -204,10 +200,7 @@ impl Client {
 
     /// Notes that the client is alive.
     pub(super) fn heard(&self) {
-        // A client that moves still answers here for a moment. That must not undo what it does at its next node.
-        if !self.is_sent_away.load(Ordering::Relaxed) {
-            self.session.heard();
-        }
+        self.session.heard();
         let mut state = self.state.lock();
         (state.last_heard, state.asked) = (Instant::now(), None);
     }
@@ -236,7 +229,7 @@ impl Client {
             module: &'a str,
         }
         const KIND: &str = "ConnectResetRequest";
-        self.is_sent_away.store(true, Ordering::Relaxed);
+        self.session.send_away();
         let (server_ip, server_port) = to.map(|(host, port)| (host, port.to_string())).unzip();
         self.outbox.request(Subject::Connection(KIND), KIND, &Reset { server_ip, server_port, module: "internal" });
     }
@@ -356,11 +349,10 @@ impl Client {
                 self.leave(&mut state, &about, &id);
             }
         }
-        let ending = match self.node.shedding() {
-            _ if is_node_stopping => Ending::NodeStops,
-            Some(_) => Ending::SentAway,
-            None => Ending::Gone,
-        };
-        self.session.close(ending).await;
+        // A client also moves when a node that sheds has refused its request.
+        if self.node.shedding().is_some() {
+            self.session.send_away();
+        }
+        self.session.close(if is_node_stopping { Ending::NodeStops } else { Ending::Gone }).await;
     }
 }

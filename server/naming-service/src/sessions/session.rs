@@ -23,10 +23,8 @@ const LINGER: Duration = Duration::from_secs(15);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Ending {
-    /// The client has gone, so the instances are removed.
+    /// The connection is closed, so the instances are removed. Those of a client that was sent away stay for a moment.
     Gone,
-    /// This node sent the client to another one. The instances stay while the client registers them there.
-    SentAway,
     /// This node stops. The other members keep the instances as those of a dead node.
     NodeStops,
 }
@@ -38,6 +36,7 @@ pub struct Session {
     probe: Box<dyn Fn() + Send + Sync>,
     /// Whether the next sign of life confirms the instances.
     is_doubted: AtomicBool,
+    is_sent_away: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -66,7 +65,7 @@ pub(super) fn asked(given: Instance, ephemeral: bool) -> Instance {
 impl Session {
     pub(super) fn new(sessions: Arc<Sessions>, id: SmolStr, way: Way, probe: Box<dyn Fn() + Send + Sync>) -> Self {
         let state = Mutex::new(State { published: IndexMap::new(), way, is_closed: false });
-        Session { sessions, id, probe, is_doubted: AtomicBool::new(false), state }
+        Session { sessions, id, probe, is_doubted: AtomicBool::new(false), is_sent_away: AtomicBool::new(false), state }
     }
 
     fn clients(&self) -> &Clients {
@@ -117,8 +116,17 @@ impl Session {
 
     /// Notes a sign of life of the client.
     pub fn heard(&self) {
-        if self.is_doubted.load(Ordering::Relaxed) && self.is_doubted.swap(false, Ordering::Relaxed) {
+        // A client that moves still answers here for a moment. That must not undo what it does at its next node.
+        let is_awaited = self.is_doubted.load(Ordering::Relaxed) && !self.is_sent_away.load(Ordering::Relaxed);
+        if is_awaited && self.is_doubted.swap(false, Ordering::Relaxed) {
             self.clients().confirm(&self.id);
+        }
+    }
+
+    /// Notes that the client was asked to connect to another node. Its instances outlast the connection for a moment then.
+    pub fn send_away(&self) {
+        if !self.is_sent_away.swap(true, Ordering::Relaxed) {
+            self.clients().leave(&self.id);
         }
     }
 
@@ -161,7 +169,7 @@ impl Session {
         }
         let stand_in = &self.sessions.stand_in;
         let gone = published.iter().flat_map(|(id, addresses)| stand_in.replace(id, addresses, &[])).collect();
-        if ending == Ending::Gone {
+        if !self.is_sent_away.load(Ordering::Relaxed) {
             self.clients().end(&self.id);
             return stand_in.send(Vec::new(), gone, false).await;
         }

@@ -9,6 +9,7 @@
 //! | not doubted, or confirmed since | listed |
 //! | doubted for less than [`DOUBT_TICKS`] | listed |
 //! | doubted for longer, or already when it arrives | hidden |
+//! | doubted, and its client was sent to another node | hidden |
 //!
 //! The end of a connection is no new claim, so it cannot touch the registration of a newer connection.
 
@@ -144,6 +145,8 @@ impl Connected {
         for claim in address.claims.iter_mut().filter(|claim| claim.held.is_some()) {
             if Some(claim.of.confirmed) >= latest || has_client_flaw(ClientFlaw::NeverDoubts) {
                 claim.doubted = None;
+            } else if claim.of.is_leaving {
+                claim.doubted = Some(DOUBT_TICKS);
             } else if claim.doubted.is_none() {
                 claim.doubted = Some(0);
                 effects.doubted.push((key.clone(), claim.of.connection.clone()));

@@ -30,18 +30,13 @@ impl Lists {
 
     /// Shows a publication in place of the `former` one, in one change.
     pub(super) fn add(&mut self, publication: &Arc<Publication>, former: Option<Arc<Publication>>, is_silent: bool) {
-        let id = &publication.service;
-        let add = |state: &mut ServiceState| {
-            let mut effects = Effects::default();
+        self.upsert(&publication.service, |state, effects| {
             publication.held.iter().for_each(|given| state.ensure_cluster(&given[0].cluster_name));
             state.had_later_client = true;
             let connected = state.ephemeral.connected_mut();
-            connected.add(publication, is_silent, &mut effects);
-            former.inspect(|former| connected.remove(former, &mut effects));
-            announced(effects)
-        };
-        let effects = self.registry.upsert(id, || new_service(id), add);
-        self.note(id, effects);
+            connected.add(publication, is_silent, effects);
+            former.inspect(|former| connected.remove(former, effects));
+        });
     }
 
     pub(super) fn remove(&mut self, publication: &Arc<Publication>) {
@@ -65,33 +60,25 @@ impl Lists {
 
     fn change<R>(&mut self, id: &ServiceId, change: impl FnOnce(&mut Connected, &mut Effects) -> R) -> Option<R> {
         self.registry.get(id)?;
-        let (mut effects, mut result) = (Effects::default(), None);
         // The service may be removed meanwhile, and its successor then has the claims.
-        let effects = self.registry.upsert(
-            id,
-            || new_service(id),
-            |state| {
-                result = Some(change(state.ephemeral.connected_mut(), &mut effects));
-                announced(effects)
-            },
-        );
-        self.note(id, effects);
-        result
+        Some(self.upsert(id, |state, effects| change(state.ephemeral.connected_mut(), effects)))
     }
 
-    fn note(&mut self, id: &ServiceId, effects: Effects) {
+    fn upsert<R>(&mut self, id: &ServiceId, change: impl FnOnce(&mut ServiceState, &mut Effects) -> R) -> R {
+        let mut effects = Effects::default();
+        let announced = |state: &mut ServiceState| {
+            let result = change(state, &mut effects);
+            // Lists of connected clients are not replicated, so the change counts as that of a peer.
+            (result, Change { ephemeral_peer: effects.is_visible, ..Change::default() })
+        };
+        let result = self.registry.upsert(id, || new_service(id), announced);
         for (key, connection) in effects.doubted {
             self.doubts.insert((id.clone(), key));
             self.doubted.insert(connection);
             self.has_doubted.notify_one();
         }
+        result
     }
-}
-
-fn announced(effects: Effects) -> (Effects, Change) {
-    // Lists of connected clients are not replicated, so the change counts as that of a peer.
-    let change = Change { ephemeral_peer: effects.is_visible, ..Change::default() };
-    (effects, change)
 }
 
 /// Lets instances use the name and the metadata that their service already has in memory. Returns its identity there.

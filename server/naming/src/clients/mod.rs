@@ -150,7 +150,19 @@ impl Clients {
         drop(state);
         let (connection, service, withdrawn) = (connection.clone(), id.clone(), withdrawn.into_iter().collect());
         let held = held.into();
-        self.append(&mut table, Publication { revision: 0, connection, service, held, withdrawn, at, confirmed: at });
+        let (revision, confirmed, is_leaving) = (0, at, false);
+        self.append(
+            &mut table,
+            Publication { revision, connection, service, held, withdrawn, at, confirmed, is_leaving },
+        );
+    }
+
+    /// Notes that a client was sent to another node. Its registrations stay until it claims their addresses there.
+    pub fn leave(&self, connection: &str) {
+        let mut table = self.table();
+        for former in table.own.held_by(connection) {
+            self.append(&mut table, Publication { is_leaving: true, ..(*former).clone() });
+        }
     }
 
     /// Removes the instances of a connection. Its claims keep their time.

@@ -25,6 +25,8 @@ pub(super) struct Publication {
     pub(super) at: i64,
     /// The latest claim that the connection has outlived, and at least `at`.
     pub(super) confirmed: i64,
+    /// Whether the client was sent to another node, so that it will confirm nothing.
+    pub(super) is_leaving: bool,
 }
 
 impl Publication {
@@ -36,10 +38,7 @@ impl Publication {
 
     /// About its size in a message.
     pub(super) fn bytes(&self) -> usize {
-        let metadata = |one: &Instance| -> usize {
-            one.metadata.iter().flatten().map(|(name, value)| name.len() + value.len()).sum()
-        };
-        let held: usize = self.held.iter().flat_map(|given| given.iter()).map(|one| 64 + metadata(one)).sum();
+        let held: usize = self.held.iter().flat_map(|given| given.iter()).map(|one| 64 + one.metadata_bytes()).sum();
         160 + self.service.name.len() + held + 64 * self.withdrawn.len()
     }
 }
@@ -53,6 +52,8 @@ pub(super) struct Written {
     name: Arc<str>,
     at: i64,
     confirmed: i64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_leaving: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     held: Vec<Vec<Registration>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -103,6 +104,7 @@ impl From<&Publication> for Written {
             name: Arc::clone(&publication.service.name),
             at: publication.at,
             confirmed: publication.confirmed,
+            is_leaving: publication.is_leaving,
             held: publication.held.iter().map(|given| given.iter().map(Registration::from).collect()).collect(),
             withdrawn: publication.withdrawn.to_vec(),
         }
@@ -119,7 +121,7 @@ impl Written {
         self,
         share: impl FnOnce(ServiceId, &mut dyn Iterator<Item = &mut Instance>) -> ServiceId,
     ) -> Result<Publication, NamingError> {
-        let Written { revision, connection, namespace, name, at, confirmed, held, withdrawn } = self;
+        let Written { revision, connection, namespace, name, at, confirmed, is_leaving, held, withdrawn } = self;
         let service = ServiceId::new(namespace, name);
         validate::later_service(&service)?;
         let origin = |stays_unhealthy| Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() };
@@ -146,6 +148,6 @@ impl Written {
         }
         let service = share(service, &mut held.iter_mut().flatten());
         let held = held.into_iter().map(Arc::from).collect();
-        Ok(Publication { revision, connection, service, held, withdrawn: withdrawn.into(), at, confirmed })
+        Ok(Publication { revision, connection, service, held, withdrawn: withdrawn.into(), at, confirmed, is_leaving })
     }
 }

@@ -97,6 +97,19 @@ fn a_deregistration_after_a_move_hides_the_registration_at_a_paused_node() {
     assert_eq!(listed(&started), [0; 0]);
 }
 
+#[test]
+fn a_client_that_was_sent_away_is_listed_until_it_deregisters_at_its_next_node() {
+    let (old, new) = (node("a"), node("b"));
+    register(&old, "first", &[1]);
+    old.leave("first");
+    pull(&new, &old);
+    assert_eq!(listed(&new), [1]);
+    register(&new, "second", &[1]);
+    register(&new, "second", &[]);
+    pull(&old, &new);
+    assert_eq!([listed(&old), listed(&new)], [[0; 0]; 2]);
+}
+
 #[tokio::test]
 async fn a_doubted_connection_that_answers_keeps_its_instance() {
     let (holder, other) = (node("a"), node("b"));

@@ -208,6 +208,11 @@ impl Instance {
         }
     }
 
+    /// Bytes of the names and values in its metadata.
+    pub fn metadata_bytes(&self) -> usize {
+        self.metadata.iter().flatten().map(|(name, value)| name.len() + value.len()).sum()
+    }
+
     /// The metadata value of this key.
     pub fn meta(&self, key: &str) -> Option<&str> {
         self.metadata.as_ref()?.get(key).map(String::as_str)

@@ -232,7 +232,7 @@ async fn a_deregistration_removes_what_an_abandoned_connection_holds() {
     // Once it is sent away, its signs of life confirm nothing.
     assert!(nodes[0].connections.get().unwrap().reset(&nodes[0].connected()[0].id, None));
     moved.done("InstanceRequest", with(registration("shop", 1), json!({"type": "deregisterInstance"}))).await;
-    abandoned.told("ClientDetectionRequest").await;
-    abandoned.done("HealthCheckRequest", json!({})).await;
     soon("gone again", async || nodes.iter().all(|node| ports(node, "shop").is_empty())).await;
+    abandoned.done("HealthCheckRequest", json!({})).await;
+    assert!(ports(&nodes[0], "shop").is_empty() && !abandoned.was_told("ClientDetectionRequest"));
 }
