@@ -8,8 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::telemetry::logs::Seldom;
+
 /// Time between two attempts of a request that waits for its share.
 const ASK_AGAIN: Duration = Duration::from_millis(50);
+/// Least time between two warnings about one budget.
+const WARN_AGAIN: Duration = Duration::from_secs(10);
 
 /// The size of a budget. One address may use at most three quarters: many clients may share a proxy, but a single host
 /// must not lock out all others.
@@ -36,6 +40,15 @@ pub struct Asker {
 pub struct Budget {
     shares: Shares,
     used: Mutex<Used>,
+    warning: Option<Warning>,
+}
+
+/// Tells the operator that clients are refused.
+#[derive(Debug)]
+struct Warning {
+    what: &'static str,
+    setting: &'static str,
+    seldom: Seldom,
 }
 
 #[derive(Debug, Default)]
@@ -48,7 +61,13 @@ struct Used {
 impl Budget {
     /// A budget that is not used yet.
     pub fn new(shares: Shares) -> Arc<Self> {
-        Arc::new(Budget { shares, used: Mutex::default() })
+        Arc::new(Budget { shares, used: Mutex::default(), warning: None })
+    }
+
+    /// As [`Budget::new`]. A refusal logs a warning with `what` is refused, and the setting that raises the limit.
+    pub fn warning(shares: Shares, what: &'static str, setting: &'static str) -> Arc<Self> {
+        let warning = Some(Warning { what, setting, seldom: Seldom::every(WARN_AGAIN) });
+        Arc::new(Budget { shares, used: Mutex::default(), warning })
     }
 
     /// Opens an empty share, which can [`Share::grow`].
@@ -95,10 +114,13 @@ impl Share {
         let limit = if self.asker.is_member { all } else { clients };
         let mut used = self.budget.used.lock();
         let by_address = used.by_address.get(&self.asker.address).copied().unwrap_or_default();
-        let fits = used.all + more <= all
-            && (self.asker.is_member || used.clients + more <= clients)
-            && by_address + more <= limit - limit / 4;
-        if !fits {
+        let has_room = used.all + more <= all && (self.asker.is_member || used.clients + more <= clients);
+        if !has_room || by_address + more > limit - limit / 4 {
+            drop(used);
+            if let Some(Warning { what, setting, .. }) = self.budget.warning.as_ref().filter(|it| it.seldom.is_due()) {
+                let why = if has_room { "one address has three quarters of the limit" } else { "the limit is reached" };
+                tracing::warn!(address = %self.asker.address, limit = all, "{what} are refused: {why}; raise {setting}");
+            }
             return false;
         }
         used.all += more;

@@ -2,7 +2,7 @@
 //!
 //! # Layout
 //! - [`settings`]: settings of the operator
-//! - [`limits`], [`budget`]: limits on everything from outside; resources shared by address
+//! - [`limits`], [`budget`]: limits on everything from outside; resources shared by address; `memory`: how much there is
 //! - [`peers`]: the one HTTP client for other members
 //! - [`listener`]: accepts connections
 //! - [`tasks`]: background work
@@ -20,6 +20,7 @@ pub mod java;
 pub mod key_files;
 pub mod limits;
 pub mod listener;
+mod memory;
 pub mod peers;
 pub mod settings;
 #[cfg(feature = "simulation")]

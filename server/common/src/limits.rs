@@ -27,6 +27,13 @@ pub const ARCHIVE_ENTRIES_MAX: usize = 500_000;
 /// A request with the largest content, of which URL encoding or JSON make three bytes for each.
 const PUBLICATION_BYTES: usize = 3 * CONTENT_BYTES_MAX + MIB;
 
+/// Maximum of the limit on connections.
+pub(crate) const CONNECTIONS_MAX: u64 = 1_000_000;
+/// The setting for [`Limits::connections`].
+pub(crate) const CONNECTIONS_KEY: &str = "tandem.max-connections";
+/// The setting for [`Limits::subscriber_bytes`], and for [`Limits::poll_bytes`] as well.
+pub const SUBSCRIPTIONS_KEY: &str = "tandem.max-subscription-memory";
+
 /// Limits of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Limits {
@@ -128,6 +135,27 @@ impl Default for Limits {
     }
 }
 
+impl Limits {
+    /// The limits for a process with this much memory and this many open files. Connections may take a quarter of the
+    /// memory, and subscribers and listeners an eighth each. None is below its default.
+    pub(crate) fn fitting(memory_bytes: u64, files: u64) -> Self {
+        /// An idle gRPC connection takes about 26 KiB.
+        const CONNECTION_BYTES: u64 = 32 * 1024;
+        /// Files, health checks and connections to members and databases need descriptors, too.
+        const OTHER_FILES: u64 = 8 * 1024;
+        let mut limits = Limits::default();
+        let connections = (memory_bytes / 4 / CONNECTION_BYTES).min(files.saturating_sub(OTHER_FILES));
+        for (shares, fitting) in [
+            (&mut limits.connections, connections.min(CONNECTIONS_MAX)),
+            (&mut limits.subscriber_bytes, memory_bytes / 8),
+            (&mut limits.poll_bytes, memory_bytes / 8),
+        ] {
+            shares.all = shares.all.max(usize::try_from(fitting).unwrap_or(usize::MAX));
+        }
+        limits
+    }
+}
+
 /// The beginning of a text: whole characters of at most this many bytes.
 pub fn truncated(text: &str, bytes_max: usize) -> &str {
     text.get(..text.floor_char_boundary(bytes_max)).unwrap_or_default()
@@ -148,7 +176,7 @@ impl Budgets {
     /// Nothing of it is used yet.
     pub fn new(limits: &Limits) -> Self {
         Budgets {
-            connections: Budget::new(limits.connections),
+            connections: Budget::warning(limits.connections, "connections", CONNECTIONS_KEY),
             bodies: Budget::new(limits.bodies),
             answers: Budget::new(limits.answers),
         }
@@ -168,5 +196,24 @@ impl Pace {
     /// Longest duration of a transfer of which this many bytes have arrived.
     pub fn time_for(&self, bytes: usize) -> Duration {
         self.grace + Duration::from_millis((bytes as u64).saturating_mul(1000) / self.bytes_per_second.max(1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn limits_grow_with_the_memory_as_far_as_there_are_descriptors() {
+        const GIB: u64 = 1 << 30;
+        let of = |memory, files| {
+            let limits = Limits::fitting(memory, files);
+            (limits.connections.all, limits.subscriber_bytes.all / MIB, limits.poll_bytes.all / MIB)
+        };
+        assert_eq!(Limits::fitting(0, 1024), Limits::default());
+        assert_eq!(of(GIB, u64::MAX), (16_384, 128, 128));
+        assert_eq!(of(8 * GIB, u64::MAX), (65_536, 1024, 1024));
+        assert_eq!(of(8 * GIB, 40_000).0, 31_808);
+        assert_eq!(of(1024 * GIB, u64::MAX).0, 1_000_000);
     }
 }

@@ -48,6 +48,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tandem_cluster::members::Members;
 use tandem_common::budget::Budget;
+use tandem_common::limits::SUBSCRIPTIONS_KEY;
 use tandem_common::peers::client::PeerClient;
 use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
@@ -125,7 +126,7 @@ impl Configs {
             store: Store::new(database),
             // Memory keeps serving while a database server is away. The embedded database is never away.
             cache: Cache::new(settings.limits.config_bytes / if is_shared { 1 } else { EMBEDDED_SHARE }),
-            polls: Polls::new(Budget::new(settings.limits.poll_bytes)),
+            polls: Polls::new(Budget::warning(settings.limits.poll_bytes, "listeners", SUBSCRIPTIONS_KEY)),
             notices: is_shared.then(|| Notices::new(Arc::clone(members), client, tasks.clone())),
             reading: Reading::default(),
             to_read: Mutex::default(),

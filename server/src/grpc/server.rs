@@ -99,7 +99,6 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     let limits = &server.node.settings.limits;
     listener::tune(&stream, limits.pace.grace);
     let Some(_place) = server.node.budgets.connections.take(server.node.asker(peer.ip()), 1) else {
-        debug!(%peer, "connection refused: too many connections");
         return;
     };
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.

@@ -86,7 +86,6 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     listener::tune(&stream, limits.pace.grace);
     let asker = server.node.asker(peer.ip());
     let Some(_place) = server.node.budgets.connections.take(asker, 1) else {
-        debug!(%peer, "connection refused: too many connections");
         return;
     };
     let stream = match (server.https.as_ref().map(|https| &https.0), server.node.members.tls().map(|it| &**it)) {

@@ -1,4 +1,5 @@
 //! Archives and backups past their limits are refused by a process that may take 512 MiB and 2 s of processor time.
+//! Subscribers past theirs are refused with a warning.
 
 use std::io::{Cursor, Write as _};
 use std::process::Command;
@@ -93,4 +94,23 @@ fn inspect_and_restore_refuse_them() {
         }
         assert!(!empty.folder().exists());
     }
+}
+
+#[test]
+fn a_node_without_room_for_a_subscriber_names_the_setting() {
+    let mut node = Node::with(&["-Dtandem.max-subscription-memory=1MB"]);
+    node.start().until_ready();
+    let is_pushed = |number: &usize| {
+        let clusters = format!("{number}{}", "c".repeat(10_000));
+        let line = format!(
+            "GET /v1/ns/instance/list?serviceName=web&clientIP=127.0.0.1&udpPort={}&clusters={clusters}",
+            node.port
+        );
+        let (_, list) = node.call(&line, "User-Agent: Nacos-Java-Client:v1.4.1", b"");
+        String::from_utf8(list).unwrap().contains(r#""cacheMillis":10000"#)
+    };
+    assert!((30..40).contains(&(0..100).take_while(is_pushed).count()));
+    let warning =
+        "subscriptions are refused: one address has three quarters of the limit; raise tandem.max-subscription-memory";
+    node.until("it warns", |node| node.log().contains(warning));
 }

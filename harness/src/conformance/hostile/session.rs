@@ -110,13 +110,15 @@ impl HostileSession {
     /// Starts a cluster with a single node. Unlike a standalone node, it has a consensus port and accepts requests of
     /// members.
     async fn start(&self, kind: &Kind) -> Result<Cluster> {
-        let options = LaunchOptions {
+        let mut options = LaunchOptions {
             single_mode: Mode::Cluster,
             // The harness reads the memory of the process, which must listen on loopback. So it is not in a container.
             reference: ReferenceChoice::Maven,
             network: Network::Loopback,
             ..self.launch.clone()
         };
+        // The default grows with the machine. This is that of a node with 1 GiB, for which the bound on memory holds.
+        options.properties.entry("tandem.max-subscription-memory".into()).or_insert_with(|| "128MB".into());
         let cluster = launch(&TargetSpec::of(1, kind.clone()), &options).await?;
         cluster.wait_consensus_switch().await?;
         let node = cluster.node(0)?;

@@ -72,7 +72,18 @@ pub const KEYS: &[(&str, Use)] = &[
     ),
     ("tandem.cluster.size", Honoured("with tandem.cluster.dns: nodes that must meet to found a new cluster [3]")),
     ("tandem.shutdown-delay-secs", Honoured("how long a node still serves after SIGTERM, while it is unready, s [0]")),
-    ("tandem.max-connections", Honoured("most HTTP and gRPC connections to this node, from 1024 to 1000000 [16384]")),
+    (
+        "tandem.max-connections",
+        Honoured(
+            "most HTTP and gRPC connections to this node, from 1024 to 1000000; by default 8192 for each GiB of memory, and at least 16384",
+        ),
+    ),
+    (
+        "tandem.max-subscription-memory",
+        Honoured(
+            "memory for subscriptions of services, and as much for listeners of configurations, such as 512MB; by default an eighth of the memory, and at least 128MB",
+        ),
+    ),
     ("nacos.core.member.fail-access-cnt", Honoured("failed reports after which a member is DOWN [3]")),
     ("nacos.core.address-server.retry", Honoured("attempts to reach the address server at start-up [5]")),
     ("address.server.domain", Honoured("host of the address server")),

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rustix::process::{Resource, getrlimit};
+
 use super::discovery::{self, Discovery};
 use super::layers::{Found, Layers, SettingsError};
 use super::trusted::Trusted;
@@ -10,7 +12,8 @@ use super::{
     AddressServer, DistroSettings, Endpoint, HISTORY_RETENTION, LogSettings, LookupKind, MemberSettings,
     NamingSettings, Note, RaftSettings, Settings, auth, environment, https, notes, self_ip, storage, tls,
 };
-use crate::limits::Limits;
+use crate::limits::{CONNECTIONS_KEY, CONNECTIONS_MAX, Limits, SUBSCRIPTIONS_KEY};
+use crate::memory;
 
 /// Reads all settings from the values of all sources.
 pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, SettingsError> {
@@ -287,9 +290,14 @@ pub(super) fn number(layers: &Layers, key: &str, default: u64, min: u64, max: u6
 }
 
 fn limits(layers: &Layers) -> Result<Limits, SettingsError> {
-    let mut limits = Limits { head_bytes: head_bytes(layers)?, ..Limits::default() };
-    let connections = number(layers, "tandem.max-connections", limits.connections.all as u64, 1024, 1_000_000)?;
-    limits.connections.all = connections as usize;
+    // The node raises its limit of open files to this maximum.
+    let files = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
+    let mut limits = Limits { head_bytes: head_bytes(layers)?, ..Limits::fitting(memory::available(), files) };
+    limits.connections.all =
+        number(layers, CONNECTIONS_KEY, limits.connections.all as u64, 1024, CONNECTIONS_MAX)? as usize;
+    let size = |text: &str| data_size(text).filter(|bytes| (1 << 20..=1 << 40).contains(&(*bytes as u64)));
+    let bytes = layers.parsed(SUBSCRIPTIONS_KEY, limits.subscriber_bytes.all, "a size from 1MB to 1024GB", size)?;
+    (limits.subscriber_bytes.all, limits.poll_bytes.all) = (bytes, bytes);
     Ok(limits)
 }
 

@@ -167,9 +167,20 @@ fn a_wrong_value_stops_the_start_with_one_sentence() {
 fn the_number_of_connections_can_be_raised() {
     let home = Home::with(&[]);
     let load = |count| home.load(&[], &[ALONE, &[format!("-Dtandem.max-connections={count}").as_str()]].concat());
-    assert_eq!(load("").unwrap().limits.connections.all, 16_384);
+    assert!(load("").unwrap().limits.connections.all >= 16_384);
     assert_eq!(load("60000").unwrap().limits.connections.all, 60_000);
     assert!(load("256").unwrap_err().to_string().contains("from 1024 to 1000000"));
+}
+
+#[test]
+fn the_memory_for_subscriptions_can_be_set() {
+    let home = Home::with(&[]);
+    let load = |size| home.load(&[], &[ALONE, &[format!("-Dtandem.max-subscription-memory={size}").as_str()]].concat());
+    let limits = load("2GB").unwrap().limits;
+    assert_eq!((limits.subscriber_bytes.all, limits.poll_bytes.all), (2 << 30, 2 << 30));
+    for wrong in ["512", "2G", "-1MB", "2048GB"] {
+        assert!(load(wrong).unwrap_err().to_string().contains("from 1MB to 1024GB"), "{wrong}");
+    }
 }
 
 #[test]

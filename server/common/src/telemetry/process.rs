@@ -15,6 +15,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use metrics::{counter, gauge};
 use parking_lot::Mutex;
 
+use crate::memory::{self, status_bytes};
+
 /// Ticks per second in `/proc/self/stat`. The kernel always reports 100 on the supported platforms.
 const USER_HZ: f64 = 100.0;
 
@@ -64,9 +66,7 @@ pub(super) fn publish() {
 fn runtime(status: &str) {
     let sizes = ["RssAnon:", "RssFile:", "RssShmem:"].map(|field| status_bytes(status, field).unwrap_or_default());
     let [own, mapped, shared] = sizes.map(|bytes| bytes as f64);
-    let limits = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"].map(read);
-    let limits = limits.iter().filter_map(|limit| limit.trim().parse::<u64>().ok());
-    let most = limits.chain(status_bytes(&read("/proc/meminfo"), "MemTotal:")).min().unwrap_or_default();
+    let most = memory::available();
     for (area, used, max) in [("heap", own, most as f64), ("nonheap", mapped + shared, -1.0)] {
         gauge!("jvm_memory_used_bytes", "area" => area, "id" => "process").set(used);
         gauge!("jvm_memory_committed_bytes", "area" => area, "id" => "process").set(used);
@@ -120,12 +120,6 @@ fn processors() {
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
-}
-
-/// A size in `/proc/self/status` or `/proc/meminfo`, in bytes.
-fn status_bytes(status: &str, field: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix(field))?;
-    line.split_whitespace().next()?.parse::<u64>().ok().map(|kib| kib * 1024)
 }
 
 /// The soft limit of open files in `/proc/self/limits`.

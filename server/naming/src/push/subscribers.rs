@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use parking_lot::Mutex;
 use tandem_common::budget::{Asker, Budget, Share};
 use tandem_common::java;
-use tandem_common::limits::{Limits, truncated};
+use tandem_common::limits::{Limits, SUBSCRIPTIONS_KEY, truncated};
 
 use super::connected::Connection;
 use crate::model::{ServiceId, validate};
@@ -75,7 +75,7 @@ impl Subscribers {
     pub fn new(limits: &Limits) -> Self {
         Subscribers {
             by_service: Mutex::default(),
-            bytes: Budget::new(limits.subscriber_bytes),
+            bytes: Budget::warning(limits.subscriber_bytes, "subscriptions", SUBSCRIPTIONS_KEY),
             label_bytes: limits.label_bytes,
             reaches_ipv6: AtomicBool::new(true),
         }
