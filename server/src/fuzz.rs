@@ -17,7 +17,7 @@ use tandem_common::settings::Settings;
 use tandem_common::settings::auth::SigningKey;
 use tandem_distro::from_strangers;
 use tandem_naming::datum::keys::Key;
-use tandem_naming::datum::{instances, overrides, record};
+use tandem_naming::datum::{health, instances, overrides, record};
 use tandem_naming::model::{health_checker, metadata, selector};
 use tandem_naming::push::acknowledged;
 use tandem_persistent::state::archive;
@@ -178,7 +178,7 @@ fn text(bytes: &[u8]) {
     let _ = record::list(bytes);
     let _ = record::switches(bytes);
     let _ = overrides::service(bytes);
-    let _ = overrides::read(bytes);
+    let _ = (overrides::read(bytes), overrides::address(bytes), health::address(bytes));
     let mut pairs = Pairs::at_most(1000);
     pairs.add_urlencoded(bytes);
     pairs.add_multipart("B", bytes);

@@ -2,7 +2,6 @@
 //! [the operator's layer](crate::overrides). The others change the record, at the owner of the service.
 
 use smol_str::SmolStr;
-use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
@@ -74,7 +73,11 @@ impl NamingService {
             })
         };
         let Parts { registry, consistency, .. } = &self.parts;
-        Ok(consistency.write(registry, id, Subject::Instances, patch).await?)
+        consistency.write(registry, id, Subject::Instances, patch).await?;
+        if let Some(healthy) = edit.healthy {
+            self.keep_health(id, key, healthy).await?;
+        }
+        Ok(())
     }
 
     /// Replaces all fields of an instance. Unless it `must_exist`, an unknown one is registered.

@@ -53,9 +53,10 @@ impl NamingService {
     /// Sets the health of an instance by hand.
     ///
     /// # Errors
-    /// When its cluster is unknown or has a health check.
+    /// When its cluster is unknown or has a health check, or the group does not commit the health.
     pub async fn set_health_here(&self, id: &ServiceId, key: &InstanceKey, healthy: bool) -> Result<(), NamingError> {
-        instances::set_health(&self.parts.registry, id, key, healthy)
+        instances::set_health(&self.parts.registry, id, key, healthy)?;
+        self.keep_health(id, key, healthy).await
     }
 
     /// Deregisters an instance. An unknown instance is no error, and one that a connection holds stays.

@@ -14,6 +14,7 @@ use tandem_common::clock;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, Override, Overrides, ServiceId, ServiceState, validate};
 use tandem_naming::write::metadata_batch::Action;
+use tandem_persistent::writer::Writer;
 use tokio::time::Instant;
 
 use crate::NamingService;
@@ -62,8 +63,7 @@ impl NamingService {
     pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
         // The general check accepts `NaN`, which JSON cannot store.
         patch.weight.map_or(Ok(()), |weight| validate::weight(if weight.is_nan() { -1.0 } else { weight }))?;
-        self.change(id, &|all| {
-            let Override { weight, enabled, metadata } = all.entry(key.clone()).or_default();
+        self.change(id, std::slice::from_ref(key), &|Override { weight, enabled, metadata }| {
             *weight = patch.weight.unwrap_or(*weight);
             *enabled = patch.enabled.unwrap_or(*enabled);
             *metadata = patch.metadata.as_ref().unwrap_or(metadata).clone();
@@ -100,27 +100,44 @@ impl NamingService {
             let message = format!("{bytes} bytes of metadata for {count} instances are too much for one request");
             return Err(NamingError::illegal(message).into());
         }
-        let edit = |all: &mut Overrides| {
-            for (key, _) in addresses {
-                let metadata = &mut all.entry(key.clone()).or_default().metadata;
-                match action {
-                    Action::Update => metadata.add(given),
-                    Action::Remove => metadata.remove(given),
-                }
-            }
+        let edit = |Override { metadata, .. }: &mut Override| match action {
+            Action::Update => metadata.add(given),
+            Action::Remove => metadata.remove(given),
         };
         if count > 0 {
-            self.change(id, &edit).await?;
+            self.change(id, &addresses.iter().map(|(key, _)| key.clone()).collect::<Vec<_>>(), &edit).await?;
         }
         let kind = |is_ephemeral| if is_ephemeral { "ephemeral" } else { "persist" };
         Ok(addresses.iter().map(|(key, is_ephemeral)| format!("{}:{}", key.datum_key(), kind(*is_ephemeral))).collect())
     }
 
-    async fn change(&self, id: &ServiceId, change: &(dyn Fn(&mut Overrides) + Sync)) -> Result<(), Rejection> {
-        self.need_later_rules("it cannot keep a change apart from the registration; change the instance by /v1")?;
-        let group = self.group.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?;
+    async fn change(
+        &self,
+        id: &ServiceId,
+        addresses: &[InstanceKey],
+        change: &(dyn Fn(&mut Override) + Sync),
+    ) -> Result<(), Rejection> {
         // Boxed, so that other requests need no room for it.
-        Ok(Box::pin(group.writer.change_overrides(id, change)).await?)
+        Ok(Box::pin(self.writer()?.edit_overrides(id, addresses, change)).await?)
+    }
+
+    fn writer(&self) -> Result<&Writer, Rejection> {
+        self.need_later_rules("it cannot keep a change apart from the registration; change the instance by /v1")?;
+        Ok(&self.group.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?.writer)
+    }
+
+    /// Lets a health that was set by hand outlast restarts, if the instance is persistent and no check corrects it.
+    pub(crate) async fn keep_health(
+        &self,
+        id: &ServiceId,
+        key: &InstanceKey,
+        healthy: bool,
+    ) -> Result<(), NamingError> {
+        let lasts = |state: &ServiceState| state.persistent.contains_key(key) && state.is_unchecked(key);
+        match self.group.get().filter(|_| self.parts.registry.get(id).is_some_and(|it| lasts(&it.read()))) {
+            Some(group) => Box::pin(group.writer.keep_health(id, key, healthy)).await,
+            None => Ok(()),
+        }
     }
 
     /// Removes the changes of instances that have gone, until dropped. Every node keeps the times, and the owner acts.
@@ -159,9 +176,10 @@ impl NamingService {
         let is_over = |key: &InstanceKey, changes: &Override| {
             // The write may wait for a leader. Meanwhile the instance may return, or the operator may change it.
             let has_ended = ends.get(key).is_some_and(|end| *end < Instant::now()) && seen.get(key) == Some(changes);
-            has_ended && self.registered(id, std::slice::from_ref(key)).is_empty()
+            has_ended && !self.is_registered(id, key)
         };
-        if let Err(error) = self.change(id, &|all| all.retain(|key, changes| !is_over(key, changes))).await {
+        let Ok(writer) = self.writer() else { return };
+        if let Err(error) = writer.remove_overrides(id, &is_over).await {
             tracing::debug!(service = %id.name, %error, "changes to instances that have gone are not removed yet");
         }
     }

@@ -66,7 +66,8 @@ impl NamingService {
         if owner.as_ref().is_some_and(|owner| !self.parts.distro.takes_typed(owner)) {
             self.need_later_rules("set the health by /v1/ns/health/instance")?;
         }
-        Ok(self.act(id, Action::Health { key, healthy }).await?)
+        self.act(id, Action::Health { key: key.clone(), healthy }).await?;
+        Ok(self.keep_health(id, &key, healthy).await?)
     }
 
     /// Whether a heartbeat is enough for these registrations of a connection. Otherwise they must be repeated: the record
@@ -118,7 +119,9 @@ impl NamingService {
 
     async fn send_typed(&self, owner: SmolStr, id: &ServiceId, action: &Action) -> Result<(u16, Bytes), PeerError> {
         let is_small = match action {
-            Action::Register(given) => given.iter().map(text_bytes).sum::<usize>() < QUERY_BYTES_MAX,
+            Action::Register(given) => {
+                given.iter().map(|one| 256 + one.metadata_bytes()).sum::<usize>() < QUERY_BYTES_MAX
+            }
             Action::Deregister { .. } | Action::Health { .. } => true,
         };
         let typed = || Typed { namespace: id.namespace.clone(), name: Arc::clone(&id.name), action: action.clone() };
@@ -131,9 +134,4 @@ impl NamingService {
         };
         Ok((status, body.into()))
     }
-}
-
-/// About the size of an instance in a message.
-fn text_bytes(instance: &Instance) -> usize {
-    256 + instance.metadata.iter().flatten().map(|(name, value)| name.len() + value.len()).sum::<usize>()
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::changes::{Announcer, Change, Changes};
 use super::model::removals::Absent;
-use super::model::{InstanceKey, Overrides, Service, ServiceId, ServiceState};
+use super::model::{InstanceKey, Override, Overrides, Service, ServiceId, ServiceState};
 use super::write::instances::new_service;
 
 /// Above this number, namespaces without a service are forgotten. Official Nacos remembers all, so a caller could
@@ -101,6 +101,30 @@ impl Registry {
                 ((), Change { persistent, ..Change::default() })
             });
         }
+    }
+
+    /// Replaces the operator's changes at one address, at a cost that does not grow with the others.
+    pub fn set_override(&self, id: &ServiceId, address: &InstanceKey, changes: Option<Override>) {
+        {
+            // No service is created or removed meanwhile.
+            let table = self.table.read();
+            let mut state = table.get(id).map(|service| (service, service.write()));
+            // Without this reference, the map is changed in place.
+            state.iter_mut().for_each(|(_, state)| state.overrides = None);
+            let mut all = self.overrides.lock();
+            let of_service = Arc::make_mut(all.entry(id.clone()).or_default());
+            match changes {
+                Some(changes) => of_service.insert(address.clone(), changes),
+                None => of_service.swap_remove(address),
+            };
+            if of_service.is_empty() {
+                all.remove(id);
+            }
+            let Some((service, mut state)) = state else { return };
+            state.overrides = all.get(id).cloned();
+            service.forget_view(false);
+        }
+        self.announce(id, Change { persistent: true, ..Change::default() });
     }
 
     /// The service with this identity.

@@ -26,11 +26,18 @@ pub const NEEDS: &str = "tandem.format";
 /// Key in the `extendInfo` of a request with the key and the value of a record that official members must not get, as a JSON
 /// array. The value `null` removes the record.
 pub const RECORD: &str = "tandem.record";
+/// As [`RECORD`], with an array of such records. Either all of them are removed, or none.
+pub(crate) const RECORDS: &str = "tandem.records";
 /// Key in the `extendInfo` of a request that changes one instance of a list: a JSON array of the list's key, the
 /// instance's identity, and its text or `null`.
 pub const INSTANCE: &str = "tandem.instance";
 /// Key in the `extendInfo` of a request at which every member hashes its state.
 pub const CHECK: &str = "tandem.check";
+
+/// The data format with [`RECORD`], [`INSTANCE`] and entries of any size.
+pub(crate) const TANDEM_ENTRIES: Format = 3;
+/// The data format with [`RECORDS`].
+pub(crate) const SMALL_CHANGES: Format = 4;
 
 /// Maximum bytes of an entry that official members and formats 1 and 2 take.
 pub const SMALL_BYTES_MAX: usize = 3 * 1024 * 1024;
@@ -186,6 +193,13 @@ pub(crate) fn record(key: &str, value: Option<&str>) -> WriteRequest {
     for_tandem_members(of_tandem(RECORD, serde_json::json!([key, value]).to_string()))
 }
 
+/// The request that stores several records that official members must not get, or removes them all.
+pub(crate) fn records(records: &[(String, Option<String>)]) -> WriteRequest {
+    let mut request = of_tandem(RECORDS, serde_json::json!(records).to_string());
+    request.extend_info.insert(NEEDS.to_owned(), SMALL_CHANGES.to_string());
+    request
+}
+
 /// The request that stores one persistent instance in the list of a service, or removes it.
 pub fn instance(id: &ServiceId, key: &InstanceKey, instance: Option<&Instance>) -> WriteRequest {
     let change = serde_json::json!([list_key(id), key, instance.map(record::instance_text)]);
@@ -194,7 +208,7 @@ pub fn instance(id: &ServiceId, key: &InstanceKey, instance: Option<&Instance>) 
 
 /// Marks a request as one of format 3, which has no limit of [`SMALL_BYTES_MAX`].
 pub(crate) fn for_tandem_members(mut request: WriteRequest) -> WriteRequest {
-    request.extend_info.insert(NEEDS.to_owned(), "3".to_owned());
+    request.extend_info.insert(NEEDS.to_owned(), TANDEM_ENTRIES.to_string());
     request
 }
 

@@ -6,6 +6,7 @@
 //! | 1 | journal and snapshots, with naming data |
 //! | 2 | the embedded database: its transactions in the log, its file in snapshots |
 //! | 3 | this number in every file, entries over 3 MiB, entries that compare replicas, keys of encrypted contents, an operator's changes to instances, and entries of single instances |
+//! | 4 | a record for the changes to each instance, and entries with a health that was set by hand |
 
 use crate::core::store::StoreError;
 
@@ -13,7 +14,7 @@ use crate::core::store::StoreError;
 pub type Format = u32;
 
 /// The newest format that this program reads and writes.
-pub const FORMAT: Format = 3;
+pub const FORMAT: Format = 4;
 /// The newest format whose files carry no number.
 pub const UNNUMBERED: Format = 2;
 /// Maximum bytes of an entry. It holds the largest configuration even if JSON needs six bytes for each of its own.

@@ -21,6 +21,7 @@ mod mending;
 mod migrate;
 mod moving;
 mod node;
+mod operators;
 mod oversized;
 mod peer_tls;
 mod reach;

@@ -28,7 +28,7 @@ struct Expected {
 
 #[test]
 fn the_folders_of_former_releases_open_whole() {
-    for release in ["26ea54e", "1f58d26"] {
+    for (release, format) in [("26ea54e", "format 1 or 2"), ("1f58d26", "format 1 or 2"), ("ee24a25", "format 3")] {
         let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/released/data").join(release);
         let expected: Vec<Expected> =
             serde_json::from_slice(&fs::read(fixture.join("expected.json")).unwrap()).unwrap();
@@ -43,7 +43,7 @@ fn the_folders_of_former_releases_open_whole() {
         let (mut node, mut restored) = (Node::new(), Node::new());
         copy(&fixture.join("data"), &node.data());
         let backup = node.home.path().join("backup");
-        assert!(node.run(&["inspect"]).contains("format 1 or 2"));
+        assert!(node.run(&["inspect"]).contains(format));
         node.run(&["backup", text(&backup)]);
         has_everything(&mut node, "at the first start");
         node.snapshot();
@@ -92,11 +92,12 @@ fn data_of_a_newer_release_is_refused_and_left_alone() {
         bytes[60..64].copy_from_slice(&99u32.to_be_bytes());
         fs::write(path, bytes).unwrap();
     };
+    let next_format = format!("format {}", FORMAT + 1);
     let cases: [(&dyn Fn(), &str); 6] = [
-        (&|| append(NEEDS, "4"), "format 4"),
+        (&|| append(NEEDS, &(FORMAT + 1).to_string()), &next_format),
         (&|| append("tandem.other", ""), "tandem.other"),
         (&|| append(TRANSACTION, r#"{"statements":[],"subjects":[],"other":1}"#), "other"),
-        (&|| remake(FORMAT + 1, "tandem.db", &|_| ()), "format 4"),
+        (&|| remake(FORMAT + 1, "tandem.db", &|_| ()), &next_format),
         (&|| remake(FORMAT, "other.db", &|path| fs::write(path, "1").unwrap()), "other.db"),
         (&|| remake(FORMAT, "tandem.db", &newer_schema), "schema 99"),
     ];

@@ -7,10 +7,11 @@
 //! - [`keys`]: what a key names
 //! - [`instances`]: writes and reads instance lists
 //! - [`brief`]: writes instances for Tandem nodes
-//! - [`overrides`]: an operator's changes to instances
+//! - [`overrides`]: an operator's changes to instances; [`health`]: a health that was set by hand
 //! - [`record`]: writes and reads the other values
 
 pub mod brief;
+pub mod health;
 pub mod instances;
 pub mod keys;
 pub mod overrides;

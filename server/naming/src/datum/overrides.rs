@@ -1,9 +1,31 @@
-//! The record with the overrides of a service in the log of persistent data. Only Tandem nodes have it.
+//! The records with an operator's changes in the log of persistent data. Only Tandem nodes have them.
+//!
+//! Each address has a record of its own. Data format 3 has one record for all addresses of a service instead, which counts
+//! where an address has none.
 
 use crate::model::{InstanceKey, Override, Overrides, ServiceId};
 
 /// Start of the key. Its slash keeps the record out of the files that official members read from a snapshot.
 const PREFIX: &str = "tandem/overrides";
+/// Start of the key of an address. The namespace, the name and the address follow as a JSON array.
+const ADDRESS_PREFIX: &str = "tandem/override/";
+
+/// The key of an address's record, whose value is an [`Override`] as JSON.
+pub fn address_key(id: &ServiceId, address: &InstanceKey) -> String {
+    format!("{ADDRESS_PREFIX}{}", serde_json::json!([id.namespace, id.name, address]))
+}
+
+/// How the keys of all addresses of a service begin.
+pub fn address_keys(id: &ServiceId) -> String {
+    format!("{ADDRESS_PREFIX}[{},{},", serde_json::json!(id.namespace), serde_json::json!(id.name))
+}
+
+/// The service and the address whose record has this key; `None` for other keys.
+pub fn address(key: &[u8]) -> Option<(ServiceId, InstanceKey)> {
+    let (namespace, name, address): (String, String, _) =
+        serde_json::from_slice(key.strip_prefix(ADDRESS_PREFIX.as_bytes())?).ok()?;
+    Some((ServiceId::new(namespace, name), address))
+}
 
 /// The key of a service's record.
 pub fn key(id: &ServiceId) -> String {
@@ -37,8 +59,14 @@ mod tests {
     #[test]
     fn a_record_reads_back_and_its_key_names_nothing_else() {
         let id = ServiceId::new("a\"##b", format!("G@@{SWITCH_KEY}"));
-        assert_eq!((service(key(&id).as_bytes()), Key::of(key(&id).as_bytes())), (Some(id), Key::Other));
+        assert_eq!((service(key(&id).as_bytes()), Key::of(key(&id).as_bytes())), (Some(id.clone()), Key::Other));
         let address = InstanceKey { ip: "::1".into(), port: 80, cluster: "east".into() };
+        let own = address_key(&id, &address);
+        assert!(own.starts_with(&address_keys(&id)) && service(own.as_bytes()).is_none());
+        assert_eq!(
+            (super::address(own.as_bytes()), Key::of(own.as_bytes())),
+            (Some((id, address.clone())), Key::Other)
+        );
         let changes = Override { weight: 0.001, enabled: false, metadata: [("k".to_owned(), "\n".to_owned())].into() };
         let overrides = Overrides::from([(address, changes)]);
         assert_eq!(read(write(&overrides).as_bytes()).unwrap(), overrides);

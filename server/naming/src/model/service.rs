@@ -259,6 +259,11 @@ impl ServiceState {
         self.all().map(|instance| instance.cluster_name.as_str()).collect()
     }
 
+    /// Whether the cluster of an address exists and has no health check, so that an operator sets the health there.
+    pub fn is_unchecked(&self, key: &InstanceKey) -> bool {
+        self.clusters.get(&*key.cluster).is_some_and(|cluster| cluster.health_checker == super::HealthChecker::None)
+    }
+
     /// Creates the cluster with default settings if it does not exist.
     pub fn ensure_cluster(&mut self, name: &str) {
         if !self.clusters.contains_key(name) {

@@ -1,7 +1,7 @@
 //! The file of a backup: one JSON value per line (docs/upgrade.md).
 //!
 //! ```text
-//! {"tandemBackup":3,"createdMs":1798250000000,"source":"10.0.0.1:8848","storage":"embedded"}
+//! {"tandemBackup":4,"createdMs":1798250000000,"source":"10.0.0.1:8848","storage":"embedded"}
 //! {"table":"users","columns":["username","password","enabled"]}
 //! ["nacos","$2a$10$…",1]
 //! {"sha256":"… of all lines before …"}
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_newer_backup_is_refused_as_such() {
-        let refusal = rows(b"{\"tandemBackup\":4,\"other\":[]}\n").unwrap_err().to_string();
-        assert!(refusal.contains("format 4") && refusal.contains("newer release"), "{refusal}");
+        let refusal = rows(b"{\"tandemBackup\":99,\"other\":[]}\n").unwrap_err().to_string();
+        assert!(refusal.contains("format 99") && refusal.contains("newer release"), "{refusal}");
     }
 }

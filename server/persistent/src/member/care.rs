@@ -12,6 +12,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::entries::TANDEM_ENTRIES;
 use prost::Message as _;
 use tandem_cluster::member::{DIGEST, MemberState};
 use tandem_cluster::members::Members;
@@ -101,8 +102,8 @@ impl GroupMember {
             if self.replica.stalled().is_some() && self.is_leader() && !is_alone {
                 let _ = timeout(WAIT_MAX, self.group.transfer(None)).await;
             }
-            let has_older_member = self.formats.obstacle(FORMAT, &self.group.status().configuration).is_some();
-            let needs_whole_lists = has_older_member && self.is_leader() && self.replica.format() == FORMAT;
+            let has_older_member = self.formats.obstacle(TANDEM_ENTRIES, &self.group.status().configuration).is_some();
+            let needs_whole_lists = has_older_member && self.is_leader() && self.replica.format() >= TANDEM_ENTRIES;
             has_whole_lists = needs_whole_lists && (has_whole_lists || self.writer.rewrite_long_lists().await);
             if self.has_caught_up.get().is_some() && !std::mem::replace(&mut is_storage_judged, true) {
                 match settings.storage_choice {

@@ -12,11 +12,11 @@
 
 use std::sync::Arc;
 
+use crate::entries::TANDEM_ENTRIES;
 use parking_lot::RwLock;
 use tandem_cluster::member::{Member, MemberState};
 use tandem_cluster::members::Members;
 use tandem_raft::Configuration;
-use tandem_raft::format::FORMAT;
 use tokio::time::timeout;
 
 use super::care::WAIT_MAX;
@@ -170,7 +170,7 @@ impl GroupMember {
     pub(super) async fn name_cluster(&self) {
         let voters = self.group.status().configuration;
         let is_due = self.is_leader() && voters.peers.len() > 1 && self.writer.note(NOTE).is_none();
-        if is_due && self.formats.obstacle(FORMAT, &voters).is_none() {
+        if is_due && self.formats.obstacle(TANDEM_ENTRIES, &voters).is_none() {
             // The snapshot of an official leader lacks the note, so members may know an id that the log has lost.
             let is_ours = |(peer, id): &(Member, ClusterId)| {
                 id.is_named() && !id.is_seeded() && peer_of_member(peer).is_some_and(|peer| voters.contains(&peer))

@@ -15,7 +15,7 @@ use tandem_raft::Index;
 use tandem_raft::core::store::StoreError;
 use tandem_raft::format::{FORMAT, Format};
 
-use crate::entries::{CHECK, GROUP, INSTANCE, NEEDS, RECORD, TRANSACTION, format_of};
+use crate::entries::{CHECK, GROUP, INSTANCE, NEEDS, RECORD, RECORDS, TRANSACTION, format_of};
 use crate::messages::WriteRequest;
 use crate::writer::EXPECTED;
 
@@ -145,7 +145,8 @@ impl Command {
             return Err(Skipped::Newer(format!("it has format {}", format_of(request))));
         }
         let is_unknown = |key: &&String| {
-            key.starts_with("tandem.") && ![TRANSACTION, RECORD, INSTANCE, NEEDS, CHECK, EXPECTED].contains(&&***key)
+            key.starts_with("tandem.")
+                && ![TRANSACTION, RECORD, RECORDS, INSTANCE, NEEDS, CHECK, EXPECTED].contains(&&***key)
         };
         if let Some(key) = request.extend_info.keys().find(is_unknown) {
             return Err(Skipped::Newer(format!("it has the key {key:?}")));
@@ -166,6 +167,9 @@ impl Command {
                 Ok((key, None)) => Ok(Command::Delete(vec![key.into()])),
                 Err(error) => Err(Skipped::Newer(format!("its record has another form ({error})"))),
             };
+        }
+        if let Some(text) = request.extend_info.get(RECORDS) {
+            return records(text).ok_or_else(|| Skipped::Newer("its records have another form".to_owned()));
         }
         if let Some(text) = request.extend_info.get(TRANSACTION) {
             let transaction: Transaction =
@@ -199,6 +203,15 @@ impl Command {
             Command::Transaction(_) | Command::Check => Vec::new(),
         }
     }
+}
+
+/// Reads the value of [`RECORDS`].
+fn records(json: &str) -> Option<Command> {
+    let records: Vec<(String, Option<String>)> = serde_json::from_str(json).ok()?;
+    if records.iter().all(|(_, value)| value.is_none()) {
+        return Some(Command::Delete(records.into_iter().map(|(key, _)| key.into()).collect()));
+    }
+    records.into_iter().map(|(key, value)| Some((key.into(), value?.into()))).collect::<Option<_>>().map(Command::Write)
 }
 
 fn batch(json: &[u8]) -> Result<(Vec<Bytes>, Vec<Bytes>), Skipped> {

@@ -8,11 +8,12 @@
 //! # Layout
 //! - `archive`: the zip file of a snapshot
 //! - [`command`]: parses entries of the log
-//! - [`project`]: derives services, instances and switches from records
+//! - [`project`]: derives services, instances and switches from records; `overrides`: an operator's changes
 //! - `table`: the keys and values
 
 pub mod archive;
 pub mod command;
+mod overrides;
 pub mod project;
 pub(crate) mod table;
 
@@ -23,6 +24,7 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use tandem_database::Database;
 use tandem_database::transaction::Transaction;
+use tandem_naming::datum::health;
 use tandem_naming::datum::keys::{list_key, meta_key};
 use tandem_naming::model::{ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
@@ -134,6 +136,12 @@ impl NamingData {
     fn write(&self, pairs: Vec<(Bytes, Bytes)>) {
         let mut table = self.table.write();
         for (key, value) in pairs {
+            if let Some((id, address)) = health::address(&key) {
+                let healthy = value == "true";
+                table.set_health(list_key(&id).into(), &address, healthy);
+                self.projection.marked(&id, [(address, healthy)]);
+                continue;
+            }
             table.set(&key, Some(value));
             self.projection.written(&table.held, &key);
         }

@@ -8,15 +8,14 @@ use bytes::Bytes;
 use tandem_common::clock::now_ms;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::keys::{Key, list_key, meta_key};
-use tandem_naming::datum::overrides;
 use tandem_naming::datum::record::{self, Meta};
-use tandem_naming::model::{Instance, Instances, ServiceId, ServiceState};
+use tandem_naming::model::{Instance, InstanceKey, Instances, ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_naming::write::instances::new_service;
 
-use super::KeyValues;
 use super::command::InstanceChange;
+use super::{KeyValues, overrides};
 use crate::persisted::Persisted;
 
 /// Keeps the registry and the switches equal to the records.
@@ -51,7 +50,7 @@ impl Projection {
             }
             Key::List(id) => self.list(&id, value),
             Key::Switches => self.switches(value),
-            Key::Other => self.overrides(held, key),
+            Key::Other => overrides::changed(&self.registry, held, key),
         }
     }
 
@@ -94,7 +93,7 @@ impl Projection {
             }),
             // Removed switches stay in force.
             Key::List(_) | Key::Switches => {}
-            Key::Other => self.overrides(held, key),
+            Key::Other => overrides::changed(&self.registry, held, key),
         }
     }
 
@@ -117,12 +116,17 @@ impl Projection {
                 None if before.contains_key(meta_key(&id).as_bytes()) => drop(self.registry.remove(&id)),
                 None => {}
             }
-            match held.get(list_key(&id).as_bytes()) {
-                Some(value) => self.list(&id, value),
-                None => self.put_list(&id, &Instances::default()),
+            let list = held.get(list_key(&id).as_bytes()).map(|value| record::list(value));
+            match list.transpose().map(Option::unwrap_or_default) {
+                Ok(instances) => {
+                    self.put_list(&id, &instances);
+                    // The snapshot stands for entries that may have set a health.
+                    self.marked(&id, instances.values().map(|it| (it.key(), it.healthy)));
+                }
+                Err(error) => not_readable(&list_key(&id), &error),
             }
         }
-        before.keys().chain(held.keys()).for_each(|key| self.overrides(held, key));
+        overrides::replaced(&self.registry, before, held);
         let switches = held.iter().find(|(key, _)| Key::of(key) == Key::Switches);
         if let Some((_, value)) = switches {
             self.switches(value);
@@ -169,13 +173,20 @@ impl Projection {
         }
     }
 
-    /// Applies the record of overrides with this key, or its absence. Other keys change nothing.
-    fn overrides(&self, held: &KeyValues, key: &Bytes) {
-        let Some(id) = overrides::service(key) else { return };
-        match held.get(key).map(|value| overrides::read(value)).transpose() {
-            Ok(found) => self.registry.set_overrides(&id, found.unwrap_or_default()),
-            Err(error) => not_readable(&overrides::key(&id), &error),
-        }
+    /// Shows the health that an operator has set for persistent instances, where their clusters have no check.
+    pub(super) fn marked(&self, id: &ServiceId, marks: impl IntoIterator<Item = (InstanceKey, bool)>) {
+        let Some(service) = self.registry.get(id) else { return };
+        self.registry.update(&service, |state| {
+            let mut health = false;
+            for (key, healthy) in marks {
+                if state.is_unchecked(&key) && state.persistent.get(&key).is_some_and(|it| it.healthy != healthy) {
+                    service.keep_checksum(state);
+                    state.persistent.change(&key, |it| it.healthy = healthy);
+                    health = true;
+                }
+            }
+            ((), Change { health, ..Change::default() })
+        });
     }
 
     fn switches(&self, value: &[u8]) {
@@ -186,7 +197,7 @@ impl Projection {
     }
 }
 
-fn not_readable(key: &str, error: &serde_json::Error) {
+pub(super) fn not_readable(key: &str, error: &serde_json::Error) {
     tracing::warn!(key, %error, "a record of the group cannot be parsed, so it is stored but not applied");
 }
 

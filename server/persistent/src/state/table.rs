@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use indexmap::IndexMap;
 use tandem_naming::datum::keys::{Key, list_key};
-use tandem_naming::datum::record;
+use tandem_naming::datum::{health, record};
 use tandem_naming::model::InstanceKey;
 
 use super::KeyValues;
@@ -66,17 +66,30 @@ impl Table {
 
     /// Changes one instance, and returns the new length of its list. `None` if there is no list that can be read.
     pub(crate) fn change(&mut self, change: &InstanceChange) -> Option<usize> {
-        if !self.split.contains_key(&change.list) {
-            let value = self.held.get_mut(&change.list)?;
-            self.split.insert(change.list.clone(), split(value)?);
-            *value = Bytes::new();
-        }
-        let list = self.split.get_mut(&change.list)?;
+        let list = self.split(&change.list)?;
         match &change.text {
             Some(text) => list.insert(change.key.clone(), text.as_str().into()),
             None => list.shift_remove(&change.key),
         };
         Some(list.len())
+    }
+
+    /// Sets the health of an instance, if the list has it.
+    pub(super) fn set_health(&mut self, list: Bytes, key: &InstanceKey, healthy: bool) {
+        if let Some(text) = self.split(&list).and_then(|list| list.get_mut(key))
+            && let Some(changed) = health::with(text, healthy)
+        {
+            *text = changed.into();
+        }
+    }
+
+    fn split(&mut self, list: &Bytes) -> Option<&mut Split> {
+        if !self.split.contains_key(list) {
+            let value = self.held.get_mut(list)?;
+            self.split.insert(list.clone(), split(value)?);
+            *value = Bytes::new();
+        }
+        self.split.get_mut(list)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::entries::TANDEM_ENTRIES;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tandem_cluster::member::Member;
@@ -86,7 +87,11 @@ impl Consensus for GroupConsensus {
     }
 
     fn takes_every_entry(&self) -> bool {
-        self.formats.obstacle(FORMAT, &self.group.status().configuration).is_none()
+        self.takes(TANDEM_ENTRIES)
+    }
+
+    fn takes(&self, format: Format) -> bool {
+        self.formats.obstacle(format, &self.group.status().configuration).is_none()
     }
 
     fn is_shared(&self) -> bool {

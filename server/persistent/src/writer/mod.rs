@@ -13,7 +13,7 @@
 //! - `remote_writes`: writes and reads that other members send to this node as the leader
 //! - `service_lock`: one change of a service at a time
 //! - `notes`: records of Tandem itself
-//! - `overrides`: an operator's changes to instances
+//! - `overrides`: an operator's changes to instances, their health included
 //! - `transactions`: changes of the embedded database
 
 pub mod consensus;
@@ -92,8 +92,13 @@ pub trait Consensus: std::fmt::Debug + Send + Sync {
         None
     }
 
-    /// Whether all members are known to apply every kind of entry that this program writes.
+    /// Whether all members are known to apply entries of single instances, and entries of any size.
     fn takes_every_entry(&self) -> bool {
+        false
+    }
+
+    /// Whether all members are known to apply entries of this data format.
+    fn takes(&self, _format: Format) -> bool {
         false
     }
 

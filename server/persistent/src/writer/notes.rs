@@ -42,8 +42,9 @@ impl Writer {
     }
 
     async fn attempt_note(&self, name: &str, value: Option<&str>) -> Result<(), Failure> {
-        let _lock = self.locks.of(Record::Other).await;
-        let (route, key) = (self.route().await?, key(name));
+        let key = key(name);
+        let _lock = self.locks.of(Record::of(key.as_bytes())).await;
+        let route = self.route().await?;
         // Read before the value: if an entry comes in between, the leader refuses the write.
         let fingerprint = self.data.fingerprint(&[&key]);
         if self.data.contains(&key) == value.is_some() {

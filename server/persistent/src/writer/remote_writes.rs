@@ -38,11 +38,7 @@ impl Writer {
             return failed(reason);
         }
         let expected = request.extend_info.remove(EXPECTED);
-        let subjects = command.keys().into_iter().map(|key| match Key::of(key) {
-            Key::Meta(id) | Key::List(id) => Record::Service(id),
-            Key::Switches => Record::Switches,
-            Key::Other => Record::Other,
-        });
+        let subjects = command.keys().into_iter().map(|key| Record::of(key));
         let (mut subjects, is_change): (Vec<_>, _) = (subjects.collect(), matches!(command, Command::Instance(_)));
         let _shared = match subjects.pop_if(|_| is_change) {
             Some(service) => Some(self.locks.shared(service).await),

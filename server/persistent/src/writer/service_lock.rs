@@ -4,8 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tandem_naming::datum::health;
+use tandem_naming::datum::keys::Key;
 use tandem_naming::model::ServiceId;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
+use twox_hash::XxHash3_64;
 
 /// Locks that are kept before unused ones are dropped.
 const LOCKS_MAX: usize = 1_000;
@@ -17,8 +20,22 @@ pub(super) enum Record {
     Switches,
     /// A service.
     Service(ServiceId),
-    /// Any other record.
-    Other,
+    /// The other records whose keys have this hash.
+    Other(u8),
+}
+
+impl Record {
+    /// The lock for a key.
+    pub(super) fn of(key: &[u8]) -> Self {
+        match Key::of(key) {
+            Key::Meta(id) | Key::List(id) => Record::Service(id),
+            Key::Switches => Record::Switches,
+            Key::Other => match health::address(key) {
+                Some((id, _)) => Record::Service(id),
+                None => Record::Other(XxHash3_64::oneshot(key).to_le_bytes()[0]),
+            },
+        }
+    }
 }
 
 /// All locks.

@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use tandem_database::transaction::Transaction;
 use tandem_database::{DatabaseError, Journal, sql};
 use tandem_naming::datum::keys::{list_key, meta_key};
-use tandem_naming::model::{Instance, Metadata, Selector};
+use tandem_naming::model::{Instance, Metadata, Override, Selector};
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming::write::instances;
 use tandem_naming::write::services::{self, Settings};
@@ -42,6 +42,8 @@ struct World {
     blocked: Mutex<Option<Blocked>>,
     /// Whether the leader is an official node.
     official: AtomicBool,
+    /// Whether a member has data format 3.
+    has_older_member: AtomicBool,
     /// Number of proposals that are committed without an answer.
     lost_answers: AtomicUsize,
     reads: AtomicUsize,
@@ -168,6 +170,10 @@ impl Consensus for View {
 
     fn is_tandem(&self, _: &PeerId) -> bool {
         !self.world.official.load(Ordering::SeqCst)
+    }
+
+    fn takes(&self, format: Format) -> bool {
+        format <= 3 || !self.world.has_older_member.load(Ordering::SeqCst)
     }
 
     fn is_shared(&self) -> bool {
@@ -462,4 +468,38 @@ async fn writes_that_members_would_not_see_wait_or_are_refused() {
     let refused = world.node(0).register("b").await;
     assert_eq!(refused, Err(NamingError::Nacos(500, for_good.to_string())));
     assert_eq!(begun.elapsed(), Duration::ZERO, "nothing to wait for");
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_to_one_address_through_all_nodes_are_all_kept() {
+    let (world, address) = (world(), [instance("a").key()]);
+    let add = async |at: usize| {
+        let added = Metadata::from([(at.to_string(), String::new())]);
+        let add = |changes: &mut Override| changes.metadata.add(&added);
+        world.node(at % 3).writer.get().unwrap().edit_overrides(&id(), &address, &add).await.unwrap();
+    };
+    futures::future::join_all((0..9).map(add)).await;
+    assert_eq!(world.node(0).registry.overrides(&id()).unwrap()[0].metadata.len(), 9);
+}
+
+#[tokio::test(start_paused = true)]
+async fn overrides_from_before_and_after_an_upgrade_end_together() {
+    let world = world();
+    let (node, addresses) = (world.node(1), ["a", "b", "c"].map(|ip| instance(ip).key()));
+    let writer = node.writer.get().unwrap();
+    let shown = || addresses.each_ref().map(|it| Some(node.registry.overrides(&id())?.get(it)?.weight));
+    let double = |changes: &mut Override| changes.weight *= 2.0;
+    world.has_older_member.store(true, Ordering::SeqCst);
+    writer.edit_overrides(&id(), &addresses[..2], &double).await.unwrap();
+    writer.keep_health(&id(), &addresses[0], false).await.unwrap();
+    let format = |entry: &Bytes| crate::entries::format_of(&prost::Message::decode(entry.clone()).unwrap());
+    assert_eq!(world.log.lock().iter().map(format).collect::<Vec<_>>(), [3]);
+
+    world.has_older_member.store(false, Ordering::SeqCst);
+    writer.edit_overrides(&id(), &addresses[1..], &double).await.unwrap();
+    assert_eq!(shown(), [Some(2.0), Some(4.0), Some(2.0)]);
+    writer.remove_overrides(&id(), &|address, _| *address == addresses[1]).await.unwrap();
+    assert_eq!(shown(), [Some(2.0), None, Some(2.0)]);
+    writer.remove_overrides(&id(), &|_, _| true).await.unwrap();
+    assert!(node.data.is_empty() && node.registry.all_overrides().is_empty());
 }

@@ -36,7 +36,7 @@ use self::segment::Segment;
 use self::state::State;
 use super::core::store::{Change, Store, StoreError, Stored};
 use super::core::{Configuration, Entry, Index, Payload, Term};
-use super::format::FORMAT;
+use super::format::{FORMAT, UNNUMBERED};
 use super::{paced, private};
 
 /// Size from which on a new file is started.
@@ -119,7 +119,7 @@ impl Journal {
             numbers.push(Segment::make(folder, 1, &State::default().encode()).map_err(unusable)?.number());
         }
         let (held, number, end) = Held::read_all(folder, &numbers)?;
-        if held.state.format == FORMAT && held.state.last() > 0 && Reach::read(folder).is_none() {
+        if held.state.format > UNNUMBERED && held.state.last() > 0 && Reach::read(folder).is_none() {
             let path = reach::path(folder);
             tracing::warn!(path = %path.display(), "the note of the log's length is missing or damaged, and is written anew");
         }

@@ -82,10 +82,7 @@ async fn update(call: Call<'_>) -> Outcome {
 async fn set_health(call: Call<'_>) -> Outcome {
     call.field("healthy", "Boolean")?;
     let (id, key) = (call.service()?, call.address()?.key());
-    let is_unchecked = call.node.naming.read().get(&id).is_some_and(|service| {
-        service.read().clusters.get(&*key.cluster).is_some_and(|cluster| cluster.health_checker == HealthChecker::None)
-    });
-    if !is_unchecked {
+    if !call.node.naming.read().get(&id).is_some_and(|service| service.read().is_unchecked(&key)) {
         let cause = format!("health check is still working, service: {}, cluster: {}", id.name, key.cluster);
         return Err(SERVER_ERROR.because(cause));
     }
