@@ -21,6 +21,7 @@
 //! - `plan`: derives the properties of a world from its seed
 //! - `clients`: clients that register, send beats, leave and die
 //! - `connections`: gRPC clients, which move from node to node; `connection_checks`: their invariants
+//! - `consumers`: subscribers of their services, and an operator
 //! - `trouble`: starts and ends faults
 //! - `checks`: the invariants
 //! - `world`: puts everything together
@@ -30,6 +31,7 @@ mod checks;
 mod clients;
 mod connection_checks;
 mod connections;
+mod consumers;
 mod network;
 mod plan;
 mod tests;

@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep};
 use super::checks::{CLIENT_IP, Violation, service, shown};
 use super::clients::Client;
 use super::connections;
+use super::consumers::Consumers;
 use super::network::{Connected, FIRST_PORT, Host, Network, OUTSIDE, address, index};
 use super::plan::{ONE_VICTIM, Plan};
 use tandem_server::node::Node;
@@ -76,6 +77,8 @@ pub(super) struct World {
     pub(super) listed: Mutex<BTreeSet<usize>>,
     starts: Mutex<u64>,
     moves: Arc<Mutex<u64>>,
+    /// Only worlds with one victim have them.
+    consumers: Option<Consumers>,
 }
 
 /// Runs a world: first faults, then healing, after which all invariants must hold. With `keeps_log`, returns the events
@@ -91,7 +94,8 @@ pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outc
         network.record(|| format!("{plan:?}"));
         let listed = Mutex::new((0..plan.nodes).collect());
         let (starts, moves) = (Mutex::default(), Arc::default());
-        let world = Arc::new(World { plan, network, flaw, listed, starts, moves });
+        let consumers = (seed >= ONE_VICTIM).then(|| Consumers::new(plan.connected));
+        let world = Arc::new(World { plan, network, flaw, listed, starts, moves, consumers });
         let ended = Arc::clone(&world).live().await;
         let (requests, trace) = world.network.summary();
         let (starts, moves) = (*world.starts.lock(), *world.moves.lock());
@@ -140,6 +144,9 @@ impl World {
         let end = Instant::now() + time;
         while Instant::now() < end {
             self.hosts().iter().for_each(|(at, host)| look_at_connections(*at, &host.node, &self.network));
+            if let Some(consumers) = &self.consumers {
+                consumers.pass(&self.hosts()).unwrap_or_else(|what| self.network.checks.violated(what));
+            }
             self.network.checks.verdict()?;
             sleep(LOOK).await;
         }
@@ -258,6 +265,7 @@ impl World {
         if self.plan.earlier_releases && self.network.random(0..3) == 0 {
             process.within(|| host.node.members.say("tandemStream", "5".into()));
         }
+        self.consumers.iter().for_each(|consumers| consumers.start(node, &host));
         self.network.open(node, host.clone());
         self.tell_members(node);
         let (network, moves) = (Arc::clone(&self.network), Arc::clone(&self.moves));
