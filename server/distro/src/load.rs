@@ -31,7 +31,7 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// answer as soon as they have started, but a JVM may be busy. Without the answer, clients of this node would miss
 /// instances.
 const FIRST_HEAD_MAX: Duration = Duration::from_secs(3);
-/// How long the start of a node waits for the rest of answers that have begun.
+/// How long the start of a node waits for the rest of answers that have begun. Further parts have their own time.
 const FIRST_ATTEMPT_MAX: Duration = Duration::from_secs(5);
 /// How long a later attempt waits for a peer to begin its answer.
 const HEAD_MAX: Duration = Duration::from_secs(5);
@@ -39,10 +39,24 @@ const HEAD_MAX: Duration = Duration::from_secs(5);
 const RETRY_MIN: Duration = Duration::from_millis(200);
 /// Number of further attempts. After them, the checksums of the peers repair what is missing.
 const ATTEMPTS_MAX: u32 = 20;
+/// Maximum number of parts from one peer: more data than a node holds.
+const PARTS_MAX: u32 = 4_096;
+
+/// The outcome of asking the peers.
+enum Begun {
+    No,
+    Whole,
+    /// This peer has further parts after that last line.
+    Part {
+        peer: String,
+        last: String,
+    },
+}
 
 /// Tries once. Returns true if a peer answered, or if the member list names no peer.
 pub(super) async fn first_attempt(distro: &Arc<Distro>) -> bool {
-    tokio::time::timeout(FIRST_ATTEMPT_MAX, attempt(distro, FIRST_HEAD_MAX)).await.unwrap_or(false)
+    let begun = tokio::time::timeout(FIRST_ATTEMPT_MAX, begin(distro, FIRST_HEAD_MAX)).await;
+    finish(distro, begun.unwrap_or(Begun::No)).await
 }
 
 /// Goes on after a failed first attempt: DNS may have been stale, or the network down. A node with a Raft quorum has peers
@@ -68,7 +82,7 @@ async fn retry(distro: &Arc<Distro>) -> bool {
     let mut pause = RETRY_MIN;
     for _ in 0..ATTEMPTS_MAX {
         tokio::time::sleep(pause).await;
-        if attempt(distro, HEAD_MAX).await {
+        if finish(distro, begin(distro, HEAD_MAX).await).await {
             return true;
         }
         pause = (pause * 2).min(distro.settings.load_data_retry_delay);
@@ -78,7 +92,7 @@ async fn retry(distro: &Arc<Distro>) -> bool {
 
 /// Asks the peers until one answers with data. The next peer is asked as soon as an answer is of no use, and at the latest
 /// after [`HEAD_START`].
-async fn attempt(distro: &Arc<Distro>, head_max: Duration) -> bool {
+async fn begin(distro: &Arc<Distro>, head_max: Duration) -> Begun {
     let peers = distro.members.peers();
     // A node that finds its members through DNS cannot tell that it is alone.
     let mut answered = peers.is_empty() && distro.members.secret().is_none();
@@ -90,7 +104,7 @@ async fn attempt(distro: &Arc<Distro>, head_max: Duration) -> bool {
                 answers.push(async move { (peer, ask(distro, peer, head_max).await) });
                 HEAD_START
             }
-            None if answers.is_empty() => return answered,
+            None if answers.is_empty() => return if answered { Begun::Whole } else { Begun::No },
             None => Duration::MAX,
         };
         let Ok(Some((peer, answer))) = tokio::time::timeout(limit, answers.next()).await else { continue };
@@ -99,7 +113,8 @@ async fn attempt(distro: &Arc<Distro>, head_max: Duration) -> bool {
                 Ok(0) => answered = true,
                 Ok(services) => {
                     tracing::info!(peer, services, "loaded");
-                    return true;
+                    let part = |last: &str| Begun::Part { peer: peer.to_owned(), last: last.to_owned() };
+                    return snapshot::split(&body).1.map_or(Begun::Whole, part);
                 }
                 Err(error) => tracing::warn!(peer, %error, "snapshot cannot be parsed"),
             },
@@ -111,8 +126,23 @@ async fn attempt(distro: &Arc<Distro>, head_max: Duration) -> bool {
 async fn ask(distro: &Distro, peer: &str, head_max: Duration) -> Result<Bytes, PeerError> {
     distro.client.reach(peer, ACCEPT_MAX).await?;
     // A node that has just started does not know the kind of its peers (compat/DIFFERENCES.md, B40).
-    let ring = distro.members.may_be_tandem(peer).then(|| distro.ring_text());
-    distro.client.datums(peer, head_max, ring.as_deref()).await
+    match distro.members.may_be_tandem(peer) {
+        true => distro.client.datums_after(peer, head_max, &distro.ring_text(), "").await,
+        false => distro.client.datums(peer, head_max, None).await,
+    }
+}
+
+/// Loads the remaining parts. Returns whether this node has all lists then.
+async fn finish(distro: &Distro, begun: Begun) -> bool {
+    let Begun::Part { peer, mut last } = begun else { return matches!(begun, Begun::Whole) };
+    for _ in 0..PARTS_MAX {
+        let part = distro.client.datums_after(&peer, HEAD_MAX, &distro.ring_text(), &last).await;
+        let Some(part) = part.ok().filter(|part| apply(distro, part).is_ok()) else { break };
+        let Some(next) = snapshot::split(&part).1 else { return true };
+        next.clone_into(&mut last);
+    }
+    tracing::warn!(peer, "a part of the lists could not be loaded");
+    false
 }
 
 /// Applies a snapshot and returns the number of its services. A list that a peer pushed meanwhile is newer and stays. A
@@ -129,7 +159,7 @@ pub fn apply(distro: &Distro, body: &[u8]) -> Result<usize, serde_json::Error> {
             distro.apply(&id, instances, Vec::new(), Trust::FormerOwner { moved_at: 0 });
         }
     };
-    if let Some(lists) = body.strip_prefix(snapshot::BEGINNING.as_bytes()) {
+    if let Some(lists) = snapshot::split(body).0.strip_prefix(snapshot::BEGINNING.as_bytes()) {
         return snapshot::read(lists, take);
     }
     let lists = split_map(body)?;

@@ -284,7 +284,15 @@ impl Distro {
         if *self.is_loading.borrow() {
             return snapshot::BEGINNING.into();
         }
-        snapshot::write(&self.registry)
+        snapshot::write(&self.registry.services())
+    }
+
+    /// A part of those lists. `after` is the last line of the part before, or empty.
+    pub fn datums_after(&self, after: &str) -> Vec<u8> {
+        if *self.is_loading.borrow() {
+            return snapshot::BEGINNING.into();
+        }
+        snapshot::write_part(&self.registry, after)
     }
 
     /// Pulls lists from their owner.

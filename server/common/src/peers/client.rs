@@ -46,6 +46,7 @@ const BATCH_TIMEOUT: Duration = Duration::from_millis(2_200);
 const ITEM_BYTES: usize = 200;
 /// Timeout of checksums. The receiver answers only after it has pulled the lists that differ.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
+const DATUMS: &str = "/v1/ns/distro/datums?encoding=UTF-8&nofix=1";
 /// Timeout of a whole snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout of a pull, and of a request for health flags.
@@ -181,7 +182,32 @@ impl PeerClient {
     /// # Errors
     /// If the peer did not answer.
     pub async fn datums(&self, peer: &str, head_max: Duration, ring: Option<&str>) -> Result<Bytes, PeerError> {
-        let path = "/v1/ns/distro/datums?encoding=UTF-8&nofix=1";
+        self.fetch_datums(peer, head_max, ring, DATUMS).await
+    }
+
+    /// As [`Self::datums`], where a Tandem node may answer with a part. `after` is the last line of the part before, or
+    /// empty.
+    ///
+    /// # Errors
+    /// If the peer did not answer.
+    pub async fn datums_after(
+        &self,
+        peer: &str,
+        head_max: Duration,
+        ring: &str,
+        after: &str,
+    ) -> Result<Bytes, PeerError> {
+        self.fetch_datums(peer, head_max, Some(ring), &format!("{DATUMS}&after={}", crate::java::url_encode(after)))
+            .await
+    }
+
+    async fn fetch_datums(
+        &self,
+        peer: &str,
+        head_max: Duration,
+        ring: Option<&str>,
+        path: &str,
+    ) -> Result<Bytes, PeerError> {
         let call = self.call(Method::GET, peer, path, self.as_tandem(&self.headers().get, ring), Bytes::new())?;
         let whole = async {
             let answer = timeout(head_max, self.http.begin(call)).await.map_err(|_| PeerError::Timeout)?;

@@ -113,7 +113,10 @@ fn get_datum<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 fn get_datums<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async move {
         Ok(octets(match sender(node, request) {
-            Sender::Tandem { .. } => node.distro.all_datums_for_tandem(),
+            Sender::Tandem { .. } => match request.params.get("after") {
+                Some(after) => node.distro.datums_after(after),
+                None => node.distro.all_datums_for_tandem(),
+            },
             Sender::Official => node.distro.all_datums(),
         }))
     })

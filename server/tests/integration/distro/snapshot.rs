@@ -86,3 +86,22 @@ async fn answer_late(at: SocketAddr, datums: Vec<u8>) -> JoinHandle<()> {
         }
     })
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_loads_large_lists_part_by_part() {
+    let mut cluster = Cluster::start(2).await;
+    let ids: Vec<_> = (0..20).map(|number| cluster.service_of(0, &format!("large{number}-"))).collect();
+    cluster.kill(1).await;
+    let metadata = Some([("text".to_owned(), "x".repeat(1 << 20))].into());
+    for id in &ids {
+        write(cluster.node(0), id, |state| {
+            state.ephemeral.insert(Instance { metadata: metadata.clone(), ..instance(1) })
+        });
+    }
+    let first = cluster.node(0).distro.datums_after("");
+    assert!((16 << 20..17 << 20).contains(&first.len()), "{}", first.len());
+    // Without its background work, the peer pushes nothing.
+    cluster.node(0).stop().await;
+    cluster.restart(1).await;
+    assert!(ids.iter().all(|id| seen(cluster.node(1), id) == Some(vec![(1, true)])));
+}
