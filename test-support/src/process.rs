@@ -1,12 +1,13 @@
 //! The server as a process: killed when the test ends, asked over HTTP.
 
-use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::ops::Range;
 use std::process::Child;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use rand::seq::SliceRandom as _;
 pub use rustix::process::Signal;
 use rustix::process::{Pid, kill_process};
 use tokio::net::TcpSocket;
@@ -38,17 +39,30 @@ impl Drop for Process {
 /// A free HTTP port of a node. The port 1000 below, where members speak JRaft, and that 1000 above, for clients
 /// from 2.0 on, are free as well.
 ///
-/// No port is given twice: that of a node that starts or restarts is free meanwhile. The kernel gives ports from 32,768 on
-/// to outgoing connections.
+/// No port is given twice: that of a node that starts or restarts is free meanwhile.
 fn port() -> u16 {
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    static UNUSED: Mutex<Vec<u16>> = Mutex::new(Vec::new());
+    let mut unused = UNUSED.lock().unwrap();
     loop {
-        // Every node has three thousands of its own, so none of its ports is that of another node.
-        let port: u16 = 13_000 + 3000 * rand::random_range(0..6) + rand::random_range(0..1000);
-        if GIVEN.lock().unwrap().insert(port) && [port - 1000, port, port + 1000].into_iter().all(is_free) {
-            return port;
+        match unused.pop() {
+            Some(port) if [port - 1000, port, port + 1000].into_iter().all(is_free) => return port,
+            Some(_) => {}
+            None => unused.extend(claim_block()),
         }
     }
+}
+
+/// Ports that no other test program gets while this one runs. A UDP socket at the first of them marks the claim.
+fn claim_block() -> Range<u16> {
+    const BLOCK: u16 = 25;
+    // Every node has three thousands of its own, so none of its ports is that of another node. The kernel gives ports from
+    // 32,768 on to outgoing connections.
+    let mut firsts: Vec<u16> =
+        (13_000..29_000).step_by(3000).flat_map(|at| (at..at + 1000).step_by(BLOCK.into())).collect();
+    firsts.shuffle(&mut rand::rng());
+    let claim = |first: &u16| UdpSocket::bind(("127.0.0.1", *first)).map(std::mem::forget).is_ok();
+    let first = firsts.into_iter().find(claim).expect("all ports for tests are taken");
+    first..first + BLOCK
 }
 
 /// Binds without listening. A child process of another test inherits the socket until its `exec`, and a listening
