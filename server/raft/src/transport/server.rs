@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::Response;
 use http_body_util::{BodyExt, Limited};
@@ -29,6 +30,7 @@ use tracing::debug;
 pub use super::admission::{Admission, Duplex};
 use super::admission::{Admitted, CLUSTER, PROOF, Places};
 use super::frame::{self, Answer, Code, Failure};
+use super::wire;
 use super::{CLI, MESSAGE_BYTES_MAX, METHOD, RAFT};
 use crate::driver::RaftGroup;
 use crate::driver::network::Readers;
@@ -183,7 +185,7 @@ where
     }
 }
 
-/// The queue of a connection. It keeps messages in the order of their streams: each call waits for the previous one.
+/// The queue of a connection. It keeps messages in the order of their streams: each call but a heartbeat waits for the previous one.
 #[derive(Default)]
 struct Line {
     last: Mutex<Option<oneshot::Receiver<()>>>,
@@ -260,11 +262,30 @@ async fn serve(
         Err(_) => return Err(Failure(Code::Internal, "the message took too long".to_owned())),
     };
     let message = frame::message(&body, MESSAGE_BYTES_MAX)?;
-    if let Some(before) = before {
-        // An error means that the previous call has been dispatched.
-        let _ = before.await;
-    }
+    let mut turn = Box::pin(async move {
+        if let Some(before) = before {
+            // An error means that the previous call has been dispatched.
+            let _ = before.await;
+        }
+        done
+    });
+    let done = match (&mut turn).now_or_never() {
+        Some(done) => Some(done),
+        // Behind a large entry on a slow link, it would come after the election timeout. Later calls keep their order.
+        None if is_heartbeat(parts.uri.path(), &message) => {
+            tokio::spawn(async move { drop(turn.await) });
+            None
+        }
+        None => Some(turn.await),
+    };
     let called = server.dispatch(parts.uri.path(), message);
     drop(done);
     called.await
+}
+
+/// A heartbeat names only entries that were acknowledged, so it may overtake others.
+fn is_heartbeat(path: &str, message: &Bytes) -> bool {
+    let is_empty = |append: wire::AppendEntriesRequest| append.entries.is_empty() && append.data.is_none();
+    path.strip_prefix(RAFT).and_then(|rest| rest.strip_suffix(METHOD)) == Some("AppendEntriesRequest")
+        && decode(message.clone()).is_ok_and(is_empty)
 }

@@ -331,3 +331,28 @@ fn entries_are_cut_as_their_lengths_say_and_no_further() {
         assert!(convert::append_request(message).is_err(), "{what}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_heartbeat_overtakes_an_entry_that_is_still_arriving() {
+    let (nodes, _) = cluster(1).await;
+    let at = nodes[0].group.me().to_string();
+    let channel = tonic::transport::Endpoint::from_shared(format!("http://{at}")).unwrap().connect().await.unwrap();
+    let heartbeat = wire::AppendEntriesRequest {
+        group_id: "g".to_owned(),
+        server_id: at.clone(),
+        peer_id: at,
+        ..Default::default()
+    };
+    let send = async |messages: futures::stream::BoxStream<'static, wire::AppendEntriesRequest>| {
+        let (mut grpc, path) =
+            (tonic::client::Grpc::new(channel.clone()), format!("{RAFT}AppendEntriesRequest{METHOD}"));
+        let codec = tonic_prost::ProstCodec::<_, wire::AppendEntriesResponse>::default();
+        grpc.ready().await.unwrap();
+        grpc.client_streaming(tonic::Request::new(messages), path.parse().unwrap(), codec).await
+    };
+    tokio::select! {
+        biased;
+        ended = send(Box::pin(futures::stream::pending())) => panic!("the heartbeat has waited: {ended:?}"),
+        answer = send(Box::pin(futures::stream::iter([heartbeat]))) => assert_eq!(answer.unwrap().get_ref().error_response, None),
+    }
+}
