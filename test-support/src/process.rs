@@ -61,7 +61,7 @@ fn claim_block() -> Range<u16> {
         (13_000..29_000).step_by(3000).flat_map(|at| (at..at + 1000).step_by(BLOCK.into())).collect();
     firsts.shuffle(&mut rand::rng());
     let claim = |first: &u16| UdpSocket::bind(("127.0.0.1", *first)).map(std::mem::forget).is_ok();
-    let first = firsts.into_iter().find(claim).expect("all ports for tests are taken");
+    let first = firsts.into_iter().find(claim).unwrap_or_else(|| panic!("all ports for tests are taken"));
     first..first + BLOCK
 }
 
