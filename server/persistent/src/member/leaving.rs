@@ -3,13 +3,14 @@
 //! A member from DNS cannot tell a restart from scaling down. It leaves the voters in both cases, and asks to be added
 //! when it returns. Any number of members can so leave at once, down to [`VOTERS_MIN`].
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use tandem_cluster::members::Members;
 use tandem_cluster::phase::Phase;
 use tandem_raft::core::PeerId;
 use tandem_raft::core::message::MembershipChange;
-use tandem_raft::transport::cli_client::remove_peer;
+use tandem_raft::transport::cli_client::{change_peers, peers, remove_peer};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
@@ -45,6 +46,19 @@ impl GroupMember {
         let _ = timeout(STEP_MAX, attempts).await;
     }
 
+    /// Asks the leader to remove this node, unless too few voters would remain. Others may leave at the same time.
+    async fn leave_through(&self, leader: &PeerId) -> Option<()> {
+        let me = self.group.me();
+        let mut others = peers(&self.client, GROUP, leader, STEP_MAX).await.ok()?;
+        others.retain(|voter| voter != me);
+        match others.len().cmp(&VOTERS_MIN) {
+            Ordering::Less => None,
+            // Naming those that stay keeps their number, even if one of them has just left.
+            Ordering::Equal => change_peers(&self.client, GROUP, leader, &others).await.ok(),
+            Ordering::Greater => remove_peer(&self.client, GROUP, leader, me).await.ok(),
+        }
+    }
+
     /// Leaves the voters, in limited time, if the members come from DNS. Writes and reads of this node fail afterwards.
     pub async fn resign(&self, members: &Members) {
         if members.secret().is_none() {
@@ -65,7 +79,7 @@ impl GroupMember {
                     return;
                 }
                 let is_done = match &status.leader {
-                    Some(leader) if leader != me => remove_peer(&self.client, GROUP, leader, me).await.is_ok(),
+                    Some(leader) if leader != me => self.leave_through(leader).await.is_some(),
                     Some(_) => self.group.change_peers(MembershipChange::Remove(me.clone())).await.is_ok(),
                     None => false,
                 };
