@@ -1,5 +1,5 @@
-//! What a member can do, by the version of the peer stream that it reports. Official nodes have none of these abilities.
-//! What a member can store follows from its [data format](crate::member::Member::data_format).
+//! The abilities of a member, by the version of the peer stream that it reports. Official nodes have none of them.
+//! Log entries depend on the member's [data format](crate::member::Member::data_format) instead.
 
 use crate::member::{LATER_RULES_SINCE, Member};
 

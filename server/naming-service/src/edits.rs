@@ -1,5 +1,5 @@
-//! Changes of registered instances by HTTP v1 and the console. Those of clients of Nacos 2.x go into
-//! [the operator's layer](crate::overrides). The others change the record, at the owner of the service.
+//! Changes of registered instances by HTTP v1 and the console. For Nacos 2.x clients, changes go into
+//! [the operator's layer](crate::overrides). For other clients, the owner of the service changes the record.
 
 use smol_str::SmolStr;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};

@@ -16,7 +16,7 @@ use tandem_naming::write::services::{self, Settings};
 
 use crate::{NamingService, Parts};
 
-/// The generation of Nacos whose rules a write follows.
+/// The Nacos generation that sets the rules for a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rules {

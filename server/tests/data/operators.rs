@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::node::{Node, cluster, copy, files};
 
-/// The last numbers of the addresses whose instances have this value, in order.
+/// The last octet of each instance with this value, sorted.
 fn having(node: &Node, service: &str, field: &str, value: impl Into<Value>) -> Vec<usize> {
     let (_, body) = node.get(&format!("/v2/ns/catalog/instances?serviceName={service}&pageNo=1&pageSize=1000"));
     let (answer, value) = (serde_json::from_str::<Value>(&body).unwrap_or_default(), value.into());

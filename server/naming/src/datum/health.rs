@@ -1,5 +1,5 @@
-//! A health that an operator sets, in the log of persistent data. It is a write of `true` or `false` to a key that is never
-//! stored: it changes the instance in its list, so it ends with the instance.
+//! The log entry for a health that an operator sets: a write of `true` or `false` to a key that is never stored. The entry
+//! changes the instance in its list, so the health ends with the instance.
 
 use indexmap::IndexMap;
 use serde_json::value::{RawValue, to_raw_value};

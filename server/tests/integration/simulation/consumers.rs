@@ -3,7 +3,7 @@
 //! A subscriber reads a list only after the node has announced a change, and at most every [`READ_MS`]. Raft is simulated
 //! apart, so an operator's change reaches all running nodes at once, and the others at their start.
 //! - An instance that is offline is in no list, wherever its client moves.
-//! - A subscriber for whom no change is due has the list of its node.
+//! - A subscriber without a pending change has the list of its node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
