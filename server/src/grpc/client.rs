@@ -146,6 +146,9 @@ impl Client {
     /// Handles a message on the stream: the set-up, or an acknowledgement.
     pub(super) fn told(&self, received: &Received) {
         self.heard();
+        if received.kind == "ClientDetectionResponse" {
+            self.session.answered();
+        }
         if received.kind != "ConnectionSetupRequest" {
             // Not every client sends an answer that can be read, and it is heard in any case.
             let acknowledged = jackson::read_bytes::<Acknowledgement>(&received.json).unwrap_or_default();

@@ -11,6 +11,7 @@ use smol_str::SmolStr;
 use tandem_common::tasks;
 use tandem_naming::clients::{Clients, Registrations};
 use tandem_naming::model::{Instance, InstanceId, InstanceKey, ServiceId};
+use tokio::time::Instant;
 
 use super::stand_in::Addresses;
 use super::{Sessions, Way};
@@ -18,6 +19,8 @@ use crate::rules::{self, Rejection};
 
 /// How long the instances of a client that was sent away stay. Official clients register again within 3 s of connecting.
 const LINGER: Duration = Duration::from_secs(15);
+/// A client that answers no probe counts as alive when it has sent messages for this long.
+const KEEPS_TALKING: Duration = Duration::from_secs(2);
 
 /// Why a connection ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,10 +37,16 @@ pub struct Session {
     sessions: Arc<Sessions>,
     id: SmolStr,
     probe: Box<dyn Fn() + Send + Sync>,
-    /// Whether the next sign of life confirms the instances.
-    is_doubted: AtomicBool,
+    doubt: Mutex<Option<Doubt>>,
     is_sent_away: AtomicBool,
     state: Mutex<State>,
+}
+
+/// Another connection claims an address of this one, and the client was probed.
+#[derive(Debug, Default)]
+struct Doubt {
+    /// The first message since then.
+    heard: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -65,7 +74,7 @@ pub(super) fn asked(given: Instance, ephemeral: bool) -> Instance {
 impl Session {
     pub(super) fn new(sessions: Arc<Sessions>, id: SmolStr, way: Way, probe: Box<dyn Fn() + Send + Sync>) -> Self {
         let state = Mutex::new(State { published: IndexMap::new(), way, is_closed: false });
-        Session { sessions, id, probe, is_doubted: AtomicBool::new(false), is_sent_away: AtomicBool::new(false), state }
+        Session { sessions, id, probe, doubt: Mutex::default(), is_sent_away: AtomicBool::new(false), state }
     }
 
     fn clients(&self) -> &Clients {
@@ -114,11 +123,19 @@ impl Session {
         Box::pin(stand_in.send(held.into_iter().map(|given| (id.clone(), given)).collect(), gone, true)).await;
     }
 
-    /// Notes a sign of life of the client.
+    /// Notes a message of the client. One alone confirms nothing: it may have been under way since before the client moved.
     pub fn heard(&self) {
+        let first = self.doubt.lock().as_mut().map(|doubt| *doubt.heard.get_or_insert_with(Instant::now));
+        if first.is_some_and(|first| first.elapsed() >= KEEPS_TALKING) {
+            self.answered();
+        }
+    }
+
+    /// Notes that the client has answered a probe, which confirms its instances.
+    pub fn answered(&self) {
+        let doubt = self.doubt.lock().take();
         // A client that moves still answers here for a moment. That must not undo what it does at its next node.
-        let is_awaited = self.is_doubted.load(Ordering::Relaxed) && !self.is_sent_away.load(Ordering::Relaxed);
-        if is_awaited && self.is_doubted.swap(false, Ordering::Relaxed) {
+        if doubt.is_some() && !self.is_sent_away.load(Ordering::Relaxed) {
             self.clients().confirm(&self.id);
         }
     }
@@ -131,7 +148,7 @@ impl Session {
     }
 
     pub(super) fn doubt(&self) {
-        self.is_doubted.store(true, Ordering::Relaxed);
+        *self.doubt.lock() = Some(Doubt::default());
         (self.probe)();
     }
 

@@ -226,9 +226,15 @@ async fn a_deregistration_removes_what_an_abandoned_connection_holds() {
     moved.done("InstanceRequest", with(registration("shop", 1), json!({"type": "deregisterInstance"}))).await;
     abandoned.told("ClientDetectionRequest").await;
     soon("gone", async || nodes.iter().all(|node| ports(node, "shop").is_empty())).await;
-    // It was a client of its own after all.
+    // One request may be older than the move.
     abandoned.done("HealthCheckRequest", json!({})).await;
-    soon("back", async || nodes.iter().all(|node| ports(node, "shop") == [1])).await;
+    assert!(ports(&nodes[0], "shop").is_empty());
+    // It keeps talking, so it was a client of its own after all.
+    soon("back", async || {
+        abandoned.done("HealthCheckRequest", json!({})).await;
+        nodes.iter().all(|node| ports(node, "shop") == [1])
+    })
+    .await;
     // Once it is sent away, its signs of life confirm nothing.
     assert!(nodes[0].connections.get().unwrap().reset(&nodes[0].connected()[0].id, None));
     moved.done("InstanceRequest", with(registration("shop", 1), json!({"type": "deregisterInstance"}))).await;

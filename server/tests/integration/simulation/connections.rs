@@ -28,6 +28,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(25);
 #[derive(Debug, Clone)]
 enum Request {
     Check,
+    /// The answer to a probe.
+    Answer,
     Register(Instance),
     Deregister(Instance),
 }
@@ -71,7 +73,7 @@ impl Link {
         let answers = to_node.downgrade();
         let probe = move || {
             if let Some(to_node) = answers.upgrade() {
-                let _ = to_node.send((Request::Check, oneshot::channel().0));
+                let _ = to_node.send((Request::Answer, oneshot::channel().0));
             }
         };
         let id = format_smolstr!("{}_{client}", network.random(0..u64::MAX));
@@ -93,6 +95,7 @@ async fn serve(session: Arc<Session>, mut arrived: mpsc::UnboundedReceiver<Messa
         session.heard();
         match request {
             Request::Check => {}
+            Request::Answer => session.answered(),
             Request::Register(instance) => session.register(service_of(client), vec![instance]).await.unwrap(),
             Request::Deregister(instance) => session.deregister(service_of(client), Some(instance)).await,
         }
