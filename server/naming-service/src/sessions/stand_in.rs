@@ -62,7 +62,7 @@ struct Held {
     /// One entry for each connection, the latest last.
     holders: Vec<Registrations>,
     next_beat: Instant,
-    /// Whether this node has seen the instance in its registry since the last registration.
+    /// Whether this node had the instance in its registry at the last look.
     is_listed: bool,
 }
 
@@ -155,7 +155,8 @@ impl StandIn {
         let known = held.entry(id.clone()).or_default().entry(given[0].key()).or_insert_with(|| Held {
             holders: Vec::with_capacity(1),
             next_beat: Instant::now(),
-            is_listed: false,
+            // The record of an earlier connection may be there, and then a registration changes nothing.
+            is_listed: self.is_listed(id, &given[0].key()),
         });
         known.next_beat = Instant::now() + period(&given[0]);
         known.holders.retain(|other| other[0].connection() != given[0].connection());
@@ -181,11 +182,14 @@ impl StandIn {
         } else if self.present(id, given).is_none() {
             // Its client left meanwhile.
             self.remove(id, given, false).await;
-        } else if self.naming.parts.registry.get(id).is_some_and(|it| it.read().ephemeral.contains_key(&given[0].key()))
-        {
+        } else if self.is_listed(id, &given[0].key()) {
             // It may be removed before the next look.
             self.change(id, &given[0].key(), |held| held.is_listed = true);
         }
+    }
+
+    fn is_listed(&self, id: &ServiceId, key: &InstanceKey) -> bool {
+        self.naming.parts.registry.get(id).is_some_and(|service| service.read().ephemeral.contains_key(key))
     }
 
     /// Registers what the connection of `given` holds by now.
