@@ -3,7 +3,7 @@
 //! | message | when | request | response |
 //! |---|---|---|---|
 //! | push | at once after a change | the next part of the sender's own log | the revision that the receiver has |
-//! | pull | every [`PERIOD`], when a member changes, and at the start | the revisions that the sender has | the next part of every log, with its digest and its holder's pulse |
+//! | pull | every second, when a member changes, and at the start | the revisions that the sender has | the next part of every log, with its digest and its holder's pulse |
 //!
 //! Pushes make changes fast. Pulls do everything else: they fill a starting node part by part, find differences, show that
 //! a holder is alive, and relay holders that the sender cannot reach.
@@ -30,10 +30,9 @@ use super::Distro;
 use super::load::ACCEPT_MAX;
 use super::pace::{Pace, retry_pause};
 
-/// Time between two pulls from a peer.
-pub const PERIOD: Duration = Duration::from_secs(3);
-/// The same while the peer refuses this node: it may read the new member list a moment later.
-const REFUSED_PERIOD: Duration = Duration::from_millis(500);
+/// Time between two pulls from a peer. A claim that only a third node can relay must reach a doubted holder in time for its
+/// client to answer.
+const PERIOD: Duration = Duration::from_secs(1);
 /// Time between two ticks of the table.
 const TICK: Duration = Duration::from_secs(1);
 /// Gap between two ticks from which the process counts as suspended.
@@ -174,11 +173,10 @@ async fn pull(distro: &Distro, peer: &str) {
     let (mut membership, mut error) = (distro.members.subscribe(), None);
     loop {
         if error != Some(PeerError::Timeout) {
-            let period = if matches!(error, Some(PeerError::Status(..))) { REFUSED_PERIOD } else { PERIOD };
             tokio::select! {
                 biased;
                 _ = membership.changed() => {}
-                () = clock::next_tick(period) => {}
+                () = clock::next_tick(PERIOD) => {}
             }
         }
         let is_due = distro.members.can(peer, Ability::Clients) && distro.exchange.is_loaded.load(Ordering::Relaxed);

@@ -93,7 +93,7 @@ fn troubled_nodes_do_no_harm_to_the_clients_of_others() {
 /// Worlds with rare combinations of faults, which a sample would miss.
 #[test]
 fn rare_worlds_keep_every_promise() {
-    for seed in [355, 1271, 1642, 1030, 1673, 1886] {
+    for seed in [355, 1271, 1642, 1030, 1673, 1886, 545, 1_000_283, 1_000_335, 1_000_647] {
         run(seed, None, false).0.unwrap_or_else(|violation| panic!("{}\n{}", violation.0, replay(seed)));
     }
 }
@@ -147,7 +147,7 @@ caught! {
     forgotten_removals_are_caught: InLists(Flaw::ForgetsRemovals) from 0,
     lists_kept_from_their_new_owner_are_caught: InLists(Flaw::KeepsToItself) from 0,
     judging_services_of_others_is_caught: InLists(Flaw::JudgesOthers) from 1,
-    judging_copies_of_beats_is_caught: InLists(Flaw::JudgesCopies) from 321,
+    judging_copies_of_beats_is_caught: InLists(Flaw::JudgesCopies) from 325,
     an_ignored_snapshot_is_caught: InLists(Flaw::IgnoresSnapshot) from 0,
     a_dropped_retry_is_caught: InLists(Flaw::DropsRetry) from 3,
     an_old_connection_that_stays_listed_is_caught: InClients(ClientFlaw::NeverDoubts) from 1_000_002,
