@@ -33,6 +33,9 @@ const LEADER_LIMIT: Duration = Duration::from_secs(30);
 /// Extra time at the end, so that the verdict does not rest on the very last look.
 const LAST_LOOKS: Duration = Duration::from_secs(1);
 
+/// Number of instances from which gRPC lists are too large to be read several times a second.
+const LISTED_MAX: u32 = 5_000;
+
 /// The context of a run, besides cluster and scenario.
 pub struct Context<'a> {
     /// Start of every service name; unique among the runs at a cluster.
@@ -210,6 +213,7 @@ impl Clients {
             fill_rate: spec.fill_rate,
             rate: spec.rate,
             is_grpc: is_grpc || grpc_at.is_some(),
+            subscribes: spec.subscribers > 0 || grpc_at.is_some(),
             grpc_at,
             stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies },
             seed: context.seed,
@@ -218,11 +222,13 @@ impl Clients {
             live: Mutex::new(BTreeSet::new()),
         });
         let pace = Duration::from_secs(1).div_f64((spec.sweeps * f64::from(spec.services)).max(0.1));
-        let observer =
-            |server: &Server| Arc::new(Observer::new(server.clone(), population.clone(), recorder.clone(), pace));
+        let reads_lists = is_grpc && spec.instances < LISTED_MAX;
+        let observer = |server: &Server| {
+            Arc::new(Observer::new(server.clone(), population.clone(), recorder.clone(), pace, reads_lists))
+        };
         let observers = all.iter().map(observer).collect();
         let subscribers = Arc::new(Subscribers {
-            // Every gRPC client subscribes by itself.
+            // gRPC clients subscribe by themselves.
             count: if is_grpc { 0 } else { spec.subscribers },
             lists,
             population: population.clone(),

@@ -1,4 +1,4 @@
-//! Simulated clients that speak gRPC. Each has one connection with one instance and one subscription, and behaves like
+//! Simulated clients that speak gRPC. Each has one connection with one instance and mostly one subscription, and behaves like
 //! the official Java client from 2.0 on (`compat/spec/grpc.md` §3).
 //!
 //! A client that loses its connection goes to the next server of its list at once. It registers and subscribes there when
@@ -145,10 +145,8 @@ impl Connected {
         tries: &mut Vec<Try>,
     ) -> bool {
         let instance = self.load.population.instance(self.index);
-        for (kind, request) in [
-            (OpKind::Register, self.api.register(&instance, 1)),
-            (OpKind::Query, Ok(self.api.subscribe(&instance.service))),
-        ] {
+        let subscription = self.load.subscribes.then(|| (OpKind::Query, Ok(self.api.subscribe(&instance.service))));
+        for (kind, request) in [(OpKind::Register, self.api.register(&instance, 1))].into_iter().chain(subscription) {
             let answered = self.ask(client, node, request).await;
             let is_done = answered.status == Some(200);
             tries.push(answered);

@@ -56,6 +56,8 @@ pub(crate) struct Load {
     pub(crate) stay: Stay,
     /// Whether the clients speak gRPC.
     pub(crate) is_grpc: bool,
+    /// Whether each gRPC client subscribes to the service of its instance.
+    pub(crate) subscribes: bool,
     /// Position in the lists of the server that all gRPC clients connect to first. By default, they spread evenly.
     pub(crate) grpc_at: Option<usize>,
     pub(crate) seed: u64,

@@ -5,7 +5,8 @@
 //! where a list has 400 (`compat/spec/health-and-push.md` §3). A thousand instances are 22 kB per look at a whole node,
 //! so the observer costs a node less than the heartbeats of the same instances.
 //!
-//! gRPC has no such request. Over gRPC the observer reads the list, so that the checks judge what gRPC clients get.
+//! gRPC has no such request. Over gRPC the observer reads the list, so that the checks judge what gRPC clients get,
+//! unless the population is too large for that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::Population;
-use crate::client::{ClientError, NacosClient, Protocol};
+use crate::client::{ClientError, NacosClient};
 use crate::history::{Event, Look, Recorder, Us};
 
 /// Pause after a read without an answer. Frequent queries would slow down a node that is starting.
@@ -34,6 +35,8 @@ pub(crate) struct Observer {
     pub(crate) recorder: Arc<Recorder>,
     /// Pause between two reads.
     pub(crate) pace: Duration,
+    /// Whether it reads lists in place of statuses.
+    reads_lists: bool,
     /// Time of sending of the latest answered read, plus one; 0 before the first answer.
     pub(crate) answered: AtomicU64,
     /// Latest content of each service: numbers of the instances, and whether they are healthy.
@@ -47,9 +50,10 @@ impl Observer {
         population: Population,
         recorder: Arc<Recorder>,
         pace: Duration,
+        reads_lists: bool,
     ) -> Self {
         let latest = Mutex::new(vec![None; population.services() as usize]);
-        Self { node, client, population, recorder, pace, answered: AtomicU64::new(0), latest }
+        Self { node, client, population, recorder, pace, reads_lists, answered: AtomicU64::new(0), latest }
     }
 
     /// Reads the node until `over` is cancelled.
@@ -97,7 +101,7 @@ impl Observer {
 
     /// Numbers and health of the instances, ascending.
     async fn read(&self, service: &str) -> Result<Shown, ClientError> {
-        let mut all: Shown = if self.client.api().protocol == Protocol::Grpc {
+        let mut all: Shown = if self.reads_lists {
             let hosts = self.client.list(service).await?.hosts;
             hosts.iter().filter_map(|it| Some((self.population.read_address(&it.ip, it.port)?, it.healthy))).collect()
         } else {

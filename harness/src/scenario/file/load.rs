@@ -25,7 +25,8 @@ pub struct LoadSpec {
     /// Interval of heartbeats, if it is not the official 5 s. The instances tell the servers, and their timeouts of 15
     /// s and 30 s are scaled alike.
     pub beat: Option<Seconds>,
-    /// Number of push subscribers; subscriber `i` subscribes to service `i % services`.
+    /// Number of push subscribers; subscriber `i` subscribes to service `i % services`. Over gRPC every client subscribes,
+    /// unless this is 0.
     pub subscribers: u32,
     /// How often per second all services of each node are read. A large population needs less than one, or the harness is
     /// busy with reading.
