@@ -4,20 +4,19 @@
 use indexmap::IndexMap;
 use serde_json::value::{RawValue, to_raw_value};
 
+use super::instance_key;
 use crate::model::{InstanceKey, ServiceId};
 
 const PREFIX: &str = "tandem/health/";
 
 /// The key for an instance.
 pub fn key(id: &ServiceId, address: &InstanceKey) -> String {
-    format!("{PREFIX}{}", serde_json::json!([id.namespace, id.name, address]))
+    instance_key::write(PREFIX, id, address)
 }
 
 /// The instance that a key names; `None` for other keys.
 pub fn address(key: &[u8]) -> Option<(ServiceId, InstanceKey)> {
-    let (namespace, name, address): (String, String, _) =
-        serde_json::from_slice(key.strip_prefix(PREFIX.as_bytes())?).ok()?;
-    Some((ServiceId::new(namespace, name), address))
+    instance_key::read(PREFIX, key)
 }
 
 /// The text of an instance with another health. All other fields keep their bytes, so every release writes the same.

@@ -12,6 +12,7 @@
 
 pub mod brief;
 pub mod health;
+mod instance_key;
 pub mod instances;
 pub mod keys;
 pub mod overrides;

@@ -3,6 +3,7 @@
 //! Each address has a record of its own. Data format 3 has one record for all addresses of a service instead, which counts
 //! where an address has none.
 
+use super::instance_key;
 use crate::model::{InstanceKey, Override, Overrides, ServiceId};
 
 /// Start of the key. Its slash keeps the record out of the files that official members read from a snapshot.
@@ -12,7 +13,7 @@ const ADDRESS_PREFIX: &str = "tandem/override/";
 
 /// The key of an address's record, whose value is an [`Override`] as JSON.
 pub fn address_key(id: &ServiceId, address: &InstanceKey) -> String {
-    format!("{ADDRESS_PREFIX}{}", serde_json::json!([id.namespace, id.name, address]))
+    instance_key::write(ADDRESS_PREFIX, id, address)
 }
 
 /// How the keys of all addresses of a service begin.
@@ -22,9 +23,7 @@ pub fn address_keys(id: &ServiceId) -> String {
 
 /// The service and the address whose record has this key; `None` for other keys.
 pub fn address(key: &[u8]) -> Option<(ServiceId, InstanceKey)> {
-    let (namespace, name, address): (String, String, _) =
-        serde_json::from_slice(key.strip_prefix(ADDRESS_PREFIX.as_bytes())?).ok()?;
-    Some((ServiceId::new(namespace, name), address))
+    instance_key::read(ADDRESS_PREFIX, key)
 }
 
 /// The key of a service's record.

@@ -12,7 +12,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::entries::TANDEM_ENTRIES;
 use prost::Message as _;
 use tandem_cluster::member::{DIGEST, MemberState};
 use tandem_cluster::members::Members;
@@ -31,7 +30,7 @@ use tracing::{error, warn};
 
 use super::comparison::{Verdict, judge};
 use super::{GroupMember, peer_of_member};
-use crate::entries;
+use crate::entries::{self, TANDEM_ENTRIES};
 use crate::replica::digest::Digest;
 
 /// Time between two looks.

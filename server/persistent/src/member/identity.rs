@@ -12,7 +12,6 @@
 
 use std::sync::Arc;
 
-use crate::entries::TANDEM_ENTRIES;
 use parking_lot::RwLock;
 use tandem_cluster::member::{Member, MemberState};
 use tandem_cluster::members::Members;
@@ -24,6 +23,7 @@ use super::{GroupMember, peer_of_member};
 use crate::cluster_id::{ClusterId, NOTE};
 use crate::disk::folder::Folder;
 use crate::disk::salvage::Salvage;
+use crate::entries::TANDEM_ENTRIES;
 
 /// `extendInfo` keys: the id of a member's cluster, and whether the member has served its data.
 const CLUSTER: &str = "tandemCluster";

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::entries::TANDEM_ENTRIES;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tandem_cluster::member::Member;
@@ -17,6 +16,7 @@ use tandem_raft::{Index, PeerId};
 
 use super::Consensus;
 use crate::before_jraft::{BeforeJraft, Blocked};
+use crate::entries::TANDEM_ENTRIES;
 use crate::member::formats::Formats;
 use crate::member::{is_tandem, peer_of_member};
 use crate::messages::{Forwarded, WriteRequest, forward};

@@ -129,7 +129,7 @@ impl RaftServer {
 
     /// Official members and earlier releases name no cluster.
     fn is_of_this_cluster(&self, request: &http::Request<Incoming>) -> bool {
-        let message = request.uri().path().strip_prefix(RAFT).and_then(|rest| rest.strip_suffix(METHOD));
+        let message = raft_message(request.uri().path());
         let replicates = matches!(message, Some("AppendEntriesRequest" | "InstallSnapshotRequest"));
         request.headers().get(CLUSTER).is_none_or(|id| self.admission.admits_cluster(id.as_bytes(), replicates))
     }
@@ -286,6 +286,10 @@ async fn serve(
 /// A heartbeat names only entries that were acknowledged, so it may overtake others.
 fn is_heartbeat(path: &str, message: &Bytes) -> bool {
     let is_empty = |append: wire::AppendEntriesRequest| append.entries.is_empty() && append.data.is_none();
-    path.strip_prefix(RAFT).and_then(|rest| rest.strip_suffix(METHOD)) == Some("AppendEntriesRequest")
-        && decode(message.clone()).is_ok_and(is_empty)
+    raft_message(path) == Some("AppendEntriesRequest") && decode(message.clone()).is_ok_and(is_empty)
+}
+
+/// The type of the message that a path of the Raft service takes.
+fn raft_message(path: &str) -> Option<&str> {
+    path.strip_prefix(RAFT)?.strip_suffix(METHOD)
 }
