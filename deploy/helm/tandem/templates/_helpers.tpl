@@ -30,7 +30,7 @@ automountServiceAccountToken: false
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
-securityContext: {{ merge (dict) .Values.podSecurityContext (dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") "fsGroupChangePolicy" "OnRootMismatch") | toJson }}
+securityContext: {{ merge (dict) (.Values.podSecurityContext | default dict) (dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") "fsGroupChangePolicy" "OnRootMismatch") | toJson }}
 {{- end -}}
 
 {{- define "tandem.container" -}}
@@ -53,6 +53,22 @@ resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}}
 volumeMounts: [{name: backups, mountPath: /backups}]
 {{- end -}}
 
+{{/* A pod that only mounts a claim. */}}
+{{- define "tandem.binder" -}}
+metadata:
+  labels: {{- include "tandem.labels" .root | nindent 4 }}
+spec:
+  {{- include "tandem.pod" .root | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: bind
+      {{- include "tandem.container" .root | nindent 6 }}
+      args: [--version]
+      resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 64Mi}}
+      volumeMounts: [{name: backups, mountPath: /backups}]
+  volumes: [{name: backups, persistentVolumeClaim: {claimName: {{ quote .claim }}}}]
+{{- end -}}
+
 {{/* The lines of application.properties. */}}
 {{- define "tandem.properties" -}}
 tandem.cluster.dns={{ include "tandem.name" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}.
@@ -70,6 +86,9 @@ tandem.peer.tls.ca=/etc/peer-tls/ca.crt
 {{- range $key, $value := .Values.properties }}
 {{- if has $key (list "server.port" "server.servlet.context-path" "server.servlet.contextPath" "nacos.server.main.port" "nacos.server.contextPath") }}
 {{- fail (printf "properties: the probes and services of the chart depend on %s; service.port sets the port for clients" $key) }}
+{{- end }}
+{{- if and (hasPrefix "server.ssl." (lower $key)) (ne (toString (get $.Values.properties "server.ssl.enabled")) "false") }}
+{{- fail (printf "properties: %s is not supported, because the probes, backups and scrapes of the chart use plain HTTP. End TLS at an Ingress or a load balancer" $key) }}
 {{- end }}
 {{ $key }}={{ ternary (int64 $value) $value (kindIs "float64" $value) | toString | replace "\\" "\\\\" | replace "\n" "\\n" }}
 {{- end }}

@@ -35,5 +35,16 @@ spec:
   storageClassName: {{ quote . }}
   {{- end }}
   resources: {requests: {storage: {{ .Values.backup.size }}}}
+---
+# Most storage classes bind a claim only for a pod, and `helm install --wait` waits for that.
+{{- $pod := include "tandem.binder" (dict "root" . "claim" $name) }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # The pod of a job cannot change, so another pod gets another name.
+  name: {{ $name }}-{{ sha256sum $pod | trunc 8 }}
+  labels: {{- include "tandem.labels" . | nindent 4 }}
+spec:
+  template: {{- $pod | nindent 4 }}
 {{- end }}
 {{- end }}

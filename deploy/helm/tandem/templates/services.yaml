@@ -19,6 +19,10 @@ spec:
     - name: {{ $name }}
       port: {{ add $service.port $offset }}
       targetPort: {{ $name }}
+      {{- if eq $name "grpc" }}
+      # A node knows a client by its connection, so a mesh must not proxy this port as HTTP/2.
+      appProtocol: tcp
+      {{- end }}
       {{- if $service.nodePort }}
       nodePort: {{ add $service.nodePort $offset }}
       {{- end }}
