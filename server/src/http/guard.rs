@@ -215,7 +215,7 @@ async fn is_administrator(node: &Node, request: &Request) -> bool {
     user(node, request).await.is_ok_and(|user| user.is_admin() && !user.has_default_password())
 }
 
-/// The user of a request, by a token in a header or parameter, or by name and password.
+/// The user of a request, by a token or by name and password. Parameters win over headers of the same names.
 pub(super) async fn user(node: &Node, request: &Request) -> Result<User, Denied> {
     // Boxed, so that requests without a login need no room for it.
     Box::pin(node.auth()?.identify(credentials(request, speaks_as_member(node, request)))).await
@@ -224,9 +224,11 @@ pub(super) async fn user(node: &Node, request: &Request) -> Result<User, Denied>
 fn credentials(request: &Request, is_operator: bool) -> Credentials<'_> {
     let given = |name| request.params.get(name).filter(|text| !java::is_blank(text));
     let bearer = request.header("authorization").strip_prefix("Bearer ").filter(|token| !java::is_blank(token));
+    let header = |name| Some(request.header(name)).filter(|text| !java::is_blank(text));
+    let login = request.params.get("username").zip(request.params.get("password"));
     Credentials {
-        token: bearer.or_else(|| given("accessToken")),
-        login: request.params.get("username").zip(request.params.get("password")),
+        token: bearer.or_else(|| given("accessToken")).or_else(|| header("accesstoken").filter(|_| login.is_none())),
+        login: login.or_else(|| header("username").zip(header("password"))),
         asker: Asker { address: request.peer.ip(), is_member: false },
         is_operator,
     }

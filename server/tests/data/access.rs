@@ -175,3 +175,24 @@ fn a_revoked_permission_ends_a_subscription_and_keeps_the_instance() {
     admin.done("POST /v1/auth/permissions", &permission);
     sdk.told("ConnectResetRequest");
 }
+
+#[test]
+fn credentials_count_in_headers_at_every_api() {
+    let node = closed_node(&[PASSWORD]);
+    let token = Api::admin(&node).add_user("zoe", &[":G:*"]).token;
+    for path in ["/v1/ns/instance/list", "/v2/ns/instance/list", "/v3/client/ns/instance/list", "/v3/admin/ns/service"]
+    {
+        let is_let_in = |group: &str, headers: &str| {
+            node.call(&format!("GET {path}?serviceName=s&groupName={group}"), headers, b"").0 != 403
+        };
+        for right in [format!("accessToken: {token}"), "userName: zoe\r\npassword: hunter2".to_owned()] {
+            assert_eq!((is_let_in("G", &right), is_let_in("H", &right)), (true, false), "{path} {right}");
+        }
+        for wrong in ["accessToken: nonsense", "username: zoe"] {
+            assert!(!is_let_in("G", wrong), "{path} {wrong}");
+        }
+    }
+    let wrong =
+        node.call("GET /v1/ns/instance/list?serviceName=s&groupName=G", "username: zoe\r\npassword: other", b"");
+    assert_eq!(wrong.0, 403);
+}

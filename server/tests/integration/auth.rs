@@ -63,6 +63,7 @@ const KEPT: &[(&str, u16, &str)] = &[
     ("a-capacity-noauth", 403, "A5"),
     ("a-user-listener-other-ns", 403, "A15"),
     ("a-deleted-user-token", 403, "A11"),
+    ("a-pub-header-accessToken", 200, "B50"),
     // An endpoint without effect here, open to operators.
     ("a-derby-noauth", 200, "B36"),
     ("a-derby-trailing-slash", 200, "B36"),
@@ -317,7 +318,8 @@ async fn credentials_count_wherever_official_clients_put_them() {
         ("&username=nacos&password=nacos", String::new(), None),
         // The official console sends this header besides the parameter.
         (&format!("&accessToken={token}"), format!("Authorization: {{\"accessToken\":\"{token}\"}}"), None),
-        ("", format!("accessToken: {token}"), Some("unknown user!")),
+        ("", format!("accessToken: {token}"), None),
+        ("", format!("accessToken: {expired}"), Some("token expired!")),
         ("", String::new(), Some("unknown user!")),
         ("&username=nacos&password=wrong", String::new(), Some("unknown user!")),
         ("&accessToken=abc", String::new(), Some("token invalid!")),
