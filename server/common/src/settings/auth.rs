@@ -10,8 +10,8 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use hmac::{Hmac, KeyInit, Mac as _};
 use sha2::{Sha256, Sha384, Sha512};
 
-use super::Note;
 use super::layers::{Layers, SettingsError};
+use super::{Note, keys};
 
 /// The beginning of all keys.
 pub(super) const PREFIX: &str = "nacos.core.auth.";
@@ -172,7 +172,7 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 
 /// Reads all of it. No message repeats the key.
 pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
-    let is_enabled = layers.switch(ENABLED, false)?;
+    let is_enabled = is_enabled(layers)?;
     layers.parsed("nacos.core.auth.system.type", (), "nacos: this node has no LDAP and no plugins", |text| {
         text.eq_ignore_ascii_case("nacos").then_some(())
     })?;
@@ -204,15 +204,24 @@ fn key(layers: &Layers) -> Result<Result<SigningKey, &'static str>, SettingsErro
     })
 }
 
+fn is_of_3_3(layers: &Layers) -> bool {
+    layers.keys().any(|(key, _)| keys::is_of_3_3(key))
+}
+
+/// From 3.3 on, clients must log in by default.
+fn is_enabled(layers: &Layers) -> Result<bool, SettingsError> {
+    layers.switch(ENABLED, is_of_3_3(layers))
+}
+
 fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
     // Both switches are on by default in 3.x, and only its files have this key.
-    let default = layers.has("nacos.server.main.port");
+    let default = layers.has("nacos.server.main.port") || is_of_3_3(layers);
     Ok(layers.switch(ADMIN_ENABLED[0], default)? | layers.switch(ADMIN_ENABLED[1], default)?)
 }
 
 /// A remark on a key that is in use and is no secret, or that is not in use.
 pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
-    if !layers.switch(ENABLED, false)? && !is_admin_enabled(layers)? {
+    if !is_enabled(layers)? && !is_admin_enabled(layers)? {
         // The variables of a container of 3.x do not tell its version.
         let is_unclear = layers.environment("NACOS_AUTH_TOKEN").is_some() && !layers.has(ADMIN_ENABLED[0]);
         let said = "NACOS_AUTH_TOKEN is set, but authentication is off. Nacos 3 would require it of operators: set \
@@ -241,9 +250,7 @@ pub(super) fn identity_warning(layers: &Layers) -> Result<Option<Note>, Settings
 }
 
 pub(super) fn identity(layers: &Layers) -> Result<Option<(String, String)>, SettingsError> {
-    let key = "nacos.core.auth.server.identity.key";
-    let header = |text: &str| http::HeaderName::try_from(text).ok().map(|_| Some(text.to_owned()));
-    let name = layers.parsed(key, None, "the name of an HTTP header", header)?;
+    let name = layers.text("nacos.core.auth.server.identity.key")?.map(header_name);
     let key = "nacos.core.auth.server.identity.value";
     let value = layers.text(key)?;
     if value.as_ref().is_some_and(|text| http::HeaderValue::try_from(text).is_err()) {
@@ -251,6 +258,14 @@ pub(super) fn identity(layers: &Layers) -> Result<Option<(String, String)>, Sett
         return Err(SettingsError(format!("{key} must be the value of an HTTP header")));
     }
     Ok(name.zip(value))
+}
+
+/// People make the key in Base64, whose `/` and `=` no name of a header may have. Such a key is sent percent-encoded.
+fn header_name(key: String) -> String {
+    match http::HeaderName::try_from(&key) {
+        Ok(_) => key,
+        Err(_) => url::form_urlencoded::byte_serialize(key.as_bytes()).collect(),
+    }
 }
 
 #[cfg(test)]

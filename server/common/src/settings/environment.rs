@@ -44,7 +44,7 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ),
     ("NACOS_APPLICATION_PORT", Key("server.port"), "HTTP port"),
     ("SERVER_SERVLET_CONTEXTPATH", Key("server.servlet.context-path"), "context path"),
-    ("FUNCTION_MODE", Key("nacos.functionMode"), "all or naming"),
+    ("FUNCTION_MODE", Key("nacos.functionMode"), "all, microservice or naming"),
     ("USE_ONLY_SITE_INTERFACES", Key("nacos.inetutils.use-only-site-local-interfaces"), "only private addresses"),
     ("PREFERRED_NETWORKS", Key("nacos.inetutils.preferred-networks"), "addresses to choose from"),
     ("IGNORED_INTERFACES", Key("nacos.inetutils.ignored-interfaces"), "network interfaces to ignore"),
@@ -74,6 +74,7 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("DB_POOL_CONNECTION_TIMEOUT", Key("db.pool.config.connectionTimeout"), "longest wait for a connection, ms"),
     ("EMBEDDED_STORAGE", Own, "embedded sets embeddedStorage=true"),
     ("NACOS_SECURITY_IGNORE_URLS", Key("nacos.security.ignore.urls"), ""),
+    ("NACOS_AUTH_ALLOW_ANONYMOUS_AI_ENABLED", Key("nacos.core.auth.nacos.anonymous.ai.enabled"), ""),
     ("NACOS_CONSOLE_PORT", Key("nacos.console.port"), ""),
     ("NACOS_CONSOLE_CONTEXTPATH", Key("nacos.console.contextPath"), ""),
     ("NACOS_DEPLOYMENT_TYPE", Key("nacos.deployment.type"), ""),
@@ -148,7 +149,7 @@ fn letters_and_digits(name: &str) -> String {
 /// The key that a variable stands for in Spring's relaxed binding. `known` has the keys by their letters and digits.
 fn key_of(name: &str, known: &HashMap<String, &str>) -> Option<String> {
     /// Unknown variables with these beginnings are keys all the same, and are reported as such.
-    const OWN: [&str; 6] = ["nacos.", "tandem.", "db.", "NACOS_CORE_", "NACOS_REMOTE_", "SERVER_SSL_"];
+    const OWN: [&str; 7] = ["nacos.", "tandem.", "db.", "NACOS_CORE_", "NACOS_PLUGIN_", "NACOS_REMOTE_", "SERVER_SSL_"];
     let of_list = || {
         let (list, index) = name.trim_end_matches(['_', ']']).rsplit_once(['_', '.', '['])?;
         let key = format!("{}.{}", known.get(&letters_and_digits(list))?, index.parse::<u16>().ok()?);

@@ -18,6 +18,7 @@ const CONSENSUS: &str = "not needed by Tandem's Raft implementation";
 const AGENT: &str = "no User-Agent bypasses authentication";
 const ISTIO: &str = "there is no Istio module; Istio dropped its protocol in 2021";
 const SPRING: &str = "official nodes read it only without nacos.core.auth.system.type";
+const OTHER_AUTH: &str = "applies only to another nacos.core.auth.system.type, which is rejected";
 const AT_ONCE: &str = "changes are replicated without delay";
 const JVM: &str = "applies only to the Java runtime";
 const FIXED: &str = "this node has a fixed value or needs none";
@@ -54,7 +55,7 @@ pub const KEYS: &[(&str, Use)] = &[
     ("spring.config.name", Honoured("further names of the files in those folders")),
     ("nacos.home", Honoured("directory with conf/ and data/ [~/nacos]")),
     ("nacos.standalone", Honoured("run as a single node without members [false]")),
-    ("nacos.functionMode", Honoured("all or naming [all]")),
+    ("nacos.functionMode", Honoured("all, microservice (the same here) or naming [all]")),
     ("nacos.server.ip", Honoured("address of this node in the member lists of its peers")),
     ("nacos.inetutils.ip-address", Honoured("address of this node, if nacos.server.ip is not set")),
     ("nacos.inetutils.prefer-hostname-over-ip", Honoured("use the host name instead of an address [false]")),
@@ -125,7 +126,10 @@ pub const KEYS: &[(&str, Use)] = &[
         Honoured("false: in the tables of 3.x, only rows with the tenant public are the default namespace [true]"),
     ),
     ("nacos.config.retention.days", Honoured("retention of the configuration history, days [30]")),
-    ("nacos.core.auth.enabled", Honoured("enable authentication; needs a token key [false]")),
+    (
+        "nacos.core.auth.enabled",
+        Honoured("enable authentication; needs a token key; on by default beside the keys of 3.3 [false]"),
+    ),
     (
         "nacos.core.auth.admin.enabled",
         Honoured("require authentication for everything but the API of clients [true in files of 3.x]"),
@@ -141,7 +145,10 @@ pub const KEYS: &[(&str, Use)] = &[
         "nacos.core.auth.caching.enabled",
         Honoured("cache users and permissions for 15 s; false: read them for every request [true]"),
     ),
-    ("nacos.core.auth.server.identity.key", Honoured("name of the header that authenticates members")),
+    (
+        "nacos.core.auth.server.identity.key",
+        Honoured("name of the header that authenticates members; percent-encoded if no header may have it"),
+    ),
     ("nacos.core.auth.server.identity.value", Honoured("value of that header")),
     (
         "management.endpoints.web.exposure.include",
@@ -231,6 +238,7 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.core.member.meta.", Ignored("official nodes drop them, too")),
     ("nacos.core.snowflake.worker-id", Ignored("the database generates the row ids")),
     ("nacos.config.", Ignored(CONFIG)),
+    ("db.query-timeout", Ignored("socketTimeout in db.url limits the wait for the database")),
     ("db.pool.config.minimumIdle", Ignored(FIXED)),
     ("db.pool.config.validationTimeout", Ignored(FIXED)),
     ("db.pool.config.idleTimeout", Ignored(FIXED)),
@@ -244,8 +252,12 @@ pub const KEYS: &[(&str, Use)] = &[
     ("db.pool.config.registerMbeans", Ignored(JVM)),
     ("db.pool.config.driverClassName", Ignored(JVM)),
     ("nacos.plugin.datasource.log.enabled", Ignored(MODULE)),
-    ("nacos.core.auth.ldap.", Ignored("applies only to nacos.core.auth.system.type=ldap, which is rejected")),
+    ("nacos.core.auth.ldap.", Ignored(OTHER_AUTH)),
+    ("nacos.core.auth.plugin.oidc.", Ignored(OTHER_AUTH)),
+    ("nacos.plugin.auth.ldap.", Ignored(OTHER_AUTH)),
+    ("nacos.plugin.auth.oidc.", Ignored(OTHER_AUTH)),
     ("nacos.core.auth.plugin.nacos.token.cache.enable", Ignored(FIXED)),
+    ("nacos.core.auth.nacos.anonymous.ai.enabled", Ignored(MODULE)),
     ("spring.security.enabled", Ignored(SPRING)),
     ("server.ssl.key-store-type", Ignored("the content of the file tells its format")),
     ("server.ssl.trust-store-type", Ignored("the content of the file tells its format")),
@@ -258,6 +270,9 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.remote.server.rpc.tls.certPrivateKeyPassword", Ignored("only unencrypted keys are supported")),
     ("nacos.cmdb.", Ignored(MODULE)),
     ("nacos.ai.", Ignored(MODULE)),
+    ("nacos.plugin.ai-pipeline.", Ignored(MODULE)),
+    ("nacos.plugin.ai-resource-import.", Ignored(MODULE)),
+    ("nacos.plugin.visibility.", Ignored(MODULE)),
     ("nacos.extension.", Ignored(MODULE)),
     ("nacos.k8s.", Ignored(MODULE)),
     ("nacos.deployment.type", Ignored(MODULE)),
@@ -287,7 +302,7 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.version", Ignored("official nodes set it themselves")),
 ];
 
-/// The names that later versions have for a key of [`KEYS`].
+/// The names that later versions have for a key of [`KEYS`], the newest last.
 pub const NEWER_NAMES: &[(&str, &str)] = &[
     ("server.port", "nacos.server.main.port"),
     ("server.servlet.context-path", "nacos.server.contextPath"),
@@ -301,7 +316,19 @@ pub const NEWER_NAMES: &[(&str, &str)] = &[
     ("nacos.naming.distro.syncRetryDelay", "nacos.core.protocol.distro.data.sync.retryDelayMs"),
     ("nacos.naming.distro.loadDataRetryDelayMillis", "nacos.core.protocol.distro.data.load.retryDelayMs"),
     ("nacos.core.protocol.distro.data.verify_interval_ms", "nacos.core.protocol.distro.data.verify.intervalMs"),
+    ("spring.datasource.platform", "nacos.plugin.datasource-dialect.type"),
+    ("nacos.core.auth.system.type", "nacos.plugin.auth.type"),
+    ("nacos.core.auth.caching.enabled", "nacos.plugin.auth.nacos.caching.enabled"),
+    ("nacos.core.auth.default.token.secret.key", "nacos.plugin.auth.nacos.token.secret.key"),
+    ("nacos.core.auth.default.token.expire.seconds", "nacos.plugin.auth.nacos.token.expire.seconds"),
+    ("nacos.core.auth.plugin.nacos.token.cache.enable", "nacos.plugin.auth.nacos.token.cache.enable"),
+    ("nacos.core.auth.nacos.anonymous.ai.enabled", "nacos.plugin.auth.nacos.anonymous.ai.enabled"),
 ];
+
+/// Nacos 3.3 puts this before every key that begins with `db.`.
+const DATASOURCE: &str = "nacos.plugin.datasource.";
+/// The beginnings of keys that only Nacos 3.3 and later have.
+const OF_3_3: [&str; 3] = ["nacos.plugin.auth.", "nacos.plugin.datasource.db.", "nacos.plugin.datasource-dialect."];
 
 const PEER_TLS: &str = "members have TLS by tandem.peer.tls.*: set those keys, and remove this one";
 
@@ -309,13 +336,14 @@ const PEER_TLS: &str = "members have TLS by tandem.peer.tls.*: set those keys, a
 pub const NOT_OFFERED: &[(&str, &str)] = &[("nacos.remote.peer.rpc.tls.enableTls", PEER_TLS), ("tls.enable", PEER_TLS)];
 
 /// The beginnings of the keys about storage, authentication and TLS.
-const CRITICAL: [&str; 14] = [
+const CRITICAL: [&str; 15] = [
     "db.",
     "embeddedStorage",
     "spring.datasource",
     "spring.sql",
     "nacos.plugin.datasource",
     "nacos.core.auth",
+    "nacos.plugin.auth",
     "nacos.auth",
     "tandem.auth",
     "tandem.peer.tls",
@@ -350,15 +378,25 @@ pub fn is_critical(key: &str) -> bool {
     CRITICAL.iter().any(|beginning| rest(key, beginning).is_some())
 }
 
+/// Whether a key shows that the settings are those of Nacos 3.3 or later.
+pub(super) fn is_of_3_3(key: &str) -> bool {
+    OF_3_3.iter().any(|beginning| rest(key, beginning).is_some())
+}
+
 /// The name that [`KEYS`] has for a key.
 pub fn main_name(key: &str) -> &str {
+    let key = match key.split_at_checked(DATASOURCE.len()) {
+        Some((beginning, own)) if beginning.eq_ignore_ascii_case(DATASOURCE) && rest(own, "db.").is_some() => own,
+        _ => key,
+    };
     let names = NEWER_NAMES.iter().copied().chain(KEYS.iter().map(|(name, _)| (*name, *name)));
     names.into_iter().find(|(_, name)| is_same_key(name, key)).map_or(key, |(main, _)| main)
 }
 
 /// The newer names of a key of [`KEYS`].
-pub(super) fn other_names(key: &str) -> impl Iterator<Item = &str> {
-    NEWER_NAMES.iter().filter(move |(main, _)| *main == key).map(|(_, newer)| *newer)
+pub(super) fn other_names(key: &str) -> impl Iterator<Item = String> {
+    let listed = NEWER_NAMES.iter().filter(move |(main, _)| *main == key).map(|(_, newer)| (*newer).to_owned());
+    listed.chain(key.starts_with("db.").then(|| format!("{DATASOURCE}{key}")))
 }
 
 /// All names of single keys.

@@ -136,7 +136,7 @@ impl Layers {
     /// # Errors
     /// A placeholder without a value and without a default.
     pub fn get(&self, key: &str) -> Result<Option<Found>, SettingsError> {
-        let found = std::iter::once(key).chain(keys::other_names(key)).map(|name| self.named(name));
+        let found = std::iter::once(key.to_owned()).chain(keys::other_names(key)).map(|name| self.named(&name));
         let found = found.collect::<Result<Vec<_>, _>>()?;
         Ok(found.into_iter().flatten().max_by_key(|found| found.origin.rank()))
     }

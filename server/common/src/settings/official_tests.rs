@@ -164,6 +164,9 @@ fn a_critical_setting_that_is_not_honoured_prevents_the_start() {
         ("spring.datasource.url=jdbc:mysql://h/d", "", "remove it"),
         ("spring.sql.init.platform=oracle", "", "mysql, postgresql, or derby"),
         ("nacos.core.auth.system.type=ldap", "", "no LDAP"),
+        ("nacos.core.auth.system.type=nacos\nnacos.plugin.auth.type=oidc", "", "no plugins"),
+        ("nacos.plugin.auth.own.rule=x", "", "remove it"),
+        ("nacos.plugin.datasource.db.urls=x", "", "remove it"),
         ("nacos.remote.peer.rpc.tls.enableTls=true", "", "tandem.peer.tls"),
         ("server.ssl.enabled=true", "", "key-store or certificate is not set"),
         ("server.ssl.key-store=classpath:a.p12", "", "no class path"),
@@ -221,4 +224,39 @@ fn variables_that_an_official_node_takes_otherwise_are_named() {
         let notes = Home::with(&file).load(&pairs(variables), ALONE).unwrap().notes;
         assert!(notes.iter().any(|note| note.to_string().contains(said)), "{notes:?}");
     }
+}
+
+#[test]
+fn the_keys_of_3_2_and_3_3_are_no_more_open_than_at_official_nodes() {
+    let key = format!("nacos.plugin.auth.nacos.token.secret.key={KEY}\n");
+    let database = "nacos.plugin.datasource-dialect.type=postgresql\nnacos.plugin.datasource.db.url.0=jdbc:postgresql://h/n\n\
+        nacos.plugin.datasource.db.user=u\nnacos.plugin.datasource.db.password.0=p\ndb.password.0=older\n\
+        nacos.plugin.datasource.db.query-timeout=3\nnacos.plugin.datasource.db.pool.config.maximum-pool-size=7\n";
+    let of_3_2 = "nacos.server.main.port=8848\nnacos.core.auth.nacos.anonymous.ai.enabled=false\n\
+        nacos.plugin.ai-pipeline.enabled=true\nnacos.functionMode=microservice";
+    let by_variables = "NACOS_PLUGIN_DATASOURCE_DIALECT_TYPE=mysql NACOS_PLUGIN_DATASOURCE_DB_URL_0=jdbc:mysql://h/n \
+        NACOS_PLUGIN_DATASOURCE_DB_USER=u NACOS_PLUGIN_DATASOURCE_DB_PASSWORD=p";
+    let operators = "embedded, on for operators, off for the API of clients";
+    for (file, variables, expected) in [
+        (of_3_2.to_owned(), "NACOS_AUTH_ALLOW_ANONYMOUS_AI_ENABLED=true", operators),
+        (format!("{key}nacos.plugin.auth.type=nacos\nnacos.plugin.auth.oidc.client-id=x"), "", "embedded, on"),
+        (format!("{key}nacos.core.auth.enabled=true"), "", "embedded, on"),
+        (format!("{key}nacos.core.auth.enabled=false"), "", operators),
+        (format!("{key}{database}"), "", "PostgreSQL u@h:5432/n p, on"),
+        (key.clone(), by_variables, "MySQL u@h:3306/n p, on"),
+    ] {
+        let settings = Home::with(&[(PROPERTIES, &file)]).load(&pairs(variables), ALONE).unwrap();
+        assert_eq!(summary(&settings), expected, "{file}");
+        assert!(!settings.notes.iter().any(|note| matches!(note, Note::Unknown(..))), "{:?}", settings.notes);
+        assert_eq!(settings.storage.servers().iter().any(|it| it.pool.size == 7), file.contains("pool"));
+    }
+}
+
+#[test]
+fn an_identity_key_in_base64_becomes_the_name_of_a_header() {
+    let identity = |key: &str| {
+        let variables = [("NACOS_AUTH_IDENTITY_KEY", key), ("NACOS_AUTH_IDENTITY_VALUE", "v")];
+        Home::with(&[]).load(&variables, ALONE).unwrap().identity.unwrap().0
+    };
+    assert_eq!([identity("a/b c="), identity("a+b")], ["a%2Fb+c%3D", "a+b"]);
 }

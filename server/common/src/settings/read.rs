@@ -108,7 +108,8 @@ fn refuse_what_is_not_offered(layers: &Layers) -> Result<(), SettingsError> {
 
 fn function_mode(layers: &Layers) -> Result<Option<String>, SettingsError> {
     layers.parsed("nacos.functionMode", None, "all or naming", |text| match text.to_ascii_lowercase().as_str() {
-        "all" => Some(None),
+        // Nacos 3.2 leaves only its AI module out of a node for microservices.
+        "all" | "microservice" => Some(None),
         "naming" => Some(Some("naming".to_owned())),
         _ => None,
     })

@@ -29,7 +29,7 @@ Later sources win:
 
 `tandem-server check` prints the result, with the source of each value.
 
-Keys are those of Nacos 1.4 to 3.x, in every spelling that Spring accepts: case, `-` and `_` do not matter, and `db.url[0]` is
+Keys are those of Nacos 1.4 to 3.3, in every spelling that Spring accepts: case, `-` and `_` do not matter, and `db.url[0]` is
 `db.url.0`. Files may be UTF-8, UTF-16 or Latin-1, with any line ends, and have at most 4 MiB.
 
 - An invalid value prevents the start, with an error that names the key and its source.
@@ -56,7 +56,8 @@ fn reference() -> String {
     honoured(&mut out, "Official keys that are honoured", |key| !is_own(key));
     honoured(&mut out, "Tandem's own keys", is_own);
     let newer = NEWER_NAMES.iter().map(|(main, newer)| vec![format!("`{newer}`"), format!("`{main}`")]);
-    table(&mut out, "Names of later versions", &["name", "same as"], newer.collect());
+    let of_database = vec!["`nacos.plugin.datasource.db.*`".to_owned(), "`db.*`".to_owned()];
+    table(&mut out, "Names of later versions", &["name", "same as"], newer.chain([of_database]).collect());
     refused(&mut out);
     variables(&mut out);
     ignored(&mut out);
