@@ -130,7 +130,7 @@ light_tree() {
 
 # What every check needs.
 tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server pg_createcluster:postgresql'
-tools+=' faketime:faketime jq:jq pgrep:procps'
+tools+=' pgbouncer:pgbouncer faketime:faketime jq:jq pgrep:procps'
 
 # Fails when a process of this run is still there.
 nothing_left() {

@@ -1,13 +1,14 @@
 //! A real PostgreSQL for tests that need one. They are skipped without it, as those with MariaDB are.
 
 use std::fs;
+use std::net::TcpStream;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use crate::mariadb::{key_file, missing};
-use crate::process::{Signal, ports, send_signal};
+use crate::process::{Process, Signal, ports, send_signal};
 use crate::wait::until;
 
 /// The server refuses to run as root.
@@ -21,7 +22,15 @@ pub struct Postgres {
     process: Child,
     /// Its port at 127.0.0.1.
     pub port: u16,
-    _dir: tempfile::TempDir,
+    dir: tempfile::TempDir,
+    programs: PathBuf,
+}
+
+/// A PgBouncer before a server, with its default settings. It is stopped when dropped.
+pub struct Pooler {
+    _process: Process,
+    /// Its port at 127.0.0.1.
+    pub port: u16,
 }
 
 impl Drop for Postgres {
@@ -71,9 +80,41 @@ impl Postgres {
         let process = command("postgres").args(flags).stderr(Stdio::null()).spawn().unwrap();
         let mut is_ready = command("pg_isready");
         is_ready.args(["-h", "127.0.0.1", "-U", "probe", "-p", &port.to_string()]);
-        let server = Postgres { process, port, _dir: dir };
+        let server = Postgres { process, port, dir, programs };
         until("PostgreSQL starts", || is_ready.status().unwrap().success());
         Some(server)
+    }
+
+    /// Runs statements with `psql`, and returns their rows, one line each.
+    pub fn sql(&self, sql: &str) -> String {
+        let url = format!("postgresql://probe:secret@127.0.0.1:{}/postgres", self.port);
+        let ran = Command::new(self.programs.join("psql")).args(["-XAtq", "-d", &url, "-c", sql]).output().unwrap();
+        assert!(ran.status.success(), "{sql}: {}", String::from_utf8_lossy(&ran.stderr));
+        String::from_utf8_lossy(&ran.stdout).trim_end().to_owned()
+    }
+
+    /// Starts a pooler with the mode `session` or `transaction`, or skips the test if none is installed.
+    pub fn pooler(&self, mode: &str) -> Option<Pooler> {
+        let places = ["/usr/sbin", "/usr/bin", "/usr/local/bin"].map(|it| PathBuf::from(it).join("pgbouncer"));
+        let program = places.into_iter().find(|it| it.exists()).or_else(|| missing("pgbouncer"))?;
+        let ([port], users, settings) = (ports(), self.dir.path().join("users"), self.dir.path().join(mode));
+        fs::write(&users, r#""probe" "secret""#).unwrap();
+        // Sessions are given out in turn, so that a client meets several.
+        let text = format!(
+            "[databases]\npostgres = host=127.0.0.1 port={}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\n\
+             unix_socket_dir =\nauth_type = plain\nauth_file = {}\npool_mode = {mode}\nserver_round_robin = 1\n\
+             server_tls_sslmode = require\n",
+            self.port,
+            users.display()
+        );
+        fs::write(&settings, text).unwrap();
+        let mut command = Command::new(program);
+        if rustix::process::geteuid().is_root() {
+            command.uid(NOBODY).gid(NOBODY);
+        }
+        let process = Process(command.arg(settings).stderr(Stdio::null()).spawn().unwrap());
+        until("PgBouncer starts", || TcpStream::connect(("127.0.0.1", port)).is_ok());
+        Some(Pooler { _process: process, port })
     }
 
     /// The flags of a node that uses it.

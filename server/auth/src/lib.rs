@@ -3,7 +3,7 @@
 //!
 //! # Layout
 //! - [`accounts`]: the permissions of each user, in memory
-//! - [`manage`]: changes and lists of users, roles and permissions
+//! - [`manage`]: changes and lists of users, roles and permissions; `new_user`: adds a user once
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
 //! - [`token`]: JSON Web Tokens; [`sessions`]: when they end
 //! - [`resource`]: names of what is guarded, and the patterns of permissions
@@ -11,6 +11,7 @@
 pub mod accounts;
 mod guesses;
 pub mod manage;
+mod new_user;
 pub mod passwords;
 pub mod resource;
 pub mod sessions;
@@ -263,21 +264,13 @@ impl Auth {
         }
         let hash = self.passwords.dated_hash(password, has_users && !self.database.is_untouched(), asker).await?;
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
-        let statements = match has_users {
-            true => vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)],
-            false => vec![
-                sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)")
-                    .bind(DEFAULT_USER)
-                    .bind(hash),
-                sql("DELETE FROM roles WHERE username = ?").bind(DEFAULT_USER),
-                sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(DEFAULT_USER).bind(ADMIN),
-            ],
+        let is_first = if has_users {
+            let matched = self.database.write(vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)]).await?;
+            self.accounts.reload().await;
+            matched.first().is_some_and(|rows| *rows > 0)
+        } else {
+            self.add_user(DEFAULT_USER, &hash, Some(ADMIN)).await?
         };
-        let is_first = match self.database.write(statements).await {
-            Err(DatabaseError::Duplicate(_)) => false,
-            matched => matched?.first().is_some_and(|rows| *rows > 0),
-        };
-        self.accounts.reload().await;
         if is_first {
             audit::done("user.password", DEFAULT_USER);
         }

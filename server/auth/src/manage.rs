@@ -188,12 +188,7 @@ impl Auth {
                 return Err(taken());
             }
             let hash = self.passwords.dated_hash(usable(password)?, self.accounts.was_deleted(name), asker).await?;
-            let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)");
-            // Official nodes leave the roles of a deleted user behind.
-            match self.change(vec![insert.bind(name).bind(hash), roles_of(name)]).await {
-                Err(DatabaseError::Duplicate(_)) => Err(taken()),
-                done => Ok(done?),
-            }
+            if self.add_user(name, &hash, None).await? { Ok(()) } else { Err(taken()) }
         };
         audit::changed("user.create", name, create.await)
     }
@@ -237,8 +232,7 @@ impl Auth {
             self.need_user(name).await?;
         } else {
             if !self.user_exists(name).await? {
-                let insert = sql("INSERT INTO users (username, password, enabled) VALUES (?, ?, TRUE)");
-                statements = vec![insert.bind(name).bind(hash), roles_of(name)];
+                self.add_user(name, hash, None).await?;
             }
             statements.push(sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(name).bind(ADMIN));
         }

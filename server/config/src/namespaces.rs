@@ -148,10 +148,11 @@ pub async fn create(
     if !is_legal || tandem_auth::resource::namespace(&id) != id || id.len() > ID_CHARS_MAX {
         return Ok(false);
     }
-    let insert = sql(
+    let time = database.layout().namespace_time();
+    let insert = sql(format!(
         "INSERT INTO tenant_info (kp, tenant_id, tenant_name, tenant_desc, create_source, gmt_create, gmt_modified) \
-         VALUES (?, ?, ?, ?, ?, ?, ?)",
-    );
+         VALUES (?, ?, ?, ?, ?, {time}, {time})",
+    ));
     let now = now_ms();
     let insert = insert.bind(PRODUCT).bind(&id).bind(name).bind(description).bind("nacos").bind(now).bind(now);
     match audit::changed("namespace.create", id, database.write(vec![insert]).await) {
@@ -165,8 +166,10 @@ pub async fn create(
 /// # Errors
 /// When it was not written.
 pub async fn rename(database: &Database, id: &str, name: &str, description: Option<&str>) -> Result<(), DatabaseError> {
-    let update =
-        sql("UPDATE tenant_info SET tenant_name = ?, tenant_desc = ?, gmt_modified = ? WHERE kp = ? AND tenant_id = ?");
+    let time = database.layout().namespace_time();
+    let update = sql(format!(
+        "UPDATE tenant_info SET tenant_name = ?, tenant_desc = ?, gmt_modified = {time} WHERE kp = ? AND tenant_id = ?"
+    ));
     let update = update.bind(name).bind(description).bind(now_ms()).bind(PRODUCT).bind(id);
     audit::changed("namespace.rename", id, database.write(vec![update]).await.map(drop))
 }

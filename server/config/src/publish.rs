@@ -80,6 +80,7 @@ impl Configs {
         if aggregates::is_aggregate(&self.cache, data_id) {
             return Err(ConfigError::Refused(format!("dataId:{data_id} is aggr")));
         }
+        self.store.check_characters(formal)?;
         let key = self.store.normal(&publication.key());
         let (store, special) = (&self.store, publication.special());
         let is_done = match (&special, &publication.replaces) {

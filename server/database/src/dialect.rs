@@ -1,6 +1,6 @@
 //! A statement in the words of each kind of database, above all `FROM_MILLIS` and `TO_MILLIS`.
 //!
-//! MySQL converts between the epoch and its `datetime` by the time zone of the connection, which is that of official
+//! Servers convert between the epoch and a local time by the time zone of the connection, which is that of official
 //! nodes (compat/spec/config-auth-console.md §4.1). SQLite holds the milliseconds themselves.
 
 use std::borrow::Cow;
@@ -22,7 +22,7 @@ pub(super) fn mysql(text: &str) -> Cow<'_, str> {
 /// The text for PostgreSQL, which takes the values other than `NULL` as numbered parameters. A bound `NULL` would need
 /// the type of its column.
 pub(super) fn postgres(statement: &Statement) -> String {
-    let around = [("to_timestamp(", " / 1000.0)"), ("CAST(EXTRACT(EPOCH FROM ", ") * 1000 AS bigint)")];
+    let around = [("to_timestamp(", " / 1000.0)"), ("CAST(EXTRACT(EPOCH FROM ", "::timestamptz) * 1000 AS bigint)")];
     let text = rewritten(&statement.text, around).replace('`', "\"").replace("INSTR(", "STRPOS(");
     let (mut parts, mut number) = (text.split('?'), 0);
     let mut numbered = parts.next().unwrap_or_default().to_owned();
@@ -31,6 +31,15 @@ pub(super) fn postgres(statement: &Statement) -> String {
         numbered += &if *value == Value::Null { format!("NULL{part}") } else { format!("${number}{part}") };
     }
     numbered
+}
+
+/// The values for PostgreSQL. It refuses a pattern that ends with an escape, which the others take literally.
+pub(super) fn postgres_values(statement: &Statement) -> impl Iterator<Item = Value> {
+    let is_open = |pattern: &str| pattern.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
+    statement.text.split('?').zip(&statement.values).map(move |(before, value)| match value {
+        Value::Text(pattern) if before.ends_with("LIKE ") && is_open(pattern) => format!("{pattern}\\").into(),
+        value => value.clone(),
+    })
 }
 
 /// Puts a pair of texts around the argument of each function. Arguments have no parentheses.
@@ -69,7 +78,7 @@ mod tests {
         assert_eq!(
             postgres(&statement),
             "UPDATE t SET a = to_timestamp(NULL / 1000.0), b = to_timestamp($1 / 1000.0) \
-             WHERE CAST(EXTRACT(EPOCH FROM a) * 1000 AS bigint) > $2"
+             WHERE CAST(EXTRACT(EPOCH FROM a::timestamptz) * 1000 AS bigint) > $2"
         );
     }
 }

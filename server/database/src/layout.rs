@@ -49,6 +49,16 @@ pub struct Layout {
     pub is_postgres: bool,
     /// The tables of [`KEYED`] that have the column.
     pub(crate) keyed: [bool; 4],
+    /// Whether `tenant_info` has timestamps in place of milliseconds, as the official schema for PostgreSQL.
+    pub(crate) has_dated_namespaces: bool,
+    /// The width of the columns `src_ip`; 0 for no limit.
+    pub(crate) address_chars: usize,
+}
+
+/// The beginning of a client's address that fits a column of this width, or all of it for the width 0.
+pub(crate) fn fitted(address: &str, width: usize) -> &str {
+    let end = address.char_indices().nth(width).filter(|_| width > 0);
+    end.and_then(|(end, _)| address.get(..end)).unwrap_or(address)
 }
 
 impl Layout {
@@ -60,6 +70,8 @@ impl Layout {
         char_max: char::MAX,
         is_postgres: false,
         keyed: [true, true, true, false],
+        has_dated_namespaces: false,
+        address_chars: 0,
     };
 
     /// The same with the setting `nacos.config.namespace.compatible.mode`.
@@ -78,6 +90,16 @@ impl Layout {
     /// The expression that selects the key of an encrypted content from a table.
     pub fn key_of(&self, table: &str) -> &'static str {
         if self.has_key(table) { DATA_KEY } else { "''" }
+    }
+
+    /// The placeholder for a time of `tenant_info`, which is bound in milliseconds.
+    pub fn namespace_time(&self) -> &'static str {
+        if self.has_dated_namespaces { "FROM_MILLIS(?)" } else { "?" }
+    }
+
+    /// As much of a client's address as the tables hold. Some official schemas are too narrow for IPv6.
+    pub fn address<'a>(&self, address: &'a str) -> &'a str {
+        fitted(address, self.address_chars)
     }
 
     /// The namespace that a tenant of the tables stands for.

@@ -10,7 +10,7 @@ use tandem_common::settings::storage::StorageSettings;
 use twox_hash::XxHash3_64;
 
 use super::servers::connection::{self, Failure};
-use super::servers::{Servers, pool::Pool};
+use super::servers::{Servers, pool::Pool, schema};
 use super::statement::{Row, Statement, Value, sql};
 use super::transaction::Transaction;
 use super::{DatabaseError, drivers, sqlite};
@@ -45,6 +45,11 @@ pub(crate) fn own_rows(table: &str) -> Statement {
         _ => any,
     };
     any.and(" LIMIT 1")
+}
+
+/// Whether a column of this type holds a date and a time.
+pub(crate) fn is_time(kind: &str) -> bool {
+    matches!(kind, "datetime" | "timestamp" | "timestamptz")
 }
 
 /// Fails if the file behind a connection was damaged meanwhile.
@@ -91,10 +96,11 @@ impl Tables {
     }
 
     pub(super) fn of_pool(pool: &Pool) -> anyhow::Result<Self> {
-        let mut connection = connection::Connection { silence: SILENCE_MAX, ..block_on(pool.connect())? };
+        let mut connection = block_on(pool.connect())?;
+        connection.silence = SILENCE_MAX;
         // A slow reader is no reason to hang up.
-        block_on(connection.run(match connection.is_postgres() {
-            true => "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM users",
+        block_on(connection.begin(match connection.is_postgres() {
+            true => "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1",
             false => {
                 "SET SESSION net_write_timeout = 600; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
                       START TRANSACTION WITH CONSISTENT SNAPSHOT"
@@ -170,24 +176,20 @@ impl Tables {
     /// # Errors
     /// Errors of the database.
     pub fn columns(&mut self, table: &'static str) -> anyhow::Result<Vec<Column>> {
-        let text = match self.connection {
-            Connection::Sqlite(_) => "SELECT name, type AS kind FROM pragma_table_info(?) ORDER BY cid",
-            _ if self.is_postgres() => {
-                "SELECT column_name::text AS name, udt_name::text AS kind FROM information_schema.columns \
-                 WHERE table_schema = current_schema() AND table_name = ? ORDER BY ordinal_position"
-            }
-            Connection::Server(_) => {
-                "SELECT column_name AS name, data_type AS kind FROM information_schema.columns \
-                 WHERE table_schema = DATABASE() AND table_name = ? ORDER BY ordinal_position"
-            }
+        let of_server = |is_postgres, selected| {
+            schema::columns(is_postgres, selected).and(" AND table_name = ? ORDER BY ordinal_position")
+        };
+        let statement = match self.connection {
+            Connection::Sqlite(_) => sql("SELECT name, type AS kind FROM pragma_table_info(?) ORDER BY cid"),
+            _ if self.is_postgres() => of_server(true, "column_name::text AS name, udt_name::text AS kind"),
+            Connection::Server(_) => of_server(false, "column_name AS name, data_type AS kind"),
         };
         let mut columns = Vec::new();
-        self.each(&sql(text).bind(table), &mut |row| {
+        self.each(&statement.bind(table), &mut |row| {
             let name = row.text("name")?.to_string();
             ensure!(name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'), "{table} has a column {name:?}");
             let kind = row.text("kind")?;
-            let is_time = matches!(&*kind, "datetime" | "timestamp" | "timestamptz");
-            columns.push(Column { name, is_time, is_boolean: &*kind == "bool" });
+            columns.push(Column { name, is_time: is_time(&kind), is_boolean: &*kind == "bool" });
             Ok(())
         })?;
         Ok(columns)

@@ -24,6 +24,7 @@ mod node;
 mod operators;
 mod oversized;
 mod peer_tls;
+mod postgres;
 mod reach;
 mod relay;
 mod settings;

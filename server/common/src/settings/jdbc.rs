@@ -12,7 +12,7 @@ const OF_JAVA: &str = "characterencoding useunicode autoreconnect autoreconnectf
     allowpublickeyretrieval allowmultiqueries zerodatetimebehavior rewritebatchedstatements rewritebatchedinserts \
     cacheprepstmts useserverprepstmts prepstmtcachesize prepstmtcachesqllimit uselegacydatetimecode tinyint1isbit \
     usejdbccomplianttimezoneshift nullcatalogmeanscurrent charactersetresults tcpkeepalive stringtype applicationname \
-    trustcertificatekeystoretype clientcertificatekeystoretype";
+    trustcertificatekeystoretype clientcertificatekeystoretype preparethreshold preparedstatementcachequeries";
 /// Parts of the names of parameters about TLS and authentication.
 const CRITICAL: [&str; 7] = ["ssl", "tls", "cert", "store", "auth", "password", "socketfactory"];
 

@@ -128,8 +128,9 @@ impl Store {
             return Ok(());
         }
         let created = format!(
-            "INSERT INTO {table} (quota, max_size, max_aggr_count, max_aggr_size, {column}, gmt_create, gmt_modified) \
-             VALUES (COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), ?, FROM_MILLIS(?), FROM_MILLIS(?))"
+            "INSERT INTO {table} (quota, max_size, max_aggr_count, max_aggr_size, {column}, gmt_create, gmt_modified, \
+             `usage`, max_history_count) \
+             VALUES (COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), ?, FROM_MILLIS(?), FROM_MILLIS(?), 0, 0)"
         );
         let created = sql(created).bind_all(limits).bind(name).bind(now_ms).bind(now_ms);
         match self.database.write(vec![created]).await {

@@ -170,17 +170,28 @@ impl Store {
     /// # Errors
     /// The value that does not fit.
     pub fn check_fit(&self, key: &ConfigKey, formal: &Formal) -> Result<(), ConfigError> {
-        let ([data_id, group, _], layout) = (key.parts(), self.layout());
+        let [data_id, group, _] = key.parts();
         self.check_key("config_info", formal.data_key.as_deref())?;
         if self.database.is_shared() {
             validate::note("dataId", Some(&data_id), 255)?;
             validate::note("group", Some(&group), 128)?;
         }
-        let notes = [&formal.desc, &formal.app_name, &formal.file_type].into_iter().flatten().map(String::as_str);
-        let mut characters = notes.chain([&*formal.content]).flat_map(str::chars);
+        self.check_characters(formal)
+    }
+
+    /// Checks that the tables can hold every character of a configuration.
+    pub(crate) fn check_characters(&self, formal: &Formal) -> Result<(), ConfigError> {
+        let layout = self.layout();
+        if layout.char_max == char::MAX && !layout.is_postgres {
+            return Ok(());
+        }
+        let Formal { desc, app_name, file_type, config_tags, usage, effect, schema, data_key, .. } = formal;
+        let notes = [desc, app_name, file_type, config_tags, usage, effect, schema, data_key];
+        let mut characters =
+            notes.into_iter().flatten().map(String::as_str).chain([&*formal.content]).flat_map(str::chars);
         match characters.find(|c| *c > layout.char_max || layout.is_postgres && *c == '\0') {
             Some(c) => {
-                Err(ConfigError::Refused(format!("the tables cannot hold the character U+{:04X}", u32::from(c))))
+                Err(ConfigError::Illegal(format!("the tables cannot hold the character U+{:04X}", u32::from(c))))
             }
             None => Ok(()),
         }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use tandem_database::layout::{GRAY, GrayRule, TWIN_USER};
+use tandem_database::layout::{GRAY, GrayRule, Layout, TWIN_USER};
 use tandem_database::{DatabaseError, Statement, sql};
 
 use super::write::{ATTEMPTS, Formal, Source, Special, contested};
@@ -122,12 +122,13 @@ impl Store {
             "UPDATE {table} SET content = ?, md5 = ?, app_name = ?, src_ip = ?, gmt_modified = FROM_MILLIS(?), \
              {column} = ?{forget_key} WHERE {row}"
         );
-        let changed = release(sql(changed), formal, source).bind(clients).bind_all(&of_row);
+        let changed = release(self.layout(), sql(changed), formal, source).bind(clients).bind_all(&of_row);
         let created = format!(
             "INSERT INTO {table} (content, md5, app_name, src_ip, gmt_modified, {column}, data_id, group_id, tenant_id, \
              gmt_create{key_column}) VALUES (?, ?, ?, ?, FROM_MILLIS(?), ?, ?, ?, ?, FROM_MILLIS(?){no_key})"
         );
-        let created = of_key(release(sql(created), formal, source).bind(clients), key).bind(source.now_ms);
+        let created =
+            of_key(release(self.layout(), sql(created), formal, source).bind(clients), key).bind(source.now_ms);
         // The gray table keeps the key where an older one cannot.
         let data_key =
             formal.data_key.as_deref().filter(|_| self.layout().has_key(table) || !self.layout().has_gray_table);
@@ -153,7 +154,7 @@ impl Store {
                 "INSERT INTO {GRAY} (content, md5, app_name, src_ip, gmt_modified, data_id, group_id, tenant_id, gray_name, \
                  gray_rule, src_user, gmt_create) VALUES (?, ?, ?, ?, FROM_MILLIS(?), ?, ?, ?, ?, ?, ?, FROM_MILLIS(?))"
             );
-            let created = of_key(release(sql(text), formal, source), spelling);
+            let created = of_key(release(self.layout(), sql(text), formal, source), spelling);
             statements.push(created.bind(rule.name()).bind(rule.json()).bind(user).bind(source.now_ms));
         }
         let (condition, values) = self.any_spelling(key);
@@ -183,7 +184,10 @@ impl Store {
 }
 
 /// Binds content, MD5, application, address and time.
-fn release(statement: Statement, formal: &Formal, source: &Source) -> Statement {
+fn release(layout: &Layout, statement: Statement, formal: &Formal, source: &Source) -> Statement {
     let statement = statement.bind(Arc::clone(&formal.content)).bind(releases::md5(formal.content.as_bytes()));
-    statement.bind(formal.app_name.as_deref().unwrap_or_default()).bind(&source.address).bind(source.now_ms)
+    statement
+        .bind(formal.app_name.as_deref().unwrap_or_default())
+        .bind(layout.address(&source.address))
+        .bind(source.now_ms)
 }

@@ -136,7 +136,7 @@ impl Store {
         let changed = sql(text)
             .bind(Arc::clone(&formal.content))
             .bind(releases::md5(formal.content.as_bytes()))
-            .bind(&source.address)
+            .bind(self.layout().address(&source.address))
             .bind(source.user.clone())
             .bind(formal.app_name.clone())
             .bind_all(formal.notes());
@@ -173,7 +173,7 @@ impl Store {
         .bind(formal.app_name.as_deref().unwrap_or_default())
         .bind(Arc::clone(&formal.content))
         .bind(releases::md5(formal.content.as_bytes()))
-        .bind(&source.address)
+        .bind(self.layout().address(&source.address))
         .bind(source.user.clone())
         .bind(source.now_ms)
         .bind(source.now_ms)
@@ -248,7 +248,7 @@ impl Store {
              gmt_modified, op_type{key_column}) SELECT id, data_id, group_id, tenant_id, COALESCE(app_name, ''), content, md5, ?, ?, \
              FROM_MILLIS(?), FROM_MILLIS(?), ?{key_column} FROM config_info {condition}"
         );
-        let statement = sql(text).bind(&source.address).bind(source.user.clone());
+        let statement = sql(text).bind(self.layout().address(&source.address)).bind(source.user.clone());
         bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation))
     }
 

@@ -3,10 +3,14 @@
 
 mod gray;
 
+use std::collections::HashSet;
+use std::sync::Arc;
+
 use anyhow::{Context as _, bail, ensure};
 
 use self::gray::Conversion;
-use super::layout::DATA_KEY;
+use super::layout::{DATA_KEY, fitted};
+use super::servers::schema;
 use super::statement::{Value, md5, sql};
 use super::tables::{Column, NAMES, Tables, own_rows};
 
@@ -28,6 +32,10 @@ pub struct Refill {
     /// Whether the table has a column for keys, and the rows have no values for it.
     lacks_key: bool,
     conversion: Conversion,
+    /// The width of the columns `src_ip`; 0 for no limit.
+    address_chars: usize,
+    /// The users so far. The official schema for PostgreSQL lets a name repeat.
+    users: HashSet<Arc<str>>,
 }
 
 impl Tables {
@@ -58,7 +66,18 @@ impl Refill {
             }
         }
         let conversion = Conversion::for_tables(&mut tables)?;
-        Ok(Refill { tables, table: "", columns: Vec::new(), rows: Vec::new(), bytes: 0, lacks_key: false, conversion })
+        let width = if tables.is_shared() { tables.number(&schema::address_width(tables.is_postgres()))? } else { 0 };
+        Ok(Refill {
+            tables,
+            table: "",
+            columns: Vec::new(),
+            rows: Vec::new(),
+            bytes: 0,
+            lacks_key: false,
+            conversion,
+            address_chars: usize::try_from(width).unwrap_or(0),
+            users: HashSet::new(),
+        })
     }
 
     /// The next rows are for this table, and have values for these columns.
@@ -89,6 +108,17 @@ impl Refill {
             && let Value::Text(content) = &values[content]
         {
             values[sum] = md5(content.as_bytes()).into();
+        }
+        if let Some(at) = at("src_ip")
+            && let Value::Text(address) = &values[at]
+        {
+            values[at] = fitted(address, self.address_chars).into();
+        }
+        if let Some(Value::Text(name)) = at("username").filter(|_| table == "users").map(|at| &values[at])
+            && !self.users.insert(Arc::clone(name))
+        {
+            tracing::warn!(?name, "the backup has this user more than once; the first password counts");
+            return Ok(());
         }
         if !self.conversion.row(table, self.columns.iter().map(|(name, _)| name.as_str()), &mut values)? {
             return Ok(());

@@ -39,7 +39,7 @@ impl From<Failure> for DatabaseError {
 /// The connection of a driver.
 pub(crate) enum Link {
     MySql(mysql_async::Conn),
-    Postgres(Box<sqlx::PgConnection>),
+    Postgres(Box<postgres::Link>),
 }
 
 /// A connection with its timeout.
@@ -47,6 +47,7 @@ pub(crate) struct Connection {
     pub(crate) link: Link,
     /// The longest wait for an answer, and for each further row.
     pub(crate) silence: Duration,
+    pub(super) is_in_transaction: bool,
 }
 
 impl Connection {
@@ -60,12 +61,17 @@ impl Connection {
         statement: &Statement,
         take: impl FnMut(Row) -> Result<(), Failure>,
     ) -> Result<u64, Failure> {
+        let needs_transaction = self.is_postgres() && !self.is_in_transaction;
+        if needs_transaction {
+            self.begin("BEGIN").await?;
+        }
         let mebibytes = statement.values.iter().map(Value::text_bytes).sum::<usize>() >> 20;
         let silence = self.silence + TIME_PER_MIB * u32::try_from(mebibytes).unwrap_or_default();
-        match &mut self.link {
+        let matched = match &mut self.link {
             Link::MySql(link) => mysql::each(link, statement, silence, take).await,
             Link::Postgres(link) => postgres::each(link, statement, silence, take).await,
-        }
+        };
+        if needs_transaction { self.end(matched).await } else { matched }
     }
 
     /// The rows that a statement finds, as long as they are not too many.
@@ -83,21 +89,41 @@ impl Connection {
         }
     }
 
+    /// Begins a transaction with these statements.
+    pub(crate) async fn begin(&mut self, text: &'static str) -> Result<(), Failure> {
+        self.is_in_transaction = true;
+        let begun = match &mut self.link {
+            Link::MySql(link) => within(self.silence, mysql::run(link, text)).await,
+            Link::Postgres(link) => within(self.silence, postgres::begin(link, text)).await,
+        };
+        // The transaction may be open after a refusal.
+        begun.map_err(|failure| Failure::Broken(failure.to_string()))
+    }
+
+    /// Ends the transaction that has this result: commits it, or rolls it back after a refusal.
+    pub(super) async fn end<T>(&mut self, result: Result<T, Failure>) -> Result<T, Failure> {
+        self.is_in_transaction = false;
+        match result {
+            Ok(value) => self.run("COMMIT").await.map(|()| value),
+            Err(refusal @ Failure::Refused(_)) => {
+                self.run("ROLLBACK").await.map_err(|failure| Failure::Broken(failure.to_string()))?;
+                Err(refusal)
+            }
+            Err(broken) => Err(broken),
+        }
+    }
+
     /// Executes all statements or none.
     pub(super) async fn commit(&mut self, statements: &[Statement]) -> Result<Vec<u64>, Failure> {
-        self.run("BEGIN").await?;
+        self.begin("BEGIN").await?;
         let mut matched = Vec::with_capacity(statements.len());
         for statement in statements {
             match self.each(statement, |_| Ok(())).await {
                 Ok(count) => matched.push(count),
-                Err(refusal @ Failure::Refused(_)) => {
-                    self.run("ROLLBACK").await.map_err(|failure| Failure::Broken(failure.to_string()))?;
-                    return Err(refusal);
-                }
-                Err(broken) => return Err(broken),
+                Err(failure) => return self.end(Err(failure)).await,
             }
         }
-        self.run("COMMIT").await.map(|()| matched)
+        self.end(Ok(matched)).await
     }
 
     pub(super) async fn is_encrypted(&mut self) -> Result<bool, Failure> {
@@ -120,6 +146,15 @@ pub(super) async fn within<T, E: Into<Failure>>(
 ) -> Result<T, Failure> {
     let late = |_| Failure::Broken(format!("the database did not answer within {} s", limit.as_secs_f32()));
     timeout(limit, work).await.map_err(late)?.map_err(Into::into)
+}
+
+/// An error of TLS, with the way out if it is about a certificate that the command-line clients would take.
+pub(super) fn advised(error: &dyn std::fmt::Display) -> String {
+    const FAULTS: [&str; 4] = ["UnsupportedCertVersion", "CaUsedAsEndEntity", "NotValidForName", "not valid for name"];
+    const ADVICE: &str = ". The server needs an X.509 v3 certificate that names its host and is no authority; \
+        `openssl req` makes one with `-addext subjectAltName=DNS:HOST -addext basicConstraints=CA:FALSE`";
+    let said = error.to_string();
+    if FAULTS.iter().any(|fault| said.contains(fault)) { said + ADVICE } else { said }
 }
 
 /// Certificates in PEM, as the drivers take them.

@@ -11,7 +11,7 @@ pub(crate) mod connection;
 mod mysql;
 pub(crate) mod pool;
 mod postgres;
-mod schema;
+pub(crate) mod schema;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,7 +151,7 @@ impl Servers {
             why += &format!("; {server}: {failure}");
         }
         // A dump locks the tables against the probe, and lets them be read.
-        let read = async { self.all[current].connect().await?.run("SELECT 1 FROM config_info LIMIT 1").await };
+        let read = async { self.all[current].connect().await?.rows(&sql("SELECT 1 FROM config_info LIMIT 1")).await };
         Some(Trouble { why, is_unreachable: connection::within(PROBE_MAX, read).await.is_err() })
     }
 }

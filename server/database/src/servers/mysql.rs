@@ -8,7 +8,7 @@ use mysql_async::prelude::Queryable as _;
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, IoError, Opts, OptsBuilder, Params, SslOpts};
 use tandem_common::settings::jdbc::{DatabaseTls, SqlServer, TlsMode};
 
-use super::connection::{Failure, certificates_in_pem, identity_in_pem, within};
+use super::connection::{Failure, advised, certificates_in_pem, identity_in_pem, within};
 use crate::{DatabaseError, Row, Statement, Value, dialect};
 
 /// Connector/J sets this mode too: a value that does not fit is an error, and is not cut off.
@@ -83,7 +83,8 @@ impl Target {
             match Conn::new(options).await {
                 Err(error) if is_of_tls(&error) && self.plain.is_some() => {}
                 Err(error) if is_of_tls(&error) => {
-                    return Err(DatabaseError::Failed(format!("db.url requires TLS, which fails: {error}")).into());
+                    let why = format!("db.url requires TLS, which fails: {}", advised(&error));
+                    return Err(DatabaseError::Failed(why).into());
                 }
                 opened => return Ok(opened?),
             }

@@ -25,7 +25,7 @@ const IDLE_MAX: Duration = Duration::from_secs(600);
 
 enum Target {
     MySql(mysql::Target),
-    Postgres(Box<sqlx::postgres::PgConnectOptions>),
+    Postgres(Box<postgres::Target>),
 }
 
 /// One server.
@@ -43,7 +43,7 @@ impl Pool {
     pub(super) fn all(storage: &StorageSettings) -> anyhow::Result<Vec<Self>> {
         let of = |server: &SqlServer| {
             let target = match storage {
-                StorageSettings::PostgreSql(_) => Target::Postgres(Box::new(postgres::options(server)?)),
+                StorageSettings::PostgreSql(_) => Target::Postgres(Box::new(postgres::Target::new(server)?)),
                 _ => Target::MySql(mysql::Target::new(server)?),
             };
             let (address, limits) = (format!("{}:{}", server.host, server.port), server.pool);
@@ -57,11 +57,11 @@ impl Pool {
         let opened = async {
             Ok::<_, Failure>(match &self.target {
                 Target::MySql(target) => Link::MySql(target.connect().await?),
-                Target::Postgres(options) => Link::Postgres(Box::new(postgres::connect(options).await?)),
+                Target::Postgres(target) => Link::Postgres(Box::new(target.connect().await?)),
             })
         };
         let link = within(self.limits.connect + self.limits.silence, opened).await?;
-        Ok(Connection { link, silence: self.limits.silence })
+        Ok(Connection { link, silence: self.limits.silence, is_in_transaction: false })
     }
 
     /// The rows that a statement finds.

@@ -1,4 +1,7 @@
-//! PostgreSQL.
+//! PostgreSQL, also behind a pooler such as PgBouncer.
+//!
+//! A pooler may give each transaction another session. So nothing is kept in one: every statement runs in a transaction
+//! that brings its own settings, and no prepared statement has a name.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +13,56 @@ use sqlx::{
 };
 use tandem_common::settings::jdbc::{SqlServer, TlsMode};
 
-use super::connection::{Failure, certificates_in_pem, identity_in_pem, within};
+use super::connection::{Failure, advised, certificates_in_pem, identity_in_pem, within};
 use crate::{DatabaseError, Row, Statement, Value, dialect};
 
-pub(super) fn options(server: &SqlServer) -> anyhow::Result<PgConnectOptions> {
+/// The schema with the tables, as queries find them by the search path; else the one in which they would be created.
+pub(super) const SCHEMA: &str = "COALESCE((SELECT n.nspname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+    WHERE c.oid = to_regclass('config_info')), current_schema())";
+
+/// How to connect to one server.
+pub(super) struct Target {
+    options: PgConnectOptions,
+    settings: Arc<str>,
+}
+
+/// An open connection.
+pub(crate) struct Link {
+    connection: PgConnection,
+    /// The statements that follow each `BEGIN`.
+    settings: Arc<str>,
+}
+
+impl Target {
+    pub(super) fn new(server: &SqlServer) -> anyhow::Result<Self> {
+        Ok(Target { options: options(server)?, settings: settings(server).into() })
+    }
+
+    pub(super) async fn connect(&self) -> Result<Link, Failure> {
+        let of_tls =
+            |error: &dyn std::fmt::Display| DatabaseError::Failed(format!("TLS fails: {}", advised(error))).into();
+        match self.options.connect().await {
+            Ok(connection) => Ok(Link { connection, settings: Arc::clone(&self.settings) }),
+            Err(sqlx::Error::Tls(error)) => Err(of_tls(&error)),
+            Err(sqlx::Error::Io(error)) if error.kind() == std::io::ErrorKind::InvalidData => Err(of_tls(&error)),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// The statements that give a transaction the schema and the time zone of the URL.
+fn settings(server: &SqlServer) -> String {
+    let quoted = |text: &str| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"));
+    let schema = server.schema.iter().map(|path| format!("; SELECT set_config('search_path', {}, true)", quoted(path)));
+    let zone = server.time_zone.iter().map(|zone| match zone.starts_with(['+', '-']) {
+        // As a plain text, an offset would count westwards.
+        true => format!("; SET LOCAL TIME ZONE INTERVAL {} HOUR TO MINUTE", quoted(zone)),
+        false => format!("; SET LOCAL TIME ZONE {}", quoted(zone)),
+    });
+    schema.chain(zone).collect()
+}
+
+fn options(server: &SqlServer) -> anyhow::Result<PgConnectOptions> {
     let mut options = PgConnectOptions::new_without_pgpass()
         .host(&server.host)
         .port(server.port)
@@ -21,7 +70,8 @@ pub(super) fn options(server: &SqlServer) -> anyhow::Result<PgConnectOptions> {
         .password(&server.password)
         .database(&server.database)
         .application_name("tandem")
-        .options(server.schema.iter().map(|schema| ("search_path", schema.replace(' ', ""))))
+        .extra_float_digits(None)
+        .statement_cache_capacity(0)
         .ssl_mode(match server.tls.mode {
             TlsMode::Disabled => PgSslMode::Disable,
             TlsMode::Preferred => PgSslMode::Prefer,
@@ -39,32 +89,27 @@ pub(super) fn options(server: &SqlServer) -> anyhow::Result<PgConnectOptions> {
     Ok(options)
 }
 
-pub(super) async fn connect(options: &PgConnectOptions) -> Result<PgConnection, Failure> {
-    let of_tls = |error: &dyn std::fmt::Display| DatabaseError::Failed(format!("TLS fails: {error}")).into();
-    options.connect().await.map_err(|error| match error {
-        sqlx::Error::Tls(error) => of_tls(&error),
-        sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => of_tls(&error),
-        error => error.into(),
-    })
+pub(super) async fn begin(link: &mut Link, text: &'static str) -> sqlx::Result<()> {
+    link.connection.execute(sqlx::raw_sql(sqlx::AssertSqlSafe(format!("{text}{}", link.settings)))).await.map(drop)
 }
 
-pub(super) async fn run(link: &mut PgConnection, text: &'static str) -> sqlx::Result<()> {
-    link.execute(sqlx::raw_sql(text)).await.map(drop)
+pub(super) async fn run(link: &mut Link, text: &'static str) -> sqlx::Result<()> {
+    link.connection.execute(sqlx::raw_sql(text)).await.map(drop)
 }
 
 pub(super) async fn each(
-    link: &mut PgConnection,
+    link: &mut Link,
     statement: &Statement,
     silence: Duration,
     mut take: impl FnMut(Row) -> Result<(), Failure>,
 ) -> Result<u64, Failure> {
-    let query = sqlx::query(sqlx::AssertSqlSafe(dialect::postgres(statement))).persistent(statement.is_kept());
-    let query = statement.values.iter().fold(query, |query, value| match value {
+    let query = sqlx::query(sqlx::AssertSqlSafe(dialect::postgres(statement))).persistent(false);
+    let query = dialect::postgres_values(statement).fold(query, |query, value| match value {
         Value::Null => query,
-        Value::Integer(value) => query.bind(*value),
-        Value::Text(value) => query.bind(&**value),
+        Value::Integer(value) => query.bind(value),
+        Value::Text(value) => query.bind(&*value),
     });
-    let (mut results, mut columns, mut matched) = (link.fetch_many(query), None, 0);
+    let (mut results, mut columns, mut matched) = (link.connection.fetch_many(query), None, 0);
     while let Some(result) = within(silence, results.try_next()).await? {
         match result {
             Either::Left(done) => matched += done.rows_affected(),
@@ -83,6 +128,8 @@ fn decoded(row: &PgRow, columns: &mut Option<Arc<[String]>>) -> sqlx::Result<Row
             _ if raw.is_null() => Value::Null,
             "INT2" | "INT4" | "INT8" => Value::Integer(row.try_get_unchecked(at)?),
             "BOOL" => Value::from(row.try_get::<bool, _>(at)?),
+            // MySQL drops the padding by itself.
+            "CHAR" => Value::from(row.try_get::<&str, _>(at)?.trim_end_matches(' ')),
             _ => Value::from(row.try_get::<&str, _>(at)?),
         })
     };

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::connection::{Connection, Failure};
 use crate::layout::{DATA_KEY, DefaultTenant, GRAY, GrayRule, KEYED, Layout};
-use crate::tables::{NAMES, own_rows};
-use crate::{DatabaseError, sql};
+use crate::tables::{NAMES, is_time, own_rows};
+use crate::{DatabaseError, Statement, sql};
 
 const MYSQL: &str = include_str!("../schema/mysql.sql");
 const POSTGRES: &str = include_str!("../schema/postgres.sql");
@@ -15,24 +15,31 @@ const NEEDED: [&str; 7] =
 /// Longest time for creating all tables.
 const CREATION_MAX: Duration = Duration::from_secs(120);
 
+/// Selects from the description of the columns in the schema of the tables. Further conditions may follow.
+pub(crate) fn columns(is_postgres: bool, selected: &str) -> Statement {
+    let schema = if is_postgres { super::postgres::SCHEMA } else { "DATABASE()" };
+    sql(format!("SELECT {selected} FROM information_schema.columns WHERE table_schema = {schema}"))
+}
+
+/// Selects as `width` how many characters of a client's address all tables can hold. 0 stands for no limit.
+pub(crate) fn address_width(is_postgres: bool) -> Statement {
+    columns(is_postgres, "min(character_maximum_length) AS width")
+        .and(" AND column_name = 'src_ip' AND table_name LIKE '%config_info%'")
+}
+
 /// The layout of the tables. `None` for a database without data, in which they can be created.
 pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layout>, Failure> {
-    let text = match connection.is_postgres() {
-        true => {
-            "SELECT table_name::text AS t, column_name::text AS c, '' AS charset \
-                 FROM information_schema.columns WHERE table_schema = current_schema()"
-        }
-        false => {
-            "SELECT table_name AS t, column_name AS c, character_set_name AS charset \
-                  FROM information_schema.columns WHERE table_schema = DATABASE()"
-        }
+    let is_postgres = connection.is_postgres();
+    let selected = match is_postgres {
+        true => "table_name::text AS t, column_name::text AS c, '' AS charset, udt_name::text AS kind",
+        false => "table_name AS t, column_name AS c, character_set_name AS charset, data_type AS kind",
     };
-    let rows = connection.rows(&sql(text)).await?;
-    let columns = rows.iter().map(|row| Ok([row.text("t")?, row.text("c")?, row.text("charset")?]));
+    let rows = connection.rows(&columns(is_postgres, selected)).await?;
+    let columns = rows.iter().map(|row| Ok([row.text("t")?, row.text("c")?, row.text("charset")?, row.text("kind")?]));
     let columns = columns.collect::<Result<Vec<_>, DatabaseError>>()?;
     let has = |table: &str| columns.iter().any(|[name, ..]| **name == *table);
-    let charset =
-        |table: &str, column: &str| columns.iter().find(|[t, c, _]| **t == *table && **c == *column).map(|it| &*it[2]);
+    let column = |table: &str, name: &str| columns.iter().find(|[t, c, ..]| **t == *table && **c == *name);
+    let charset = |table: &str, name: &str| column(table, name).map(|it| &*it[2]);
     if !has("config_info") && !has_data(connection, &has).await? {
         return Ok(None);
     }
@@ -48,6 +55,8 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
             missing.join(", ")
         ))));
     }
+    let width = connection.rows(&address_width(is_postgres)).await?;
+    let width = width.first().map_or(Ok(0), |row| row.integer("width"))?;
     Ok(Some(Layout {
         has_beta_tables,
         has_gray_table: has(GRAY),
@@ -58,7 +67,9 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
         } else {
             char::MAX
         },
-        is_postgres: connection.is_postgres(),
+        is_postgres,
+        has_dated_namespaces: column("tenant_info", "gmt_create").is_some_and(|it| is_time(&it[3])),
+        address_chars: usize::try_from(width).unwrap_or(0),
         keyed: KEYED.map(|table| charset(table, DATA_KEY).is_some()),
     }))
 }
@@ -69,20 +80,22 @@ pub(super) async fn recognise_or_create(connection: &mut Connection) -> Result<L
         return Ok(layout);
     }
     let silence = std::mem::replace(&mut connection.silence, CREATION_MAX);
-    // Nodes that start together take turns. The lock ends with the connection.
+    // Nodes that start together take turns. The lock ends with the transaction in PostgreSQL, else with the connection.
     let is_postgres = connection.is_postgres();
+    connection.begin(if is_postgres { "BEGIN ISOLATION LEVEL READ COMMITTED" } else { "BEGIN" }).await?;
     connection
-        .run(if is_postgres { "SELECT pg_advisory_lock(8848)" } else { "DO GET_LOCK('tandem', 60)" })
+        .run(if is_postgres { "SELECT pg_advisory_xact_lock(8848)" } else { "DO GET_LOCK('tandem', 60)" })
         .await
         .or_else(|failure| match failure {
             // Galera has no locks, and the script for MySQL is safe without.
-            Failure::Refused(_) => Ok(()),
-            broken => Err(broken),
+            Failure::Refused(_) if !is_postgres => Ok(()),
+            failure => Err(failure),
         })?;
     if recognise(connection).await?.is_none() {
         connection.run(if is_postgres { POSTGRES } else { MYSQL }).await?;
         tracing::info!("the database was empty: the tables and the user nacos are created");
     }
+    connection.end(Ok(())).await?;
     connection.silence = silence;
     recognise(connection).await?.ok_or_else(|| DatabaseError::failed("the tables were not created").into())
 }

@@ -1,0 +1,35 @@
+//! Adds a user exactly once, also when several nodes try at the same moment.
+
+use tandem_database::{DatabaseError, sql};
+
+use super::Auth;
+
+/// The user that this transaction has added: its hash has a salt of its own.
+const ADDED: &str = "FROM users WHERE username = ? AND password = ?";
+
+impl Auth {
+    /// Adds a user who has only this role. Returns false, and changes nothing, if the name is taken.
+    pub(crate) async fn add_user(&self, name: &str, hash: &str, role: Option<&str>) -> Result<bool, DatabaseError> {
+        let insert = sql("INSERT INTO users (username, password, enabled) ").bind(name).bind(hash);
+        let mut statements = match self.database.layout().is_postgres {
+            // The official schema for PostgreSQL has no unique key on users.
+            true => vec![
+                sql("LOCK TABLE users IN SHARE ROW EXCLUSIVE MODE"),
+                insert.and("SELECT ?, ?, TRUE WHERE NOT EXISTS (SELECT 1 FROM users WHERE username = ?)").bind(name),
+            ],
+            false => vec![insert.and("VALUES (?, ?, TRUE)")],
+        };
+        let inserting = statements.len() - 1;
+        // Official nodes leave the roles of a deleted user behind.
+        statements
+            .push(sql(format!("DELETE FROM roles WHERE username IN (SELECT username {ADDED})")).bind(name).bind(hash));
+        let grant = sql(format!("INSERT INTO roles (username, role) SELECT username, ? {ADDED}"));
+        statements.extend(role.map(|role| grant.bind(role).bind(name).bind(hash)));
+        let is_added = match self.database.write(statements).await {
+            Err(DatabaseError::Duplicate(_)) => false,
+            matched => matched?.get(inserting).is_some_and(|rows| *rows > 0),
+        };
+        self.accounts.reload().await;
+        Ok(is_added)
+    }
+}
