@@ -5,7 +5,7 @@
 //! |---|---|
 //! | is registered | never |
 //! | has gone | after 60 s (`nacos.naming.clean.expired-metadata.expired-time`), as in Nacos 2.x |
-//! | was not registered since the change, or since the owner started | after a day; Nacos 2.x keeps them for ever |
+//! | was not registered since the change, or since the owner started | after 30 days; Nacos 2.x keeps them for ever |
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::rules::Rejection;
 /// Time between two looks for instances that have gone.
 const PERIOD: Duration = Duration::from_secs(1);
 /// How long changes wait for an instance that this node has not seen.
-const UNSEEN_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+const UNSEEN_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum bytes of metadata that one request adds to all its instances together.
 const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
@@ -161,7 +161,7 @@ impl NamingService {
     fn ends(&self, id: &ServiceId, overrides: &Overrides, before: Ends) -> Ends {
         let (now, service) = (Instant::now(), self.parts.registry.get(id));
         let state = service.as_ref().map(|service| service.read());
-        let after_now = now + PERIOD + self.settings.overrides_outlast.min(UNSEEN_MAX * 3650);
+        let after_now = now + PERIOD + self.settings.overrides_outlast.min(UNSEEN_MAX * 120);
         let end = |key| match state.as_ref().map(|state| (state.record(key), state)) {
             Some((Some(_), _)) => after_now,
             _ if before.contains_key(key) => before[key],

@@ -67,3 +67,39 @@ fn what_the_target_refuses_is_named() {
     );
     assert_eq!(target.read("whole").0, 200);
 }
+
+#[test]
+fn settings_and_offline_instances_wait_for_their_clients() {
+    let clean =
+        ["initial-delay-ms=0", "period-time-ms=300"].map(|it| format!("-Dnacos.naming.empty-service.clean.{it}"));
+    let (source, mut target) = (standalone(), standalone());
+    let pods = [("web", 1), ("web", 2), ("plain", 3)]
+        .map(|(name, port)| format!("serviceName={name}&ip=127.0.0.9&port={port}"));
+    let lasting = r#"metadata={"preserved.heart.beat.timeout":"600000","preserved.ip.delete.timeout":"600000"}"#;
+    let arrive =
+        |node: &Node| pods.iter().for_each(|pod| node.write("POST /v2/ns/instance", &format!("{pod}&{lasting}")));
+    arrive(&source);
+    source.write("PUT /v2/ns/service", "serviceName=web&protectThreshold=0.5");
+    source.write("PUT /v2/ns/instance", &format!("{}&enabled=false", pods[0]));
+    source.write("PUT /v2/ns/instance", &format!("{}&enabled=false", pods[2]));
+    let odd = "serviceName=providers:a.B$C:1:&groupName=G";
+    source.write("POST /v2/ns/instance", &format!("{odd}&ip=127.0.0.9&port=4&ephemeral=false"));
+
+    let (code, said) = tool(&["migrate", "--from", &url(&source), "--to", &url(&target)], &[]);
+    assert!(
+        code == 0 && said.contains(r#"kept out of service: offline instance "public/DEFAULT_GROUP@@web/"#),
+        "{said}"
+    );
+    target.flags = clean.into();
+    target.start().until_ready();
+    assert!(target.get(&format!("/v2/ns/instance/list?{odd}")).1.contains(r#""port":4"#));
+    target
+        .until("the service without settings is removed", |node| node.get("/v2/ns/service?serviceName=plain").0 != 200);
+    target.write("POST /v1/ns/service", "serviceName=later");
+    target.until("so is a later one", |node| node.get("/v2/ns/service?serviceName=later").0 != 200);
+    arrive(&target);
+    assert!(target.get("/v2/ns/service?serviceName=web").1.contains(r#""protectThreshold":0.5"#));
+    let served =
+        ["web", "plain"].map(|name| target.get(&format!("/v2/ns/instance/list?serviceName={name}")).1).concat();
+    assert_eq!([1, 2, 3].map(|port| served.contains(&format!(r#""port":{port}"#))), [false, true, false], "{served}");
+}

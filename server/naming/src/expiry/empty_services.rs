@@ -3,12 +3,15 @@
 //! The owner looks for them every 30 s (`nacos.naming.empty-service.*`) and removes a service at the fifth time in a
 //! row that it has no instance of either kind. A service that only had connected clients has no list for its owner to
 //! withdraw, so every node removes it by itself.
+//!
+//! A service with an operator's settings stays until it has had instances: `migrate` and scripts create it long before
+//! its clients arrive.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::model::{ServiceId, ServiceState};
+use crate::model::{Selector, ServiceId, ServiceState};
 use crate::registry::Registry;
 
 /// A service is removed by the run after this many that found it empty.
@@ -29,30 +32,43 @@ pub struct CleanSettings {
 #[derive(Debug, Default)]
 pub struct Cleaner {
     empty_runs: HashMap<ServiceId, u32>,
+    /// The services with settings that were seen with instances.
+    used: HashSet<ServiceId>,
+}
+
+fn has_settings(state: &ServiceState) -> bool {
+    state.protect_threshold != 0.0 || !state.metadata.is_empty() || state.selector != Selector::None
 }
 
 impl Cleaner {
     /// Removes empty services, and returns them.
     pub fn run(&mut self, registry: &Registry, responsible: impl Fn(&str) -> bool) -> Vec<ServiceId> {
         let mut removed = Vec::new();
-        let mut still_empty = HashMap::new();
+        let (mut still_empty, mut used) = (HashMap::new(), HashSet::new());
         for service in registry.services() {
             let id = service.id();
-            let (is_empty, is_local) = {
+            let (is_empty, is_local, has_settings) = {
                 let state = service.read();
-                (state.is_empty(), state.had_later_client && !state.declared && !state.has_datum)
+                (state.is_empty(), state.had_later_client && !state.declared && !state.has_datum, has_settings(&state))
             };
+            if has_settings {
+                if is_empty && !self.used.contains(id) {
+                    continue;
+                }
+                used.insert(id.clone());
+            }
             if !is_empty || !is_local && !responsible(&id.name) {
                 continue;
             }
             let runs = self.empty_runs.get(id).copied().unwrap_or(0);
             if runs >= EMPTY_RUNS && registry.remove_if(id, ServiceState::is_empty).is_some() {
+                used.remove(id);
                 removed.push(id.clone());
             } else {
                 still_empty.insert(id.clone(), runs + 1);
             }
         }
-        self.empty_runs = still_empty;
+        (self.empty_runs, self.used) = (still_empty, used);
         removed
     }
 }
@@ -81,7 +97,8 @@ pub async fn run(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ServiceState;
+    use crate::changes::Change;
+    use crate::model::{Instance, ServiceState};
 
     #[test]
     fn the_fifth_run_removes() {
@@ -97,5 +114,17 @@ mod tests {
             assert!(cleaner.run(&registry, |_| true).is_empty());
         }
         assert_eq!(cleaner.run(&registry, |_| true), [id]);
+    }
+
+    #[test]
+    fn settings_wait_for_the_first_instance() {
+        let (registry, id, mut cleaner) = (Registry::new(), ServiceId::new("public", "g@@s"), Cleaner::default());
+        let service = registry.get_or_create(&id, || ServiceState { protect_threshold: 0.5, ..ServiceState::new("g") });
+        let mut removed_within = |runs| (0..runs).any(|_| !cleaner.run(&registry, |_| true).is_empty());
+        assert!(!removed_within(20));
+        registry.update(&service, |state| (state.ephemeral.insert(Instance::default()), Change::default()));
+        assert!(!removed_within(1));
+        registry.update(&service, |state| (state.ephemeral = Default::default(), Change::default()));
+        assert!(removed_within(5));
     }
 }

@@ -15,6 +15,8 @@ pub(super) enum Kind {
     Service,
     Cluster,
     Instance,
+    /// An ephemeral instance that gets no traffic. The target keeps that for the address, until its client arrives.
+    Offline,
 }
 
 impl Kind {
@@ -26,18 +28,28 @@ impl Kind {
             Kind::Service => "service",
             Kind::Cluster => "cluster",
             Kind::Instance => "persistent instance",
+            Kind::Offline => "offline instance",
         }
     }
 
-    /// The request that writes an item, by whether the target has one of this name.
-    pub(super) fn request(self, exists: bool) -> (Method, &'static str) {
-        let either = if exists { Method::PUT } else { Method::POST };
+    /// The method that writes an item, by whether the target has one of this name.
+    pub(super) fn method(self, exists: bool) -> Method {
         match self {
-            Kind::Namespace => (either, "/v1/console/namespaces"),
-            Kind::Config | Kind::Beta => (Method::POST, "/v1/cs/configs"),
-            Kind::Service => (either, "/v1/ns/service"),
-            Kind::Cluster => (Method::PUT, "/v1/ns/cluster"),
-            Kind::Instance => (Method::POST, "/v1/ns/instance"),
+            Kind::Namespace | Kind::Service if exists => Method::PUT,
+            Kind::Cluster | Kind::Offline => Method::PUT,
+            _ => Method::POST,
+        }
+    }
+
+    /// The paths that write an item, in the order in which they are tried. Only `/v2` takes all names of Nacos 2.x.
+    pub(super) fn paths(self) -> &'static [&'static str] {
+        match self {
+            Kind::Namespace => &["/v1/console/namespaces"],
+            Kind::Config | Kind::Beta => &["/v1/cs/configs"],
+            Kind::Service => &["/v1/ns/service", "/v2/ns/service"],
+            Kind::Cluster => &["/v1/ns/cluster"],
+            Kind::Instance => &["/v1/ns/instance", "/v2/ns/instance"],
+            Kind::Offline => &["/v2/ns/instance"],
         }
     }
 }

@@ -64,6 +64,14 @@ pub struct Migrate {
     place: Place,
 }
 
+/// A visit of all units.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    Reading,
+    Copying,
+    Comparing,
+}
+
 /// The state of one item in a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
@@ -130,7 +138,7 @@ impl Migration {
             _ => chosen.collect(),
         };
         let units = units_of(&self.source, &namespaces).await?;
-        let findings = self.pass(if is_dry { "reading" } else { "copying" }, &units, !is_dry).await?;
+        let findings = self.pass(if is_dry { Pass::Reading } else { Pass::Copying }, &units).await?;
         let findings: Vec<_> = findings.into_iter().flat_map(|(_, findings)| findings).collect();
         report(&findings, is_dry);
         let mut is_whole = findings.iter().all(|(_, state, _)| *state != State::Failed);
@@ -142,6 +150,9 @@ impl Migration {
         println!("  the users{users} with their roles and permissions: create them again");
         println!(
             "  the history, tag releases, capacities, and namespaces that the source does not list (see --namespace)"
+        );
+        println!(
+            "  weights and metadata that an operator gave to ephemeral instances: they look like the client's own"
         );
         println!("Ephemeral instances come back when their clients connect to the target.");
         Ok(is_whole)
@@ -155,7 +166,7 @@ impl Migration {
             tokio::time::sleep(if look == 0 || units.is_empty() { Duration::ZERO } else { LOOK_PAUSE }).await;
             let is_equal = |(_, findings): &(Unit, Vec<Finding>)| findings.iter().all(|it| it.1 == State::Equal);
             let (same, others): (Vec<_>, Vec<_>) =
-                self.pass("comparing", &units, false).await?.into_iter().partition(is_equal);
+                self.pass(Pass::Comparing, &units).await?.into_iter().partition(is_equal);
             equal += same.iter().map(|(_, findings)| findings.len()).sum::<usize>();
             (units, differing) = others.into_iter().unzip();
         }
@@ -172,15 +183,11 @@ impl Migration {
         Ok(differing.is_empty())
     }
 
-    async fn pass(
-        &self,
-        doing: &str,
-        units: &BTreeSet<Unit>,
-        writes: bool,
-    ) -> anyhow::Result<Vec<(Unit, Vec<Finding>)>> {
+    async fn pass(&self, pass: Pass, units: &BTreeSet<Unit>) -> anyhow::Result<Vec<(Unit, Vec<Finding>)>> {
+        let doing = format!("{pass:?}").to_lowercase();
         let (mut all, progress) = (Vec::new(), Seldom::every(PROGRESS_PERIOD));
         let mut visits =
-            stream::iter(units).map(|unit| self.visit(unit, writes)).buffered(AT_ONCE).zip(stream::iter(units));
+            stream::iter(units).map(|unit| self.visit(unit, pass)).buffered(AT_ONCE).zip(stream::iter(units));
         while let Some((findings, unit)) = visits.next().await {
             all.push((unit.clone(), findings?));
             if progress.is_due() || all.len() == units.len() {
@@ -190,10 +197,10 @@ impl Migration {
         Ok(all)
     }
 
-    /// Compares the items of a unit. With `writes`, it also writes those that differ.
-    async fn visit(&self, unit: &Unit, writes: bool) -> anyhow::Result<Vec<Finding>> {
-        let (wanted, present) = match futures::join!(self.source.items(unit), self.target.items(unit)) {
-            (Ok(wanted), Ok(present)) => (lasting(wanted), present),
+    /// Compares the items of a unit. While copying, it also writes those that differ.
+    async fn visit(&self, unit: &Unit, pass: Pass) -> anyhow::Result<Vec<Finding>> {
+        let (mut wanted, present) = match futures::join!(self.source.items(unit), self.target.items(unit)) {
+            (Ok(wanted), Ok(present)) => (wanted, present),
             (Err(error), _) | (_, Err(error)) => {
                 let (kind, names) = match unit {
                     Unit::Namespace(id) => (Kind::Namespace, id.clone()),
@@ -207,15 +214,17 @@ impl Migration {
                 )]);
             }
         };
+        // The target shows an offline instance only after its client has arrived.
+        wanted.retain(|item| pass != Pass::Comparing || item.kind != Kind::Offline || item.among(&present).is_some());
         let mut findings = Vec::new();
-        for item in &wanted {
+        for item in &lasting(wanted) {
             let (state, what) = match (item.obstacle, item.among(&present).map(|other| item.differences(other))) {
                 (Some(why), _) => (State::Failed, format!("{item}: {why}")),
                 (_, None) => (State::New, item.to_string()),
                 (_, Some(fields)) if fields.is_empty() => (State::Equal, String::new()),
                 (_, Some(fields)) => (State::Changed, format!("{item}: {}", fields.join(", "))),
             };
-            let is_due = writes && matches!(state, State::New | State::Changed);
+            let is_due = pass == Pass::Copying && matches!(state, State::New | State::Changed);
             findings.push(match if is_due { self.write(item, state == State::Changed).await } else { Ok(()) } {
                 Ok(()) => (item.kind, state, what),
                 Err(error) => (item.kind, State::Failed, format!("{item}: {}", error.downcast::<Refused>()?)),
@@ -252,6 +261,7 @@ fn report(findings: &[Finding], is_dry: bool) {
         match state {
             State::Changed => println!("  {}: {what}", if is_dry { "would replace" } else { "replaced" }),
             State::Failed => println!("  not copied: {what}"),
+            State::New if *kind == Kind::Offline => println!("  kept out of service: {what}"),
             State::New | State::Equal => {}
         }
     }

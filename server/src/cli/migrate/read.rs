@@ -16,7 +16,7 @@ pub(super) enum Unit {
     Namespace(String),
     /// Namespace, group and data id: a configuration with its beta release.
     Config([String; 3]),
-    /// Namespace, group and name: a service with its clusters and persistent instances.
+    /// Namespace, group and name: a service with its clusters, and its persistent and offline instances.
     Service([String; 3]),
 }
 
@@ -146,6 +146,7 @@ impl Server {
             ),
         ];
         let mut items = vec![Item::new(Kind::Service, key.clone(), fields)];
+        let mut has_ephemeral = found["ephemeral"] == true;
         let of_map = found["clusterMap"].as_object().into_iter().flat_map(|map| map.values());
         for cluster in of_map.chain(found["clusters"].as_array().into_iter().flatten()) {
             let cluster_name = text(cluster, &["clusterName", "name"]);
@@ -153,7 +154,12 @@ impl Server {
             let key = [key.clone(), vec![("clusterName", cluster_name.clone())]].concat();
             items.push(of_cluster(cluster, key.clone()));
             let instances = self.instances(&params).await?;
-            items.extend(instances.iter().filter(|it| it["ephemeral"] == false).map(|it| of_instance(it, &key)));
+            has_ephemeral |= instances.iter().any(|it| it["ephemeral"] != false);
+            items.extend(instances.iter().filter_map(|it| of_instance(it, &key)));
+        }
+        // Nacos 2.x takes a new service for a persistent one, and then refuses its ephemeral clients.
+        if has_ephemeral && items.iter().all(|item| item.kind != Kind::Instance) {
+            items[0].unchecked.push(("ephemeral", "true".to_owned()));
         }
         Ok(items)
     }
@@ -177,15 +183,17 @@ fn of_cluster(cluster: &Value, key: Params) -> Item {
     Item::new(Kind::Cluster, key, fields)
 }
 
-fn of_instance(instance: &Value, of_cluster: &Params) -> Item {
+/// `None` for an ephemeral instance that is in service: its client registers it again.
+fn of_instance(instance: &Value, of_cluster: &Params) -> Option<Item> {
     let key = of_cluster.iter().cloned().chain(["ip", "port"].map(|name| (name, text(instance, &[name])))).collect();
-    let fields = vec![
-        ("weight", instance["weight"].as_f64().unwrap_or(1.0).to_string()),
-        ("enabled", text(instance, &["enabled"])),
-        ("metadata", sorted(&instance["metadata"], |_| true)),
-    ];
+    let weight = instance["weight"].as_f64().unwrap_or(1.0);
+    let mut fields = vec![("weight", weight.to_string()), ("enabled", text(instance, &["enabled"]))];
+    if instance["ephemeral"] != false {
+        return (instance["enabled"] == false || weight <= 0.0).then(|| Item::new(Kind::Offline, key, fields));
+    }
+    fields.push(("metadata", sorted(&instance["metadata"], |_| true)));
     let unchecked = vec![("ephemeral", "false".to_owned()), ("healthy", text(instance, &["healthy"]))];
-    Item { unchecked, ..Item::new(Kind::Instance, key, fields) }
+    Some(Item { unchecked, ..Item::new(Kind::Instance, key, fields) })
 }
 
 /// Drops the services and clusters that clients create again when they register: those without persistent instances
@@ -196,7 +204,12 @@ pub(super) fn lasting(mut items: Vec<Item>) -> Vec<Item> {
         Kind::Cluster => item.field("metadata") != Some("{}"),
         _ => true,
     };
-    let kept: Vec<_> = items.iter().filter(|item| has_settings(item)).map(|item| item.key.clone()).collect();
-    items.retain(|item| has_settings(item) || kept.iter().any(|key| key.starts_with(&item.key)));
+    let kept: Vec<_> = items.iter().filter(|item| has_settings(item)).map(|it| (it.kind, it.key.clone())).collect();
+    // An offline instance needs its service, and no cluster.
+    let is_needed = |item: &Item| {
+        let mut below = kept.iter().filter(|(_, key)| key.starts_with(&item.key));
+        below.any(|(kind, _)| *kind != Kind::Offline || item.kind == Kind::Service)
+    };
+    items.retain(|item| has_settings(item) || is_needed(item));
     items
 }

@@ -131,10 +131,27 @@ impl Server {
             params[0].0 = "customNamespaceId";
             params[1].0 = "namespaceName";
         }
-        let ((method, path), header) = (item.kind.request(exists), item.field("betaIps").map(|it| ("betaIps", it)));
-        match self.ask(&Call { method, path, params: &params, header }).await? {
-            (StatusCode::OK, body) if matches!(&*body, "true" | "ok") => Ok(()),
-            (status, body) => Err(Refused(format!("the target answers {}", shown(status, &body))).into()),
+        let (method, header) = (item.kind.method(exists), item.field("betaIps").map(|it| ("betaIps", it)));
+        let mut refusals = Vec::new();
+        for path in item.kind.paths() {
+            let params = if path.starts_with("/v2") { with_own_group(&params) } else { params.clone() };
+            let (status, body) = self.ask(&Call { method: method.clone(), path, params: &params, header }).await?;
+            let is_done =
+                matches!(&*body, "true" | "ok") || serde_json::from_str::<Value>(&body).is_ok_and(|it| it["code"] == 0);
+            if status == StatusCode::OK && is_done {
+                return Ok(());
+            }
+            refusals.push(format!("{} at {path}", shown(status, &body)));
         }
+        Err(Refused(format!("the target answers {}", refusals.join(", and "))).into())
     }
+}
+
+/// The parameters for `/v2`, where the group is no part of the name of a service.
+fn with_own_group<'a>(params: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+    let apart = |&(name, value): &(&'a str, &'a str)| match value.split_once("@@").filter(|_| name == "serviceName") {
+        Some((group, service)) => vec![("groupName", group), (name, service)],
+        None => vec![(name, value)],
+    };
+    params.iter().flat_map(apart).collect()
 }
