@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 mod adapters;
+mod api_reference;
 mod auth;
 mod command_line;
 mod config;

@@ -1,0 +1,97 @@
+//! Generates `docs/api.md` from the table of routes, so that both always agree.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use tandem_auth::resource::{ADMIN, Action};
+use tandem_server::http::guard::{Guard, Resource};
+use tandem_server::http::routes::{self, Caller, Family, Route};
+
+/// If it is 1, the test writes the file instead of comparing it.
+const ACCEPT: &str = "TANDEM_ACCEPT_API";
+
+const START: &str = "\
+# HTTP API of `tandem-server`
+
+Generated from the routes in `server/src/http`; [CONTRIBUTING.md](../CONTRIBUTING.md#run-the-checks) has the command.
+
+Paths lie below the context path, by default `/nacos`. Parameters and responses are those of Nacos, except for
+[the differences](../compat/DIFFERENCES.md). [use-the-apis.md](use-the-apis.md) has examples.
+
+- A permission is needed while [authentication](expose-a-node.md) is on. Setting the first password has rules of its own there.
+- *Operators* and *members* are known by their address or the identity header, also without authentication.
+- *Since* is the first generation of Nacos with the path.
+";
+
+/// Titles of the sections, each with the beginnings of its paths. The last that fits counts.
+const SECTIONS: [(&str, &[&str]); 7] = [
+    ("Other paths", &["/"]),
+    ("`/v1`: services and instances", &["/v1/ns"]),
+    ("`/v1`: configurations", &["/v1/cs"]),
+    ("`/v1`: users, namespaces and members", &["/v1/auth", "/v1/console", "/v1/core"]),
+    ("`/v2`", &["/v2"]),
+    ("`/v3`", &["/v3"]),
+    ("Metrics and discovery", &["/actuator", "/prometheus"]),
+];
+
+fn since(path: &str) -> &'static str {
+    match path {
+        _ if path.contains("/tandem/") || path == "/v1/core/ops/backup" => "Tandem only",
+        _ if path.starts_with("/v3") => "3.x",
+        _ if ["/v2", "/prometheus", "/v1/cs/history/configs"].iter().any(|it| path.starts_with(it)) => "2.x",
+        "/v1/auth/admin" | "/v1/auth/users/admin" => "2.x",
+        _ => "1.x",
+    }
+}
+
+fn permission(Guard { resource, action }: Guard) -> String {
+    let what = match resource {
+        Resource::Service | Resource::LegacyService | Resource::NamedService => "the service".to_owned(),
+        Resource::Config | Resource::NamedConfig(_) => "the configuration".to_owned(),
+        Resource::Services | Resource::FoundServices => "each service".to_owned(),
+        Resource::Configs | Resource::FoundConfigs => "each configuration".to_owned(),
+        Resource::Everything => format!("`{ADMIN}`"),
+        Resource::Named(name) => format!("`{name}`"),
+    };
+    format!("{} {what}", if action == Action::Read { "read" } else { "write" })
+}
+
+fn access(route: &Route) -> String {
+    match (route.caller, route.guard.map(permission)) {
+        (Caller::Client, permission) => permission.unwrap_or_else(|| "none".to_owned()),
+        (Caller::Member, None) => "none; only the messages of members count".to_owned(),
+        (Caller::Member, Some(permission)) => format!("members, or {permission}"),
+        (Caller::Operator, None) => "operators".to_owned(),
+        (Caller::Operator, Some(permission)) => format!("operators; with authentication, {permission}"),
+    }
+}
+
+fn reference() -> String {
+    let mut sections = SECTIONS.map(|_| BTreeMap::<_, Vec<_>>::new());
+    for route in routes::all().iter().filter(|route| route.family != Family::Console) {
+        let section = SECTIONS.iter().rposition(|(_, paths)| paths.iter().any(|it| route.path.starts_with(it)));
+        sections[section.unwrap()].entry((route.path, access(route))).or_default().push(route.method);
+    }
+    sections.rotate_left(1);
+    let titles = SECTIONS.iter().cycle().skip(1).map(|(title, _)| title);
+    let tables = titles.zip(sections).map(|(title, rows)| {
+        let rows = rows.iter().map(|((path, access), methods)| {
+            format!("| {} | `{path}` | {access} | {} |\n", methods.join(", "), since(path))
+        });
+        format!(
+            "\n## {title}\n\n| method | path | permission | since |\n|---|---|---|---|\n{}",
+            String::from_iter(rows)
+        )
+    });
+    START.to_owned() + &String::from_iter(tables)
+}
+
+#[test]
+fn the_published_reference_is_that_of_the_routes() {
+    let (path, written) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/api.md"), reference());
+    if std::env::var(ACCEPT).is_ok_and(|it| it == "1") {
+        std::fs::write(&path, &written).unwrap();
+    }
+    let published = std::fs::read_to_string(&path).unwrap_or_default();
+    assert!(published == written, "docs/api.md is not that of the routes; run this again with {ACCEPT}=1");
+}
