@@ -39,6 +39,7 @@ const SERVER_ERROR: u16 = 500;
 const INVALID_SERVER_STATUS: u16 = 300;
 const UN_REGISTER: u16 = 301;
 const NO_HANDLER: u16 = 302;
+const NOT_IMPLEMENTED: u16 = 501;
 
 /// The request by which an idle client tests its connection.
 const HEALTH_CHECK: &str = "HealthCheckRequest";
@@ -60,6 +61,16 @@ const ANSWERS: [(&str, &str); 14] = [
     (fuzzy_watch::SERVICES, "NamingFuzzyWatchResponse"),
     (fuzzy_watch::CONFIGS, "ConfigFuzzyWatchResponse"),
 ];
+
+/// Words in the requests of the modules of Nacos 3 that this node lacks.
+const NOT_OFFERED: [&str; 5] = ["Mcp", "Agent", "Prompt", "Skill", "Lock"];
+
+/// The type of the answer to a request. `None` if no Nacos knows the request.
+fn answer_to(request: &str) -> Option<&'static str> {
+    let usual = ANSWERS.iter().find(|(known, _)| *known == request).map(|(_, answer)| *answer);
+    // Every client can read this type, and looks at the result before it expects its own.
+    usual.or_else(|| NOT_OFFERED.iter().any(|word| request.contains(word)).then_some("HealthCheckResponse"))
+}
 
 /// A request that is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -197,7 +208,7 @@ impl Request<'_> {
 
 /// Answers a request. Returns the type of the answer, and its JSON.
 pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'static str, Vec<u8>) {
-    let kind = ANSWERS.iter().find(|(request, _)| *request == received.kind).map(|(_, answer)| *answer);
+    let kind = answer_to(&received.kind);
     let work = dispatch(client, received, kind.is_some());
     match client.node.audit().scope("grpc", Some(client.asker.address), "", work).await {
         Ok(mut json) => {
@@ -261,7 +272,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         config::LISTEN => Box::pin(config::listen(request)),
         fuzzy_watch::SERVICES => Box::pin(fuzzy_watch::watch(request, Kind::Services)),
         fuzzy_watch::CONFIGS => Box::pin(fuzzy_watch::watch(request, Kind::Configs)),
-        _ => return Err(Refusal::port(NO_HANDLER, "RequestHandler Not Found")),
+        _ => return Err(Refusal::answer(NOT_IMPLEMENTED, "This server offers no locks and no AI registries.")),
     };
     // A large request has had its turn already, and must not leave the thread that it was given.
     if large_requests::is_large(received.json.len()) { work.await } else { client.turns.start(work.as_mut()).await }

@@ -193,3 +193,16 @@ async fn a_push_without_acknowledgement_is_repeated() {
     consumer.told_ports(&[1]).await;
     assert!(first.elapsed() > Duration::from_secs(4), "repeated too early");
 }
+
+#[tokio::test]
+async fn a_request_that_is_not_offered_gets_no_error_response() {
+    let server = server(|_| {}).await;
+    let client = Client::start(port(&server)).await;
+    for request in ["QueryMcpServerRequest", "QueryAgentCardRequest", "QueryPromptRequest", "LockOperationRequest"] {
+        let (kind, answer) = client.ask(request, json!({})).await;
+        assert!(
+            kind != "ErrorResponse" && answer["resultCode"] == 500 && answer["errorCode"] == 501,
+            "{kind} {answer}"
+        );
+    }
+}
