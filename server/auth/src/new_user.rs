@@ -8,7 +8,7 @@ use super::Auth;
 const ADDED: &str = "FROM users WHERE username = ? AND password = ?";
 
 impl Auth {
-    /// Adds a user who has only this role. Returns false, and changes nothing, if the name is taken.
+    /// Adds a user with only this role. Returns false, and changes nothing, if the name is taken.
     pub(crate) async fn add_user(&self, name: &str, hash: &str, role: Option<&str>) -> Result<bool, DatabaseError> {
         let insert = sql("INSERT INTO users (username, password, enabled) ").bind(name).bind(hash);
         let mut statements = match self.database.layout().is_postgres {
