@@ -57,7 +57,8 @@ fn a_changed_bit_in_the_working_copy_is_neither_served_nor_kept() {
         assert!(!details.contains("password=C"), "{details}");
         status == 200
     });
-    assert_eq!(repairs(&node, "database"), Some(1.0));
+    // The new copy serves while the damaged one is still being removed, and only then does the repair count.
+    node.until("the repair counts", |node| repairs(node, "database") == Some(1.0));
     for tick in ["1", "2"] {
         node.publish("tick", tick);
         node.snapshot();
