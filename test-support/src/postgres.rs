@@ -93,6 +93,12 @@ impl Postgres {
         String::from_utf8_lossy(&ran.stdout).trim_end().to_owned()
     }
 
+    /// Has the server show another certificate for its key. New connections get it a moment later.
+    pub fn show_certificate(&self, pem: &[u8]) {
+        fs::write(self.dir.path().join("data/server.crt"), pem).unwrap();
+        self.sql("SELECT pg_reload_conf()");
+    }
+
     /// Starts a pooler with the mode `session` or `transaction`, or skips the test if none is installed.
     pub fn pooler(&self, mode: &str) -> Option<Pooler> {
         let places = ["/usr/sbin", "/usr/bin", "/usr/local/bin"].map(|it| PathBuf::from(it).join("pgbouncer"));

@@ -73,6 +73,8 @@ const TIME_MAX: Duration = Duration::from_secs(10);
 /// Attempts at a transaction that loses against others at the server.
 const ATTEMPTS: u32 = 20;
 
+const UNFIT: &str = "the database cannot hold a value: ";
+
 /// A statement that failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum DatabaseError {
@@ -91,6 +93,16 @@ impl DatabaseError {
     /// The database did not do it, for this reason.
     pub fn failed(why: impl fmt::Display) -> Self {
         DatabaseError::Failed(why.to_string())
+    }
+
+    /// The database cannot hold a value, such as a text with NUL.
+    pub(crate) fn unfit(why: impl fmt::Display) -> Self {
+        DatabaseError::Failed(format!("{UNFIT}{why}"))
+    }
+
+    /// Whether the caller's value is the cause, so that repeating the request cannot help.
+    pub fn is_unfit(&self) -> bool {
+        matches!(self, DatabaseError::Failed(why) if why.starts_with(UNFIT))
     }
 }
 

@@ -16,6 +16,9 @@ use crate::{DatabaseError, Row, Statement, Value, sql};
 /// Extra time of a statement for each MiB of its values.
 const TIME_PER_MIB: Duration = Duration::from_secs(1);
 
+/// What the TLS library says about a certificate before X.509 v3.
+pub(super) const OLD_CERTIFICATE: &str = "UnsupportedCertVersion";
+
 /// Why a statement was not executed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
@@ -150,7 +153,7 @@ pub(super) async fn within<T, E: Into<Failure>>(
 
 /// An error of TLS, with the way out if it is about a certificate that the command-line clients would take.
 pub(super) fn advised(error: &dyn std::fmt::Display) -> String {
-    const FAULTS: [&str; 4] = ["UnsupportedCertVersion", "CaUsedAsEndEntity", "NotValidForName", "not valid for name"];
+    const FAULTS: [&str; 4] = [OLD_CERTIFICATE, "CaUsedAsEndEntity", "NotValidForName", "not valid for name"];
     const ADVICE: &str = ". The server needs an X.509 v3 certificate that names its host and is no authority; \
         `openssl req` makes one with `-addext subjectAltName=DNS:HOST -addext basicConstraints=CA:FALSE`";
     let said = error.to_string();

@@ -3,7 +3,7 @@
 //!
 //! # Layout
 //! - `pool`: the connections to one server
-//! - `connection`: one of them, to `mysql` or `postgres`
+//! - `connection`: one of them, to `mysql` or `postgres`; `unverified`: TLS with certificates that the driver refuses
 //! - `schema`: recognises the tables, or creates them
 //! - here: the choice of a server
 
@@ -12,6 +12,7 @@ mod mysql;
 pub(crate) mod pool;
 mod postgres;
 pub(crate) mod schema;
+mod unverified;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +26,7 @@ use tracing::{info, warn};
 
 use self::connection::{Connection, Failure};
 use self::pool::Pool;
+use super::DatabaseError;
 use super::layout::Layout;
 use super::statement::sql;
 
@@ -66,32 +68,45 @@ pub struct Examined {
 /// # Errors
 /// If a file for TLS cannot be used.
 pub async fn examine(storage: &StorageSettings) -> anyhow::Result<Vec<Examined>> {
-    let finding = async |pool: &Pool| {
+    Ok(examine_with_layouts(storage).await?.into_iter().map(|(server, _)| server).collect())
+}
+
+/// As [`examine`], with the tables that each server has.
+///
+/// # Errors
+/// As there.
+pub async fn examine_with_layouts(storage: &StorageSettings) -> anyhow::Result<Vec<(Examined, Option<Layout>)>> {
+    let finding = async |pool: &Pool, tables: &mut Option<Layout>| {
         let mut connection = pool.connect().await?;
         let tls = if connection.is_encrypted().await? { "with TLS" } else { "without TLS" };
-        let Some(layout) = schema::recognise(&mut connection).await? else {
-            return Ok(format!("empty, so the node creates the tables; {tls}"));
-        };
+        *tables = schema::recognise(&mut connection).await?;
+        let Some(layout) = tables else { return Ok(format!("empty, so the node creates the tables; {tls}")) };
         connection.rows(&sql(PROBE)).await.map(|_| format!("writable, with the tables of {layout}; {tls}"))
     };
-    let examined = async |pool: &Pool| Examined {
-        address: pool.address.clone(),
-        finding: finding(pool).await.map_err(|failure: Failure| failure.to_string()),
+    let examined = async |pool: &Pool| {
+        let mut tables = None;
+        let finding = finding(pool, &mut tables).await.map_err(|failure: Failure| failure.to_string());
+        (Examined { address: pool.address.clone(), finding }, tables)
     };
     Ok(join_all(Pool::all(storage)?.iter().map(examined)).await)
 }
 
 impl Servers {
-    /// Chooses a server, and creates the tables if it has none. Waits for servers that are still starting.
+    /// Chooses a server, and creates the tables if it has none. Waits for servers that are still starting. If all
+    /// that respond are read-only, the first of them serves until one takes writes.
     pub(crate) async fn connect(storage: &StorageSettings) -> anyhow::Result<(Self, Layout)> {
         let (all, begun) = (Pool::all(storage)?, Instant::now());
         loop {
-            let (mut reasons, mut may_come) = (Vec::new(), false);
+            let (mut reasons, mut may_come, mut standby) = (Vec::new(), false, None);
             for (place, pool) in all.iter().enumerate() {
                 match prepare(pool).await {
-                    Ok((layout, tls)) => {
+                    Ok(Prepared { layout, tls, refusal: None }) => {
                         info!(server = pool.address, tls, tables = %layout, "configurations are kept in this database");
                         return Ok((Servers { all, state: Mutex::new((place, None)) }, layout));
+                    }
+                    Ok(Prepared { layout, refusal: Some(failure), .. }) => {
+                        standby = standby.or(Some((place, layout)));
+                        reasons.push(format!("{}: {failure}", pool.address));
                     }
                     Err(failure) => {
                         may_come |= matches!(failure, Failure::Broken(_)) && begun.elapsed() < pool.limits.wait;
@@ -100,7 +115,11 @@ impl Servers {
                 }
             }
             if !may_come {
-                bail!("no database of db.url can be used ({})", reasons.join("; "));
+                let why = reasons.join("; ");
+                let Some((place, layout)) = standby else { bail!("no database of db.url can be used ({why})") };
+                warn!(why, "no database takes writes; this node starts with what a read-only one has");
+                let trouble = Trouble { why, is_unreachable: false };
+                return Ok((Servers { all, state: Mutex::new((place, Some(trouble))) }, layout));
             }
             sleep(RETRY).await;
         }
@@ -156,12 +175,24 @@ impl Servers {
     }
 }
 
-/// Makes sure that there are tables, and that they can be written. Also returns whether the connection has TLS.
-async fn prepare(pool: &Pool) -> Result<(Layout, bool), Failure> {
+/// A server with tables.
+struct Prepared {
+    layout: Layout,
+    tls: bool,
+    /// What it says to a write, if it is read-only.
+    refusal: Option<DatabaseError>,
+}
+
+/// Makes sure that there are tables, and that the user may write them.
+async fn prepare(pool: &Pool) -> Result<Prepared, Failure> {
     let mut connection = pool.connect().await?;
     let layout = schema::recognise_or_create(&mut connection).await?;
-    connection.rows(&sql(PROBE)).await?;
-    Ok((layout, connection.is_encrypted().await?))
+    let refusal = match connection.rows(&sql(PROBE)).await {
+        Ok(_) => None,
+        Err(Failure::Refused(why)) if why.to_string().contains("read-only") => Some(why),
+        Err(failure) => return Err(failure),
+    };
+    Ok(Prepared { layout, tls: connection.is_encrypted().await?, refusal })
 }
 
 /// After a failure all connections are opened anew, because the server's name may have moved to another host.

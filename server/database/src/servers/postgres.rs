@@ -13,7 +13,8 @@ use sqlx::{
 };
 use tandem_common::settings::jdbc::{SqlServer, TlsMode};
 
-use super::connection::{Failure, advised, certificates_in_pem, identity_in_pem, within};
+use super::connection::{Failure, OLD_CERTIFICATE, advised, certificates_in_pem, identity_in_pem, within};
+use super::unverified::Unverified;
 use crate::{DatabaseError, Row, Statement, Value, dialect};
 
 /// The schema with the tables, as queries find them by the search path; else the one in which they would be created.
@@ -23,6 +24,8 @@ pub(super) const SCHEMA: &str = "COALESCE((SELECT n.nspname FROM pg_class c JOIN
 /// How to connect to one server.
 pub(super) struct Target {
     options: PgConnectOptions,
+    /// The second attempt of a mode that verifies nothing.
+    unverified: Option<Unverified>,
     settings: Arc<str>,
 }
 
@@ -35,13 +38,22 @@ pub(crate) struct Link {
 
 impl Target {
     pub(super) fn new(server: &SqlServer) -> anyhow::Result<Self> {
-        Ok(Target { options: options(server)?, settings: settings(server).into() })
+        let options = options(server)?;
+        let verifies_nothing = matches!(server.tls.mode, TlsMode::Preferred | TlsMode::Required);
+        let unverified = verifies_nothing.then(|| Unverified::new(server.tls.identity.as_ref())).transpose()?;
+        Ok(Target { options, unverified, settings: settings(server).into() })
     }
 
     pub(super) async fn connect(&self) -> Result<Link, Failure> {
         let of_tls =
             |error: &dyn std::fmt::Display| DatabaseError::Failed(format!("TLS fails: {}", advised(error))).into();
-        match self.options.connect().await {
+        let connected = match (self.options.connect().await, &self.unverified) {
+            (Err(error), Some(unverified)) if error.to_string().contains(OLD_CERTIFICATE) => {
+                unverified.connect(&self.options).await
+            }
+            (connected, _) => connected,
+        };
+        match connected {
             Ok(connection) => Ok(Link { connection, settings: Arc::clone(&self.settings) }),
             Err(sqlx::Error::Tls(error)) => Err(of_tls(&error)),
             Err(sqlx::Error::Io(error)) if error.kind() == std::io::ErrorKind::InvalidData => Err(of_tls(&error)),
@@ -141,6 +153,7 @@ impl From<sqlx::Error> for Failure {
         let Some(refusal) = error.as_database_error() else { return Failure::Broken(error.to_string()) };
         let text = refusal.message().to_owned();
         match refusal.code().unwrap_or_default().get(..2) {
+            Some("22") => DatabaseError::unfit(text).into(),
             Some("40") => DatabaseError::Conflict(text).into(),
             // Faults of the connection, lack of resources, and a server that starts or stops.
             Some("08" | "53" | "57") => Failure::Broken(text),
