@@ -24,7 +24,7 @@ pub enum ManageError {
 
 impl From<DatabaseError> for ManageError {
     fn from(error: DatabaseError) -> Self {
-        ManageError::Failed(error.to_string())
+        if error.is_unfit() { ManageError::Illegal(error.to_string()) } else { ManageError::Failed(error.to_string()) }
     }
 }
 
@@ -230,11 +230,11 @@ impl Auth {
         let mut statements = vec![password_of(name, hash)];
         if self.finds(sql(ADMINS)).await? {
             self.need_user(name).await?;
-        } else {
-            if !self.user_exists(name).await? {
-                self.add_user(name, hash, None).await?;
-            }
+        } else if self.user_exists(name).await? {
             statements.push(sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(name).bind(ADMIN));
+        } else {
+            let added = self.add_user(name, hash, Some(ADMIN)).await;
+            return Ok(audit::changed("user.password", name, added).map(drop)?);
         }
         Ok(audit::changed("user.password", name, self.change(statements).await)?)
     }
