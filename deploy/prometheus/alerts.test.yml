@@ -86,6 +86,16 @@ tests:
             exp_annotations: {summary: "a lists a member of another cluster"}
   - interval: 1m
     input_series:
+      - {series: 'tandem_alarm{instance="a",name="other_version"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: TandemOtherVersion, eval_time: 20m}
+      - alertname: TandemOtherVersion
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, name: other_version, severity: warning}
+            exp_annotations: {summary: "a responds as another version of Nacos than a member"}
+  - interval: 1m
+    input_series:
       - {series: 'tandem_alarm{instance="a",name="disk_low"}', values: 0 1 0 1x9}
     alert_rule_test:
       - {alertname: TandemDiskLow, eval_time: 2m}

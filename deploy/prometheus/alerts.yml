@@ -43,6 +43,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} lists a member of another cluster"}
+      - alert: TandemOtherVersion
+        expr: tandem_alarm{name="other_version"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} responds as another version of Nacos than a member"}
       - alert: TandemDiskLow
         expr: tandem_alarm{name="disk_low"} == 1
         for: 5m

@@ -19,6 +19,7 @@ use std::time::Duration;
 use anyhow::Context;
 use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tandem_common::compat::Compat;
 use tandem_common::listener;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::safeguards::Safeguards;
@@ -86,7 +87,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     apply_malloc_settings();
     let watch = Watch::begin(flags, environment)?;
     let mut settings = watch.sources().settings()?;
-    let safeguards = watch.sources().safeguards()?;
+    let (safeguards, compat) = (watch.sources().safeguards()?, watch.sources().compat()?);
     logs::start(&settings.log);
     home::settle(&mut settings)?;
     logs::notes(&settings.notes);
@@ -95,7 +96,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     }
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
-    runtime.block_on(run(settings, safeguards, watch))
+    runtime.block_on(run(settings, safeguards, compat, watch))
 }
 
 /// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
@@ -127,7 +128,7 @@ fn raise_open_files() {
     }
 }
 
-async fn run(settings: Settings, safeguards: Safeguards, watch: Watch) -> anyhow::Result<ExitCode> {
+async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: Watch) -> anyhow::Result<ExitCode> {
     let tls = settings.tls.as_ref().map(Tls::load).transpose()?;
     let https = settings.https.as_ref().map(Https::load).transpose()?;
     let listener = listen(settings.listen, settings.port, "server.port")?;
@@ -137,7 +138,7 @@ async fn run(settings: Settings, safeguards: Safeguards, watch: Watch) -> anyhow
         listen(settings.listen, port, origin)
     });
     let grpc_listener = grpc_listener.transpose()?;
-    let node = Node::with_safeguards(settings, safeguards);
+    let node = Node::with(settings, safeguards, compat);
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
     let [stopping, closing_grpc, closing_http] = std::array::from_fn(|_| CancellationToken::new());
@@ -163,6 +164,7 @@ async fn run(settings: Settings, safeguards: Safeguards, watch: Watch) -> anyhow
             address = node.settings.address(),
             grpc_port,
             mode = if node.settings.standalone { "standalone" } else { "cluster" },
+            responds_as = %node.compat().version(),
             storage = node.settings.storage.kind(),
             authentication = node.settings.auth.scope(),
             home = %node.settings.home.display(),

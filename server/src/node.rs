@@ -3,9 +3,11 @@
 //! # Layout
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
 //! - `health`: alarms, and when the node sends its clients away
+//! - `compat`: whether the node responds as the right version of Nacos
 //! - `access`: logouts, the reset of a password, and the audit of the member list
 
 pub(crate) mod access;
+pub(crate) mod compat;
 mod health;
 mod life;
 
@@ -20,6 +22,7 @@ use tandem_auth::Auth;
 use tandem_cluster::callers::Callers;
 use tandem_cluster::leave::Departures;
 use tandem_cluster::lookup::Lookup;
+use tandem_cluster::member::COMPAT;
 use tandem_cluster::members::Members;
 use tandem_cluster::phase::Phase;
 use tandem_cluster::readiness::Status;
@@ -27,6 +30,7 @@ use tandem_cluster::reporter::Reporter;
 use tandem_cluster::secret::PROOF;
 use tandem_common::budget::Asker;
 use tandem_common::clock;
+use tandem_common::compat::Compat;
 use tandem_common::limits::Budgets;
 use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
@@ -77,6 +81,7 @@ pub struct Node {
     pub settings: Settings,
     this: Weak<Node>,
     safeguards: Safeguards,
+    compat: Compat,
     health: Health,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
@@ -140,16 +145,19 @@ pub struct Node {
 impl Node {
     /// Creates a node with these settings. It does not run yet.
     pub fn new(settings: Settings) -> Arc<Self> {
-        Node::with_safeguards(settings, Safeguards::default())
+        Node::with(settings, Safeguards::default(), Compat::default())
     }
 
     /// As [`Node::new`], with the settings that [`Settings`] has no place for.
-    pub fn with_safeguards(settings: Settings, safeguards: Safeguards) -> Arc<Self> {
+    pub fn with(settings: Settings, safeguards: Safeguards, compat: Compat) -> Arc<Self> {
         let members = Arc::new(Members::new(&settings).with_tls(safeguards.peer_tls.clone()));
         let http = PeerHttp::with_tls(settings.members.timeout, members.tls().cloned());
         let tasks = Tasks::default();
         let registry = Arc::new(Registry::new());
         let switches = Arc::new(Switches::default());
+        if let Some(version) = compat.stated() {
+            members.say(COMPAT, version.to_string().into());
+        }
         formats::announce(&members);
         identity::announce(&Folder::of_home(&settings.home), &members);
         let peer_client = Arc::new(peer_client(&settings, &members));
@@ -171,10 +179,11 @@ impl Node {
             status: Arc::clone(&status),
         };
         let callers = Callers::new(Arc::clone(&members), &settings).trusting_loopback(!safeguards.distrusts_loopback);
-        let naming = Arc::new(NamingService::new(&settings, parts));
+        let naming = Arc::new(NamingService::new(&settings, parts).responding_as(compat.clone()));
         Arc::new_cyclic(|this| Node {
             this: this.clone(),
             safeguards,
+            compat,
             health: Health::new(&members),
             sessions: Sessions::new(Arc::clone(&naming)),
             naming,
@@ -238,6 +247,9 @@ impl Node {
         if self.database.set(Arc::clone(&database)).is_err() {
             anyhow::bail!("this node was started twice");
         }
+        if let Some(version) = self.version_of_tables() {
+            tracing::warn!("{}", version.advice("tables"));
+        }
         self.start_persistent(stored, &database).await?;
         self.start_naming();
         self.tasks.keep("metrics upkeep", metrics::upkeep());
@@ -272,9 +284,10 @@ impl Node {
         let (place, members, client) =
             (Arc::clone(&self.configs), Arc::clone(&self.members), Arc::clone(self.distro.client()));
         let (settings, tasks, versions) = (self.settings.clone(), self.tasks.clone(), self.safeguards.history_versions);
+        let compat = self.compat.clone();
         async move {
             if settings.function_mode.is_none() {
-                let started = Configs::start(database, &members, client, &settings, &tasks).await;
+                let started = Configs::start_as(compat, database, &members, client, &settings, &tasks).await;
                 let started = started.context("the configurations cannot be loaded")?;
                 if let Some(kept) = versions {
                     tasks.keep("bound on history", Arc::clone(&started).bound_history(members, kept));
@@ -466,7 +479,8 @@ impl Node {
             Arc::clone(&self.pushes),
             Arc::clone(&self.switches),
             &self.settings.limits,
-        );
+        )
+        .responding_as(&self.compat);
         self.tasks.keep("push", push.run());
         let naming = Arc::clone(&self.naming);
         self.tasks.keep("expiry of overrides", async move { naming.expire_overrides().await });

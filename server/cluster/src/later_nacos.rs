@@ -6,7 +6,7 @@ use serde_json::Value;
 use tandem_common::clock::now_ms;
 use tandem_common::peers::transport::Call;
 
-use crate::member::{Member, VERSION};
+use crate::member::{Member, TANDEM, VERSION};
 use crate::members::Members;
 
 /// The version in the reply to a report. From 2.1 on, its `data` is the member's own entry, as a text.
@@ -24,10 +24,11 @@ pub(crate) fn questions(address: &str, context_path: &str) -> [Call; 2] {
     })
 }
 
-/// The version in the response to one of the [`questions`].
+/// The version in the response to one of the [`questions`], unless it is that of a Tandem node with `tandem.compat`.
 pub(crate) fn in_state(body: &[u8]) -> Option<String> {
     let state: Value = serde_json::from_slice(body).ok()?;
-    Some(state.get("data").unwrap_or(&state).get(VERSION)?.as_str()?.to_owned())
+    let state = Some(state.get("data").unwrap_or(&state)).filter(|state| state.get(TANDEM).is_none())?;
+    Some(state.get(VERSION)?.as_str()?.to_owned())
 }
 
 pub(crate) fn note(members: &Members, mut member: Member, version: String) {

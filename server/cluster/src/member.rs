@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+use tandem_common::compat::Version;
 use tandem_common::java::jackson::{Jackson, bean};
 use tandem_common::peers::headers;
 
@@ -31,6 +32,8 @@ pub const DATA_FORMAT: &str = "tandemFormat";
 pub const DIGEST: &str = "tandemDigest";
 /// `extendInfo` key with the names of a Tandem node's alarms, separated by commas.
 pub const ALARMS: &str = "tandemAlarms";
+/// `extendInfo` key with the version of Nacos that a Tandem node stands in for, if its settings state one.
+pub const COMPAT: &str = "tandemCompat";
 /// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
 pub const STREAM_VERSION: u32 = 6;
 /// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
@@ -138,9 +141,23 @@ impl Member {
     }
 
     /// The member as official members show it, without the properties that only Tandem nodes use.
-    pub fn as_official(mut self) -> Self {
-        self.extend_info.retain(|key, _| !key.starts_with(TANDEM));
+    pub fn as_official(self) -> Self {
+        let mut shown = self.for_clients();
+        shown.extend_info.retain(|key, _| !key.starts_with(TANDEM));
+        shown
+    }
+
+    /// The member with the version that it stands in for, instead of that of its protocol.
+    pub fn for_clients(mut self) -> Self {
+        if let Some(version) = self.extend_info.get(COMPAT).cloned() {
+            self.extend_info.insert(VERSION.to_owned(), version);
+        }
         self
+    }
+
+    /// The version of Nacos by whose rules the member responds. `None` before its first report.
+    pub fn responds_as(&self) -> Option<Version> {
+        Version::parse(self.extend_text(COMPAT).or_else(|| self.version())?)
     }
 
     /// The version that the member last reported.

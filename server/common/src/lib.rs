@@ -2,6 +2,7 @@
 //!
 //! # Layout
 //! - [`settings`]: settings of the operator
+//! - [`compat`]: the version of Nacos that the node stands in for
 //! - [`limits`], [`budget`]: limits on everything from outside; resources shared by address; `memory`: how much there is
 //! - [`peers`]: the one HTTP client for other members
 //! - [`listener`]: accepts connections
@@ -15,6 +16,7 @@
 
 pub mod budget;
 pub mod clock;
+pub mod compat;
 pub mod flaw;
 pub mod java;
 pub mod key_files;

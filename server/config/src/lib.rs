@@ -48,6 +48,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tandem_cluster::members::Members;
 use tandem_common::budget::Budget;
+use tandem_common::compat::Compat;
 use tandem_common::limits::SUBSCRIPTIONS_KEY;
 use tandem_common::peers::client::PeerClient;
 use tandem_common::settings::Settings;
@@ -89,6 +90,7 @@ pub struct Configs {
     /// `None` when no other node uses the database.
     notices: Option<Arc<Notices>>,
     reading: Reading,
+    compat: Compat,
     /// Configurations that a task is about to read.
     to_read: Mutex<HashSet<ConfigKey>>,
     tasks: Tasks,
@@ -121,8 +123,24 @@ impl Configs {
         settings: &Settings,
         tasks: &Tasks,
     ) -> Result<Arc<Self>, DatabaseError> {
+        Self::start_as(Compat::default(), database, members, client, settings, tasks).await
+    }
+
+    /// As [`Self::start`], with the rules of another version of Nacos.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn start_as(
+        compat: Compat,
+        database: Arc<Database>,
+        members: &Arc<Members>,
+        client: Arc<PeerClient>,
+        settings: &Settings,
+        tasks: &Tasks,
+    ) -> Result<Arc<Self>, DatabaseError> {
         let is_shared = database.is_shared();
         let configs = Arc::new(Configs {
+            compat,
             store: Store::new(database),
             // Memory keeps serving while a database server is away. The embedded database is never away.
             cache: Cache::new(settings.limits.config_bytes / if is_shared { 1 } else { EMBEDDED_SHARE }),

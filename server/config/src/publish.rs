@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tandem_common::compat::{Behaviour, Parameter};
 use tandem_common::java;
 
 use super::error::ConfigError;
@@ -75,9 +76,15 @@ impl Configs {
     /// # Errors
     /// The official message for what is not allowed, and those of the database.
     pub async fn publish(self: &Arc<Self>, publication: &Publication, source: &Source) -> Result<(), ConfigError> {
+        let Publication { data_id, group, tenant, formal, .. } = publication;
+        // Reads and removals are not checked, so that what is stored under such a name stays within reach.
+        for (parameter, name) in
+            [(Parameter::Namespace, tenant), (Parameter::DataId, data_id), (Parameter::Group, group)]
+        {
+            self.compat.check(parameter, name).map_err(ConfigError::Illegal)?;
+        }
         publication.check()?;
-        let Publication { data_id, formal, .. } = publication;
-        if aggregates::is_aggregate(&self.cache, data_id) {
+        if !self.compat.has(Behaviour::NoAggregates) && aggregates::is_aggregate(&self.cache, data_id) {
             return Err(ConfigError::Refused(format!("dataId:{data_id} is aggr")));
         }
         self.store.check_characters(formal)?;

@@ -65,7 +65,7 @@ impl Failure {
 
 impl From<DatabaseError> for Failure {
     fn from(error: DatabaseError) -> Self {
-        Failure::new(503, error.to_string())
+        Failure::new(if error.is_unfit() { 400 } else { 503 }, error.to_string())
     }
 }
 

@@ -61,6 +61,10 @@ pub trait Host: Sync {
     fn is_leader(&self) -> bool;
     /// Why this node does not serve clients as it should.
     fn trouble(&self) -> Option<String>;
+    /// The line that the settings lack, if they or the tables are those of a later Nacos.
+    fn missing_setting(&self) -> Option<String> {
+        None
+    }
     /// The gRPC clients of this node.
     fn clients(&self) -> Vec<Client>;
     /// Address and MD5 of the listeners of a configuration at all members.

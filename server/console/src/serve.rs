@@ -38,7 +38,11 @@ pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, 
             ("x-content-type-options", "nosniff".to_owned()),
         ];
         if is_cross_origin(request.is_post, request.header) {
-            let body = visit.say("Rejected: a page of another site sent this request.", "已拒绝：请求来自其他站点。");
+            let body = visit.say(
+                "Rejected: a page of another site sent this request. A proxy must pass on the header Host with its port; \
+                 for nginx, that is proxy_set_header Host $http_host.",
+                "已拒绝：请求来自其他站点。代理必须转发带端口的 Host 请求头，nginx 的写法是 proxy_set_header Host $http_host。",
+            );
             return Some(Response {
                 status: 403,
                 content_type: "text/plain;charset=UTF-8",
@@ -159,6 +163,7 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
         is_open_to_clients => !request.clients_need_login,
         is_admin => visit.is_admin(),
         sees_cluster => visit.may(resource::ADMIN, Action::Read),
+        missing_setting => visit.host.missing_setting().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
         trouble => visit.host.trouble().filter(|_| is_inside),
     }
 }

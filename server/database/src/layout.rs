@@ -9,6 +9,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use tandem_common::compat::Version;
 
 /// The column with the key of an encrypted content.
 pub const DATA_KEY: &str = "encrypted_data_key";
@@ -73,6 +74,14 @@ impl Layout {
         has_dated_namespaces: false,
         address_chars: 0,
     };
+
+    /// The version after 1.4 that the tables of a database server point to.
+    pub fn later_version(&self) -> Option<Version> {
+        match self.default_tenant {
+            DefaultTenant::Empty => (self.has_gray_table || self.has_key("config_info")).then_some(Version::V2),
+            DefaultTenant::Both | DefaultTenant::Public => Some(Version::V3),
+        }
+    }
 
     /// The same with the setting `nacos.config.namespace.compatible.mode`.
     pub(crate) fn with_compatibility(mut self, is_compatible: bool) -> Self {

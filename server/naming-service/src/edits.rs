@@ -1,17 +1,23 @@
 //! Changes of registered instances by HTTP v1 and the console. For Nacos 2.x clients, changes go into
 //! [the operator's layer](crate::overrides). For other clients, the owner of the service changes the record.
 
+use std::time::Duration;
+
 use smol_str::SmolStr;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
 use tandem_naming::write::metadata_batch::{self, Action, Targets};
+use tokio::time::Instant;
 
 use crate::forward::Effect;
 use crate::overrides::Patch;
 use crate::rules::Rejection;
 use crate::{NamingService, Parts};
+
+/// How long a change waits for the registration that it is meant for.
+const REPLICATION_MAX: Duration = Duration::from_millis(300);
 
 /// The fields of an instance that a request replaces. The layer has no application and no health.
 #[derive(Debug, Clone, Default)]
@@ -41,6 +47,17 @@ impl NamingService {
     /// Whether the service has an instance at this address.
     pub fn is_registered(&self, id: &ServiceId, key: &InstanceKey) -> bool {
         self.parts.registry.get(id).is_some_and(|service| service.read().record(key).is_some())
+    }
+
+    /// Whether the service exists, with an instance at `key` if that is given. Waits a moment for a registration that the
+    /// owner has acknowledged and that is still on its way here.
+    pub async fn comes_to_know(&self, id: &ServiceId, key: Option<&InstanceKey>) -> bool {
+        let knows = || key.map_or_else(|| self.read().get(id).is_some(), |key| self.is_registered(id, key));
+        let end = Instant::now() + REPLICATION_MAX;
+        while !knows() && !self.is_standalone && Instant::now() < end {
+            tokio::time::sleep(REPLICATION_MAX / 30).await;
+        }
+        knows()
     }
 
     /// Sets the weight of an instance and whether it is enabled, at whichever member must do it.

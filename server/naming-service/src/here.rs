@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tandem_common::clock::now_ms;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId};
+use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId, validate};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::beat::{self, BeatAnswer};
 use tandem_naming::write::consistency::{Consistency, Subject};
@@ -47,7 +47,8 @@ impl NamingService {
 
     /// Notes a heartbeat. Returns `None` for an unknown instance.
     pub fn beat_here(&self, id: &ServiceId, key: &InstanceKey) -> Option<BeatAnswer> {
-        beat::refresh(&self.parts.registry, id, key, now_ms())
+        let refresh = |key| beat::refresh(&self.parts.registry, id, key, now_ms());
+        if self.goes_by_address() { refresh(&self.beating(id, key)?) } else { refresh(key) }
     }
 
     /// Sets the health of an instance by hand.
@@ -64,6 +65,25 @@ impl NamingService {
     /// # Errors
     /// When the name of the cluster is invalid, or the group does not commit the write.
     pub async fn deregister_here(&self, id: &ServiceId, key: &InstanceKey, ephemeral: bool) -> Result<(), NamingError> {
+        let others = self.in_other_clusters(id, key, ephemeral);
+        for other in &others {
+            self.remove_here(id, other, ephemeral).await?;
+        }
+        // Nacos 1.4 creates the named cluster, and refuses an invalid name.
+        let may_exist = || match others.is_empty() {
+            true => validate::cluster_name_syntax(&key.cluster).is_ok(),
+            false => self.is_registered(id, key),
+        };
+        if self.goes_by_address() && !may_exist() { Ok(()) } else { self.remove_here(id, key, ephemeral).await }
+    }
+
+    /// Removes the instance with exactly this key.
+    pub(crate) async fn remove_here(
+        &self,
+        id: &ServiceId,
+        key: &InstanceKey,
+        ephemeral: bool,
+    ) -> Result<(), NamingError> {
         let Parts { registry, consistency, .. } = &self.parts;
         let deregister = |registry: &Registry, consistency: &Consistency| {
             instances::deregister(registry, consistency, id, key, ephemeral)

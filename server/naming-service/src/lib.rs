@@ -5,6 +5,7 @@
 //! # Layout
 //! - [`write`](mod@write): writes that find their owner, for adapters that have parsed their request
 //! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
+//! - `addresses`: which instance an HTTP client means
 //! - [`sessions`]: connections of clients, with their instances
 //! - [`overrides`]: an operator's changes to instances
 //! - [`edits`]: changes of single fields, in the record or as such a layer
@@ -14,6 +15,7 @@
 //! - [`forward`]: what this node does after a write went to another member
 //! - [`v1`]: how a write travels to another member
 
+mod addresses;
 pub mod edits;
 pub mod forward;
 mod here;
@@ -32,6 +34,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
+use tandem_common::compat::Compat;
 use tandem_common::settings::{NamingSettings, Settings};
 use tandem_distro::Distro;
 use tandem_naming::error::NamingError;
@@ -67,6 +70,7 @@ pub struct NamingService {
     is_standalone: bool,
     context_path: String,
     settings: NamingSettings,
+    compat: Compat,
     /// Maximum bytes by which one request lets the records of a service grow.
     growth_max: usize,
     group: OnceLock<Arc<GroupMember>>,
@@ -77,7 +81,13 @@ impl NamingService {
     pub fn new(settings: &Settings, parts: Parts) -> Self {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
         let (growth_max, settings) = (settings.limits.client_body_bytes, settings.naming.clone());
-        NamingService { parts, is_standalone, context_path, settings, growth_max, group: OnceLock::new() }
+        let compat = Compat::default();
+        NamingService { parts, is_standalone, context_path, settings, compat, growth_max, group: OnceLock::new() }
+    }
+
+    /// The same, with the rules of another version of Nacos.
+    pub fn responding_as(self, compat: Compat) -> Self {
+        NamingService { compat, ..self }
     }
 
     /// Passes persistent writes to this member of the Raft group from now on. Only the first call counts.

@@ -11,6 +11,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use tandem_common::clock;
+use tandem_common::compat::Behaviour;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, Override, Overrides, ServiceId, ServiceState, validate};
 use tandem_naming::write::metadata_batch::Action;
@@ -61,8 +62,13 @@ impl NamingService {
     /// # Errors
     /// When the weight is invalid, a member could not hold the change, or the Raft group does not commit it.
     pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
-        // The general check accepts `NaN`, which JSON cannot store.
-        patch.weight.map_or(Ok(()), |weight| validate::weight(if weight.is_nan() { -1.0 } else { weight }))?;
+        match patch.weight {
+            // The general check accepts `NaN`, which JSON cannot store.
+            Some(weight) if weight.is_nan() => validate::weight(-1.0)?,
+            // Nacos 2.x takes a negative weight here, and SDKs treat it as 0.
+            Some(weight) if self.compat.has(Behaviour::LaterV1) => validate::weight(weight.abs())?,
+            weight => weight.map_or(Ok(()), validate::weight)?,
+        }
         self.change(id, std::slice::from_ref(key), &|Override { weight, enabled, metadata }| {
             *weight = patch.weight.unwrap_or(*weight);
             *enabled = patch.enabled.unwrap_or(*enabled);

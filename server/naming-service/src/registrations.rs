@@ -10,6 +10,7 @@ use tandem_distro::forward_writes::{Action, Typed, Write};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::registry::Registry;
+use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming::write::{instances, registrations};
 
@@ -35,11 +36,54 @@ impl NamingService {
             // The Raft group orders persistent writes, so they need no owner.
             _ if !last.ephemeral => {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
-                consistency.write_instance(registry, id, &last.key(), &write).await
+                consistency.write_instance(registry, id, &last.key(), &write).await?;
+                for former in self.in_other_clusters(id, &last.key(), false) {
+                    self.remove_here(id, &former, false).await?;
+                }
+                Ok(())
             }
             Some(_) => self.act(id, Action::Register(given.to_vec())).await,
-            None => registrations::register(registry, consistency, id, given),
+            None => self.register_ephemeral_here(id, given),
         }
+    }
+
+    fn register_ephemeral_here(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
+        let Parts { registry, consistency, .. } = &self.parts;
+        registrations::register(registry, consistency, id, given)?;
+        let of_http = given.first().filter(|it| it.connection().is_none());
+        let mut former = of_http.into_iter().flat_map(|it| self.in_other_clusters(id, &it.key(), true));
+        former.try_for_each(|key| instances::deregister(registry, consistency, id, &key, true))
+    }
+
+    /// Takes a heartbeat. If the instance is unknown, a heartbeat that `is_full` registers it, and another returns `None`.
+    ///
+    /// # Errors
+    /// As [`Self::admitted`] and [`Self::register`].
+    pub async fn beat_or_register(
+        &self,
+        id: &ServiceId,
+        given: Instance,
+        is_full: bool,
+    ) -> Result<Option<BeatAnswer>, Rejection> {
+        let at_once = match self.other_owner(id) {
+            Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), given.key()),
+            None => self.beat_here(id, &given.key()),
+        };
+        if at_once.is_some() {
+            return Ok(at_once);
+        }
+        // Boxed, so that other heartbeats need no room for it.
+        Box::pin(async {
+            match self.beat_at_owner(id, &Instance { ephemeral: true, ..given.clone() }).await? {
+                None if is_full => {
+                    let instance = self.admitted_by_heartbeat(id, given)?;
+                    let answer = BeatAnswer::of(&instance);
+                    Ok(self.register_all(id, &[instance]).await.map(|()| Some(answer))?)
+                }
+                known => Ok(known),
+            }
+        })
+        .await
     }
 
     /// Removes what the connection of `given` has at its address ([`registrations::deregister`]).
@@ -107,9 +151,9 @@ impl NamingService {
     }
 
     fn act_here(&self, id: &ServiceId, action: Action) -> Result<(), NamingError> {
-        let Parts { registry, consistency, .. } = &self.parts;
+        let registry = &self.parts.registry;
         match action {
-            Action::Register(given) => registrations::register(registry, consistency, id, &given),
+            Action::Register(given) => self.register_ephemeral_here(id, &given),
             Action::Deregister { key, connection, is_asking } => {
                 registrations::deregister(registry, id, &key, &connection, is_asking)
             }

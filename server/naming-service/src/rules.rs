@@ -1,6 +1,7 @@
-//! Validates what comes by gRPC, `/v2` and `/v3`, by the rules of Nacos 2.x (compat/spec/grpc.md §4).
+//! Validates what comes by gRPC, `/v2` and `/v3`, by the rules of Nacos 2.x (compat/spec/grpc.md §4). Which of the two
+//! columns holds for `/v1` depends on [`tandem_common::compat`], which may also narrow the alphabets.
 //!
-//! | | Nacos 1.4, and HTTP v1 | Nacos 2.x |
+//! | | Nacos 1.4 | Nacos 2.x |
 //! |---|---|---|
 //! | name of a service | letters, digits and `. : _ -` | anything but white space, Chinese, `@@` and `##` |
 //! | port | any number | 0 to 65,535 |
@@ -18,12 +19,15 @@ use std::sync::Arc;
 
 use smol_str::{SmolStr, format_smolstr};
 use tandem_common::clock::next_ms;
+use tandem_common::compat::{Behaviour, Parameter};
 use tandem_common::java;
 use tandem_naming::error::NamingError;
 use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use tandem_naming::model::origin::REGISTRATIONS_MAX;
 use tandem_naming::model::validate::{self, illegal_characters};
-use tandem_naming::model::{DEFAULT_CLUSTER, INSTANCE_ID_GENERATOR, Instance, InstanceId, Origin, ServiceId, USUAL_ID};
+use tandem_naming::model::{
+    DEFAULT_CLUSTER, INSTANCE_ID_GENERATOR, Instance, InstanceId, Metadata, Origin, ServiceId, USUAL_ID,
+};
 
 use crate::NamingService;
 use crate::write::checked;
@@ -93,14 +97,36 @@ impl NamingService {
         }
     }
 
+    /// Validates a parameter, if the version that this node stands in for does.
+    ///
+    /// # Errors
+    /// When it is invalid.
+    pub fn check_parameter(&self, parameter: Parameter, text: &str) -> Result<(), Rejection> {
+        self.compat.check(parameter, text).map_err(Rejection::Parameter)
+    }
+
+    /// As [`Self::check_parameter`], for metadata.
+    ///
+    /// # Errors
+    /// When it is too long.
+    pub fn check_metadata(&self, metadata: Option<&Metadata>) -> Result<(), Rejection> {
+        let entries = metadata.into_iter().flat_map(|metadata| metadata.iter());
+        self.compat
+            .check_metadata(entries.flat_map(|(name, value)| [name.as_str(), value]))
+            .map_err(Rejection::Parameter)
+    }
+
     /// The service with these names. A blank namespace or group is the default one.
     ///
     /// # Errors
     /// When a name is invalid.
     pub fn service(&self, space: &str, group_name: &str, name: &str) -> Result<ServiceId, Rejection> {
         let (space, group, name) = (namespace(space), group(group_name), java::trim(name));
+        self.check_parameter(Parameter::Namespace, space)?;
+        self.check_parameter(Parameter::Service, name)?;
+        self.check_parameter(Parameter::Group, group)?;
         self.check("namespaceId/tenant", || !space.contains(char::is_whitespace))?;
-        self.check("serviceName", || !name.contains(is_excluded))?;
+        self.check("serviceName", || !name.chars().skip(1).any(is_excluded))?;
         self.check("group", || group.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_:.".contains(&byte)))?;
         if group.contains('@') {
             return Err(Rejection::Parameter(illegal_characters("group")));
@@ -127,6 +153,8 @@ impl NamingService {
         let cluster_name = if is_default { DEFAULT_CLUSTER.into() } else { given.cluster_name };
         let instance = Instance { ip: java::trim(&given.ip).into(), cluster_name, ..given };
         let Instance { ip, port, cluster_name, .. } = &instance;
+        self.check_parameter(Parameter::Cluster, cluster_name)?;
+        self.check_parameter(Parameter::Ip, ip)?;
         self.check("cluster", || {
             cluster_name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         })?;
@@ -146,6 +174,12 @@ impl NamingService {
     /// # Errors
     /// When the instance is invalid.
     pub fn described(&self, given: Instance) -> Result<Instance, Rejection> {
+        self.check_metadata(given.metadata.as_ref())?;
+        self.described_by_heartbeat(given)
+    }
+
+    /// Nacos does not limit the metadata in a heartbeat.
+    fn described_by_heartbeat(&self, given: Instance) -> Result<Instance, Rejection> {
         let instance = self.addressed(given)?;
         let interval = heart_beat_interval(&instance);
         if heart_beat_timeout(&instance) < interval || ip_delete_timeout(&instance) < interval {
@@ -167,8 +201,16 @@ impl NamingService {
     /// # Errors
     /// When the instance is invalid, or does not fit its service or the members.
     pub fn admitted(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
-        let Instance { instance_id, ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } =
-            self.described(given)?;
+        self.registration(id, self.described(given)?, connection)
+    }
+
+    /// As [`Self::admitted`], for the instance in a heartbeat.
+    pub(crate) fn admitted_by_heartbeat(&self, id: &ServiceId, given: Instance) -> Result<Instance, Rejection> {
+        self.registration(id, self.described_by_heartbeat(given)?, &SmolStr::default())
+    }
+
+    fn registration(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
+        let Instance { instance_id, ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } = given;
         let stays_unhealthy = !healthy && !connection.is_empty();
         let mut instance = Instance {
             instance_id,
@@ -185,6 +227,9 @@ impl NamingService {
             origin: Some(Arc::new(Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() })),
             ..Instance::default()
         };
+        if self.compat.has(Behaviour::ParameterCheck) && instance.instance_id == InstanceId::Usual {
+            check_generator(&instance)?;
+        }
         instance.instance_id = own_id(&instance)?;
         if self.has_later_rules() {
             self.check_kind(id, ephemeral, false)?;
@@ -237,6 +282,16 @@ pub fn by_address(batch: Vec<Instance>) -> Result<Vec<Arc<[Instance]>>, Rejectio
         }
     }
     Ok(addresses.into_values().map(Arc::from).collect())
+}
+
+/// Validates the generator that the metadata names for the id.
+fn check_generator(instance: &Instance) -> Result<(), Rejection> {
+    match instance.meta(INSTANCE_ID_GENERATOR) {
+        Some(name) if !java::is_blank(name) && name != "simple" && name != "snowflake" => {
+            Err(Rejection::Instance("The InstanceIdGenerator type is not found".to_owned()))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The id of a registration, in the form that lists store. [`InstanceId::Usual`] asks the server to make one.

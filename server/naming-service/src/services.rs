@@ -20,7 +20,7 @@ use crate::{NamingService, Parts};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rules {
-    /// HTTP v1 at Nacos 1.4.
+    /// Nacos 1.4.
     V1,
     /// Nacos 2.x and 3.x.
     Later,

@@ -10,6 +10,7 @@ use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::{Kind, Write};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tandem_naming::write::beat::BeatAnswer;
 
 use crate::NamingService;
 use crate::forward::FORWARDED_BY_TANDEM;
@@ -181,13 +182,15 @@ fn params(kind: Kind, id: &ServiceId, instance: &Instance) -> Params {
 #[derive(Debug, Default)]
 struct BeatResponse {
     code: i64,
+    interval: i64,
 }
 
-bean!(BeatResponse = BeatResponse::default(); "code" => code);
+bean!(BeatResponse = BeatResponse::default(); "code" => code, "clientBeatInterval" => interval);
 
-/// Whether the owner's response to a heartbeat says that it does not know the instance.
-pub(crate) fn is_unknown(body: &[u8]) -> bool {
-    jackson::read_bytes::<BeatResponse>(body).is_ok_and(|response| response.code == UNKNOWN_INSTANCE)
+/// Parses the owner's response to a heartbeat. `None` if it says that it does not know the instance.
+pub(crate) fn beat_answer(body: &[u8]) -> Option<BeatAnswer> {
+    let BeatResponse { code, interval } = jackson::read_bytes(body).unwrap_or_default();
+    (code != UNKNOWN_INSTANCE).then_some(BeatAnswer { interval: Some(interval).filter(|it| *it > 0) })
 }
 
 /// The bare exception text with which official nodes report an owner that does not respond.
@@ -226,7 +229,11 @@ mod tests {
 
     #[test]
     fn only_the_code_20404_names_an_unknown_instance() {
-        assert!(is_unknown(br#"{"clientBeatInterval":5000,"code":20404}"#));
-        assert!(!is_unknown(br#"{"clientBeatInterval":5000,"code":10200}"#) && !is_unknown(b"ok"));
+        assert_eq!(beat_answer(br#"{"clientBeatInterval":5000,"code":20404}"#), None);
+        assert_eq!(
+            beat_answer(br#"{"clientBeatInterval":1000,"code":10200}"#),
+            Some(BeatAnswer { interval: Some(1000) })
+        );
+        assert_eq!(beat_answer(b"ok"), Some(BeatAnswer { interval: None }));
     }
 }

@@ -10,6 +10,7 @@ use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, validate};
+use tandem_naming::write::beat::BeatAnswer;
 
 use crate::forward::{Effect, Forwarded, MISDIRECTED_STATUS, Search};
 use crate::{NamingService, v1};
@@ -73,9 +74,17 @@ impl NamingService {
     /// # Errors
     /// As [`Self::register`].
     pub async fn beat(&self, id: &ServiceId, instance: &Instance) -> Result<bool, NamingError> {
+        Ok(self.beat_at_owner(id, instance).await?.is_some())
+    }
+
+    pub(crate) async fn beat_at_owner(
+        &self,
+        id: &ServiceId,
+        instance: &Instance,
+    ) -> Result<Option<BeatAnswer>, NamingError> {
         Ok(match self.at_owner(Kind::Beat, id, instance).await? {
-            Some(body) => !v1::is_unknown(&body),
-            None => self.beat_here(id, &instance.key()).is_some(),
+            Some(body) => v1::beat_answer(&body),
+            None => self.beat_here(id, &instance.key()),
         })
     }
 

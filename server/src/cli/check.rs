@@ -6,13 +6,14 @@ use tandem_cluster::conf_syntax;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{LookupKind, Note, Settings, text};
-use tandem_database::servers::examine;
+use tandem_database::servers::examine_with_layouts;
 use tokio::runtime::Handle;
 
 use super::{Environment, start_log};
 use crate::grpc::tls::Tls;
 use crate::home;
 use crate::http::https::Https;
+use crate::node::compat::suggested_by_tables;
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None, mut_arg("health", |it| it.hide(true)))]
@@ -40,16 +41,22 @@ impl Check {
         let grpc = settings.tls.as_ref().map(Tls::load).transpose()?;
         println!("Address:         {}{}", settings.address(), settings.context_path);
         println!("Mode:            {}", mode(&settings)?);
+        let compat = sources.compat()?;
+        println!("Responds as:     Nacos {}", compat.version());
         println!("Authentication:  {}", settings.auth.scope());
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
         let of_peers =
             sources.safeguards()?.peer_tls.map(|tls| if tls.is_required() { "required" } else { "optional" });
         println!("TLS of members:  {}", of_peers.unwrap_or("off"));
         println!("Storage:         {}", settings.storage.kind());
-        let servers = Handle::current().block_on(examine(&settings.storage))?;
+        let examined = Handle::current().block_on(examine_with_layouts(&settings.storage))?;
+        let (servers, layouts): (Vec<_>, Vec<_>) = examined.into_iter().unzip();
         for server in &servers {
             let finding = server.finding.clone().unwrap_or_else(|why| format!("cannot be used: {why}"));
             println!("  {}: {}", server.address, finding.replace(char::is_control, " "));
+        }
+        if let Some(version) = layouts.iter().flatten().find_map(|layout| suggested_by_tables(&compat, layout)) {
+            println!("warning: {}", version.advice("tables"));
         }
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
         Ok(())

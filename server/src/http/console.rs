@@ -157,6 +157,10 @@ impl Host for Serving<'_> {
         Some(alarms.join("; ")).filter(|alarms| !alarms.is_empty()).or_else(of_status)
     }
 
+    fn missing_setting(&self) -> Option<String> {
+        self.node.missing_version().map(|version| version.setting())
+    }
+
     fn clients(&self) -> Vec<Client> {
         let all = self.node.connected().into_iter();
         all.map(|it| Client { address: it.peer.to_string(), agent: it.version, app: it.app }).collect()

@@ -41,7 +41,7 @@ use crate::node::Node;
 pub use self::as_forwarded as as_handed_on;
 
 /// `User-Agent` of official nodes. A request with it is never forwarded again.
-const PEER_AGENT: &str = "Nacos-Server";
+pub(super) const PEER_AGENT: &str = "Nacos-Server";
 
 static VIEWS_DIFFER: Seldom = Seldom::every(Duration::from_secs(1));
 

@@ -174,7 +174,7 @@ pub(crate) fn basic_login(header: &str) -> Option<(String, String)> {
 }
 
 /// Whether a request belongs to what Nacos 3 calls its open API: what SDKs send.
-fn is_of_clients(route: &Route, params: &Params) -> bool {
+pub(super) fn is_of_clients(route: &Route, params: &Params) -> bool {
     /// Parameters that select the functions of the console at the path of configurations.
     const OF_CONSOLE: [&str; 8] = ["show", "search", "beta", "export", "exportV2", "import", "clone", "delType"];
     match (route.method, route.path) {

@@ -10,6 +10,7 @@
 //! - [`https`]: TLS on this port
 //! - [`pipeline`]: the stages every request passes (compat/spec/naming-api.md §1)
 //! - [`routes`]: every method and path that exists, with its callers; anything else is 501
+//! - `retired`: the endpoints that later versions of Nacos no longer serve
 //! - [`guard`]: checks callers and their permissions
 //! - `console`: the built-in console; `console_files`: the static files of the official console
 //! - [`forward`]: hands a request to the owner of its service
@@ -44,6 +45,7 @@ mod released;
 pub mod request;
 pub mod response;
 pub mod rest_result;
+mod retired;
 pub mod routes;
 pub mod server;
 pub mod streams;

@@ -3,9 +3,10 @@
 //! 1. `admit`: Tomcat's rules, the firewall, and the parameters
 //! 2. `traffic`: limited URLs, and requests that the status of the node does not allow ([`tandem_cluster::readiness`])
 //! 3. `find`: the route; cross-origin requests are answered before it ([`cors`])
-//! 4. [`guard`]: the caller, and the permission when callers must log in
-//! 5. [`forward`]: writes to a service go to its owner
-//! 6. the controller, and the content type of its answer (`negotiate`)
+//! 4. `retired` and `later::v1`: what depends on the version of Nacos that the node stands in for
+//! 5. [`guard`]: the caller, and the permission when callers must log in
+//! 6. [`forward`]: writes to a service go to its owner
+//! 7. the controller, and the content type of its answer (`negotiate`)
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,7 +32,7 @@ use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
 use super::routes::{Caller, Family, Found, Route, Router};
 use super::streams::Upload;
-use super::{console, console_files, cors, error_page, firewall, guard, later};
+use super::{console, console_files, cors, error_page, firewall, guard, later, retired};
 use crate::node::Node;
 
 /// Answers one complete request.
@@ -120,6 +121,11 @@ async fn stages(
     {
         return refusal;
     }
+    let is_later = later::v1::applies(node, &request.headers);
+    if is_later && let Some((status, message)) = retired::refusal(node, &route, &request) {
+        return error_page::spring(status, &message, &request.raw_path, accept);
+    }
+    let route = if is_later { later::v1::route(node, route) } else { route };
     let sent_name = request.params.find("serviceName").filter(|_| route.forwarded).map(|name| name.value.clone());
     if route.family == Family::NamingV1 {
         group_service_name(&mut request);
@@ -143,6 +149,9 @@ async fn stages(
         }
     }
     let mut response = serve(node, &route, &request, accept).await;
+    if is_later {
+        later::v1::amend(node, &route, &request, &mut response);
+    }
     metrics::request(route.method, route.path, response.status, stopwatch);
     cors::decorate(&request, &mut response);
     response
@@ -237,11 +246,12 @@ fn admit(
     if let Some(refusal) = firewall::spring(&parts.method, &parts.path, accept) {
         return Err(refusal);
     }
-    let mut method = parts.method.clone();
+    let (mut method, is_later) = (parts.method.clone(), later::v1::applies(node, &parts.headers));
     if method == Method::POST
+        && !is_later
         && let Some(wanted) = pairs.first("_method")
     {
-        // The official `HiddenHttpMethodFilter`.
+        // The `HiddenHttpMethodFilter` of Nacos 1.4.
         match wanted.to_ascii_uppercase().as_str() {
             "PUT" => method = Method::PUT,
             "DELETE" => method = Method::DELETE,
@@ -249,7 +259,8 @@ fn admit(
             _ => {}
         }
     }
-    let params = pairs.into_params(family == Family::NamingV1);
+    // From 2.0 on, only writes pass the filter that reorders the values of a parameter.
+    let params = pairs.into_params(family == Family::NamingV1 && !(is_later && method == Method::GET));
     let Head { path: raw_path, query: raw_query, headers, .. } = parts;
     Ok(Request {
         method,

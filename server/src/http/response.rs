@@ -132,7 +132,7 @@ impl From<AccessError> for ApiError {
 
 impl From<DatabaseError> for ApiError {
     fn from(error: DatabaseError) -> Self {
-        ApiError::internal(error.to_string())
+        if error.is_unfit() { ApiError::illegal(error.to_string()) } else { ApiError::internal(error.to_string()) }
     }
 }
 

@@ -39,12 +39,13 @@ pub(crate) enum Alarm {
     Database,
     DiskLow,
     ForeignMember,
+    OtherVersion,
 }
 
-use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, Storage};
+use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, OtherVersion, Storage};
 
 impl Alarm {
-    const ALL: [Alarm; 6] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember];
+    const ALL: [Alarm; 7] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember, OtherVersion];
 
     /// The name in metrics, log and reports.
     fn name(self) -> &'static str {
@@ -55,6 +56,7 @@ impl Alarm {
             Database => "database",
             DiskLow => "disk_low",
             ForeignMember => "foreign_member",
+            OtherVersion => "other_version",
         }
     }
 
@@ -67,7 +69,7 @@ impl Alarm {
         match self {
             CutOff => true,
             Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
-            NoQuorum | DiskLow | ForeignMember => false,
+            NoQuorum | DiskLow | ForeignMember | OtherVersion => false,
         }
     }
 }
@@ -222,6 +224,7 @@ impl Node {
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
             (ForeignMember, self.members.later_nacos().or_else(|| group?.foreign_member())),
+            (OtherVersion, self.other_version(peers)),
         ];
         alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()
     }

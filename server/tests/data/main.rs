@@ -9,6 +9,7 @@ mod access;
 mod audit;
 mod backup;
 mod clients;
+mod compat;
 mod console;
 mod damage;
 mod databases;

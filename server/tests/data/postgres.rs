@@ -4,6 +4,7 @@ use std::thread;
 
 use serde_json::Value;
 use tandem_test_support::postgres::Postgres;
+use tandem_test_support::wait::until;
 
 use super::node::{FORM, Node, standalone, standalone_with, text};
 
@@ -149,4 +150,63 @@ fn nodes_work_behind_pgbouncer_in_both_modes() {
         nodes[0].run(&["backup", text(&nodes[0].home.path().join("backup"))]);
     }
     assert_eq!(server.sql("SELECT count(*) FROM pg_tables WHERE schemaname = 'public'"), "0");
+}
+
+#[test]
+fn a_mode_that_verifies_nothing_takes_the_certificates_that_psql_takes() {
+    let Some(server) = Postgres::start() else { return };
+    let certificate = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/keys/version-1.pem");
+    server.show_certificate(&std::fs::read(certificate).unwrap());
+    let verifying = flags(&server, server.port, &format!("sslmode=verify-full&sslrootcert={certificate}"));
+    let verifying = Node { flags: verifying, ..Node::new() };
+    // The advice also shows that the server has loaded the certificate.
+    until("the way out is named", || {
+        let (code, said) = verifying.tool(&["check", "--mode", "standalone"]);
+        code == 2 && said.contains("UnsupportedCertVersion") && said.contains("needs an X.509 v3 certificate")
+    });
+    // The server takes no connection without TLS.
+    for parameters in ["", "sslmode=require"] {
+        let node = standalone_with(flags(&server, server.port, parameters));
+        let content = format!("{parameters}{}", "x".repeat(1 << 20));
+        node.publish("app", &content);
+        assert_eq!(detail(&node, "dataId=app&group=G")["content"], content);
+        assert!(node.run(&["check", "--mode", "standalone"]).contains("; with TLS"));
+    }
+}
+
+#[test]
+fn a_node_starts_on_a_read_only_server_and_writes_when_it_can() {
+    let Some(server) = Postgres::start() else { return };
+    let mut node = standalone_with(server.flags());
+    node.publish("app", "old");
+    node.kill();
+    let set_read_only = |is_on: bool| {
+        server.sql(&format!("ALTER SYSTEM SET default_transaction_read_only = {is_on}"));
+        server.sql("SELECT pg_reload_conf()");
+        until("the setting holds", || (server.sql("SHOW default_transaction_read_only") == "on") == is_on);
+    };
+    set_read_only(true);
+    node.start().until_serves("app", "old");
+    let (status, said) = node.try_publish("app", "new");
+    assert!(status == 500 && said.contains("read-only") && node.log().contains("no database takes writes"), "{said}");
+    set_read_only(false);
+    node.publish("app", "new");
+    assert_eq!(node.read("app").1, "new");
+}
+
+#[test]
+fn a_value_that_the_database_cannot_hold_is_the_fault_of_the_request() {
+    let Some(server) = Postgres::start() else { return };
+    let node = standalone_with(server.flags());
+    for (line, form) in [
+        ("POST /v1/console/namespaces", "customNamespaceId=dev&namespaceName=a%00b"),
+        ("POST /v3/admin/core/namespace", "namespaceId=dev&namespaceName=dev&namespaceDesc=a%00b"),
+        ("POST /v1/auth/users", "username=a%00b&password=Secret-2024"),
+        ("POST /v1/auth/roles", "username=nacos&role=a%00b"),
+        ("GET /v1/cs/configs?search=blur&dataId=a%00b&group=&pageNo=1&pageSize=1", ""),
+    ] {
+        let (status, said) = node.send(line, form);
+        assert_eq!(status, 400, "{line}: {said}");
+    }
+    node.publish("app", "still works");
 }

@@ -11,7 +11,8 @@ use hmac::{Hmac, KeyInit, Mac as _};
 use sha2::{Sha256, Sha384, Sha512};
 
 use super::layers::{Layers, SettingsError};
-use super::{Note, keys};
+use super::{Note, compat, keys};
+use crate::compat::{Behaviour, Version};
 
 /// The beginning of all keys.
 pub(super) const PREFIX: &str = "nacos.core.auth.";
@@ -204,18 +205,19 @@ fn key(layers: &Layers) -> Result<Result<SigningKey, &'static str>, SettingsErro
     })
 }
 
-fn is_of_3_3(layers: &Layers) -> bool {
-    layers.keys().any(|(key, _)| keys::is_of_3_3(key))
+/// Whether the stated version has a default, or the version whose keys the settings have.
+fn by_default(layers: &Layers, behaviour: Behaviour) -> Result<bool, SettingsError> {
+    let is_of_3_3 = layers.keys().any(|(key, _)| keys::first_version(key) == Some(Version::V3_3));
+    Ok(is_of_3_3 || compat::read(layers)?.has(behaviour))
 }
 
-/// From 3.3 on, clients must log in by default.
 fn is_enabled(layers: &Layers) -> Result<bool, SettingsError> {
-    layers.switch(ENABLED, is_of_3_3(layers))
+    layers.switch(ENABLED, by_default(layers, Behaviour::ClientsLogIn)?)
 }
 
 fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
-    // Both switches are on by default in 3.x, and only its files have this key.
-    let default = layers.has("nacos.server.main.port") || is_of_3_3(layers);
+    // Only the files of 3.x have this key.
+    let default = layers.has("nacos.server.main.port") || by_default(layers, Behaviour::OperatorsLogIn)?;
     Ok(layers.switch(ADMIN_ENABLED[0], default)? | layers.switch(ADMIN_ENABLED[1], default)?)
 }
 
@@ -223,9 +225,10 @@ fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
 pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
     if !is_enabled(layers)? && !is_admin_enabled(layers)? {
         // The variables of a container of 3.x do not tell its version.
-        let is_unclear = layers.environment("NACOS_AUTH_TOKEN").is_some() && !layers.has(ADMIN_ENABLED[0]);
+        let is_told = layers.has(ADMIN_ENABLED[0]) || compat::read(layers)?.stated().is_some();
+        let is_unclear = layers.environment("NACOS_AUTH_TOKEN").is_some() && !is_told;
         let said = "NACOS_AUTH_TOKEN is set, but authentication is off. Nacos 3 would require it of operators: set \
-                    NACOS_AUTH_ADMIN_ENABLE to true for that, or to false";
+                    TANDEM_COMPAT to the version that this node replaces, such as 3.1, or set NACOS_AUTH_ADMIN_ENABLE";
         return Ok(is_unclear.then(|| Note::Warning(said.to_owned())));
     }
     let what = match key(layers)? {

@@ -12,6 +12,7 @@ pub enum Use {
 use Use::{Honoured, Ignored};
 
 use super::layers::{canonical, is_same_key, letters};
+use crate::compat::Version;
 
 const CONFIG: &str = "not needed by Tandem's configuration service";
 const CONSENSUS: &str = "not needed by Tandem's Raft implementation";
@@ -27,6 +28,12 @@ const MODULE: &str = "belongs to a module this node does not have";
 
 /// The keys in the order of `--help`. A name that ends with `.` or `[` stands for all keys with this beginning.
 pub const KEYS: &[(&str, Use)] = &[
+    (
+        "tandem.compat",
+        Honoured(
+            "version of Nacos that the cluster stands in for, such as 2.3 or 3.1: the rules of /v1, and what is closed by default [1.4]",
+        ),
+    ),
     ("server.port", Honoured("HTTP port [8848]")),
     ("server.address", Honoured("address to listen on [all]")),
     ("server.max-http-header-size", Honoured("maximum size of request line and headers, in bytes, KB or MB [512KB]")),
@@ -128,11 +135,15 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.config.retention.days", Honoured("retention of the configuration history, days [30]")),
     (
         "nacos.core.auth.enabled",
-        Honoured("enable authentication; needs a token key; on by default beside the keys of 3.3 [false]"),
+        Honoured(
+            "enable authentication; needs a token key; on by default with tandem.compat or the keys of 3.3 [false]",
+        ),
     ),
     (
         "nacos.core.auth.admin.enabled",
-        Honoured("require authentication for everything but the API of clients [true in files of 3.x]"),
+        Honoured(
+            "require authentication for everything but the API of clients [true with tandem.compat or the files of 3.x]",
+        ),
     ),
     ("nacos.core.auth.console.enabled", Honoured("the same")),
     ("nacos.core.auth.system.type", Honoured("only nacos is supported [nacos]")),
@@ -172,7 +183,22 @@ pub const KEYS: &[(&str, Use)] = &[
     ),
     (
         "nacos.core.param.check.enabled",
-        Honoured("reject names outside the alphabet of Nacos 2.x in gRPC, /v2 and /v3 [true]"),
+        Honoured(
+            "reject names outside the alphabet of Nacos 2.x in gRPC, /v2 and /v3; from tandem.compat 2.3 on, apply its whole check in all APIs [true]",
+        ),
+    ),
+    ("nacos.naming.service.metadata.length", Honoured("characters of metadata that this whole check allows [1024]")),
+    (
+        "nacos.core.api.compatibility.client.enabled",
+        Honoured("from tandem.compat 3.0 on: serve the part of /v1 that SDKs call [true]"),
+    ),
+    (
+        "nacos.core.api.compatibility.console.enabled",
+        Honoured("likewise the part of /v1 and /v2 that the console of 2.x calls [false; true with tandem.console]"),
+    ),
+    (
+        "nacos.core.api.compatibility.admin.enabled",
+        Honoured("likewise the rest of /v1 and /v2 [false; true with tandem.console]"),
     ),
     (
         "nacos.naming.clean.expired-metadata.expired-time",
@@ -277,7 +303,6 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.k8s.", Ignored(MODULE)),
     ("nacos.deployment.type", Ignored(MODULE)),
     ("nacos.naming.clean.expired-metadata.interval", Ignored(FIXED)),
-    ("nacos.core.api.compatibility.", Ignored("the APIs of all versions are always served")),
     ("nacos.naming.distro.taskDispatchThreadCount", Ignored(AT_ONCE)),
     ("nacos.naming.distro.initDataRatio", Ignored("has no effect in official nodes either")),
     ("server.contextPath", Ignored("has no effect in official nodes either")),
@@ -327,8 +352,24 @@ pub const NEWER_NAMES: &[(&str, &str)] = &[
 
 /// Nacos 3.3 puts this before every key that begins with `db.`.
 const DATASOURCE: &str = "nacos.plugin.datasource.";
-/// The beginnings of keys that only Nacos 3.3 and later have.
-const OF_3_3: [&str; 3] = ["nacos.plugin.auth.", "nacos.plugin.datasource.db.", "nacos.plugin.datasource-dialect."];
+/// The beginnings of keys that show which Nacos the settings were written for.
+const FIRST_VERSIONS: [(&str, Version); 15] = [
+    ("nacos.core.auth.plugin.", Version::V2),
+    ("nacos.core.param.check.", Version::V2),
+    ("nacos.naming.clean.", Version::V2),
+    ("nacos.remote.", Version::V2),
+    ("spring.sql.init.", Version::V2),
+    ("nacos.config.namespace.compatible.", Version::V3),
+    ("nacos.console.port", Version::V3),
+    ("nacos.core.api.compatibility.", Version::V3),
+    ("nacos.core.auth.admin.", Version::V3),
+    ("nacos.core.auth.console.", Version::V3),
+    ("nacos.deployment.", Version::V3),
+    ("nacos.server.main.", Version::V3),
+    ("nacos.plugin.auth.", Version::V3_3),
+    ("nacos.plugin.datasource.db.", Version::V3_3),
+    ("nacos.plugin.datasource-dialect.", Version::V3_3),
+];
 
 const PEER_TLS: &str = "members have TLS by tandem.peer.tls.*: set those keys, and remove this one";
 
@@ -378,9 +419,9 @@ pub fn is_critical(key: &str) -> bool {
     CRITICAL.iter().any(|beginning| rest(key, beginning).is_some())
 }
 
-/// Whether a key shows that the settings are those of Nacos 3.3 or later.
-pub(super) fn is_of_3_3(key: &str) -> bool {
-    OF_3_3.iter().any(|beginning| rest(key, beginning).is_some())
+/// The version after 1.4 that a key points to.
+pub(super) fn first_version(key: &str) -> Option<Version> {
+    FIRST_VERSIONS.iter().find(|(beginning, _)| rest(key, beginning).is_some()).map(|(_, version)| *version)
 }
 
 /// The name that [`KEYS`] has for a key.

@@ -15,6 +15,7 @@
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
 //! - [`safeguards`]: TLS between members, the audit log, the bound on history
+//! - `compat`: the version of Nacos that the node stands in for
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
 //!
@@ -22,6 +23,7 @@
 //! while a node runs.
 
 pub mod auth;
+mod compat;
 pub mod discovery;
 pub mod environment;
 mod files;

@@ -10,7 +10,7 @@ use super::layers::{Found, Layers, SettingsError};
 use super::trusted::Trusted;
 use super::{
     AddressServer, DistroSettings, Endpoint, HISTORY_RETENTION, LogSettings, LookupKind, MemberSettings,
-    NamingSettings, Note, RaftSettings, Settings, auth, environment, https, notes, self_ip, storage, tls,
+    NamingSettings, Note, RaftSettings, Settings, auth, compat, environment, https, notes, self_ip, storage, tls,
 };
 use crate::limits::{CONNECTIONS_KEY, CONNECTIONS_MAX, Limits, SUBSCRIPTIONS_KEY};
 use crate::memory;
@@ -22,6 +22,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
     let standalone = layers.switch("nacos.standalone", false)?;
     let (storage, storage_choice) = storage::read(layers, standalone, &mut notes)?;
     notes.extend(auth::warning(layers)?);
+    notes.extend(compat::notes(layers)?);
     let Endpoint { listen, port, context_path } = endpoint(layers)?;
     let ip = self_ip::choose(layers)?;
     let discovery = if standalone { None } else { discovery::read(layers, &ip, port)? };

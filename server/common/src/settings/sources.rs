@@ -9,7 +9,8 @@ use super::flags::Flags;
 use super::keys::{self, Use};
 use super::layers::{Found, Layers, SettingsError, masked};
 use super::safeguards::{self, Safeguards};
-use super::{Settings, environment, notes, read};
+use super::{Settings, compat, environment, notes, read};
+use crate::compat::Compat;
 
 /// All sources of one node at one moment.
 pub struct Sources {
@@ -50,6 +51,14 @@ impl Sources {
     /// As [`Settings::load`], also for an unusable certificate.
     pub fn safeguards(&self) -> Result<Safeguards, SettingsError> {
         safeguards::read(&self.home, &self.layers)
+    }
+
+    /// The version of Nacos that the node stands in for.
+    ///
+    /// # Errors
+    /// As [`Settings::load`].
+    pub fn compat(&self) -> Result<Compat, SettingsError> {
+        compat::read(&self.layers)
     }
 
     /// The settings that a running node applies.

@@ -27,6 +27,7 @@ use pace::{Pace, SPACING};
 pub use packet::acknowledged;
 use sockets::Sockets;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::{Behaviour, Compat};
 use tandem_common::limits::Limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
@@ -97,6 +98,8 @@ pub struct Push {
     unanswered: HashMap<IpAddr, usize>,
     unanswered_max: usize,
     lists_max: usize,
+    /// Whether packets have the list of Nacos 2.x.
+    has_later_lists: bool,
 }
 
 impl Push {
@@ -121,7 +124,13 @@ impl Push {
             unanswered: HashMap::new(),
             unanswered_max: limits.unanswered_pushes,
             lists_max: limits.lists_per_push,
+            has_later_lists: false,
         }
+    }
+
+    /// The same, with the lists of another version of Nacos.
+    pub fn responding_as(self, compat: &Compat) -> Self {
+        Push { has_later_lists: compat.has(Behaviour::LaterV1), ..self }
     }
 
     /// Pushes until dropped. The system chooses the port, at which acknowledgements arrive as well.
@@ -254,6 +263,13 @@ impl Push {
 
     /// The list, as the subscriber would get it in an answer.
     fn render(&self, id: &ServiceId, clusters: &str, grouped_names: bool, cache_millis: i64) -> Vec<u8> {
+        if self.has_later_lists {
+            return service_info::for_v1(
+                &self.registry,
+                id,
+                &InfoQuery { clusters, healthy_only: false, cache_millis },
+            );
+        }
         let Some(service) = self.registry.get(id) else {
             return listing::unknown(&id.name, clusters, cache_millis);
         };

@@ -71,4 +71,9 @@ impl<'a> Reader<'a> {
     pub fn write_served(self, json: &mut JsonBuffer, id: &ServiceId, query: &InfoQuery<'_>) {
         service_info::write(json, self.0, id, query);
     }
+
+    /// That list as Nacos 2.x gives it at `/v1`.
+    pub fn served_at_v1(self, id: &ServiceId, query: &InfoQuery<'_>) -> Vec<u8> {
+        service_info::for_v1(self.0, id, query)
+    }
 }

@@ -58,11 +58,22 @@ pub fn is_protected(protection: Option<f32>, health: impl ExactSizeIterator<Item
 
 /// Writes the list. An unknown service has no instances.
 pub fn write(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, query: &InfoQuery<'_>) {
+    write_named(json, registry, id, validate::name_of(&id.name), query);
+}
+
+/// The list as Nacos 2.x gives it to clients of 1.x, which expect the group in the name.
+pub(crate) fn for_v1(registry: &Registry, id: &ServiceId, query: &InfoQuery<'_>) -> Vec<u8> {
+    let mut json = JsonBuffer::new();
+    write_named(&mut json, registry, id, &id.name, query);
+    json.into_bytes()
+}
+
+fn write_named(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, name: &str, query: &InfoQuery<'_>) {
     // Clients ignore a list that is older than the one they have. The time is taken before the instances are read, so
     // the list with the latest time contains the last change.
     let now = next_ms();
     let view = registry.get(id).map(|service| service.view()).filter(|view| view.enabled);
-    json.raw("{\"name\":").string(validate::name_of(&id.name));
+    json.raw("{\"name\":").string(name);
     json.raw(",\"groupName\":").string(validate::group_of(&id.name));
     json.raw(",\"clusters\":").string(query.clusters);
     json.raw(",\"cacheMillis\":").int(query.cache_millis).raw(",\"hosts\":");

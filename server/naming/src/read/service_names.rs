@@ -9,6 +9,7 @@ use crate::error::NamingError;
 use crate::json;
 use crate::model::Service;
 use crate::model::selector::SelectorParameter;
+use crate::model::validate::group_of;
 use crate::registry::Registry;
 
 /// The filter and the page of a request for names.
@@ -76,6 +77,17 @@ pub fn page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Name
         .map(|service| service.id().name.replace(&prefix, ""))
         .collect();
     Ok(Names { names, count })
+}
+
+/// As [`page_of`], as `/v1` of Nacos 2.x: in the order of its hash set, and whatever the selector says.
+///
+/// # Errors
+/// When the size of the page is invalid.
+pub fn later_page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, NamingError> {
+    let capacity = services.len().next_power_of_two();
+    services.retain(|service| group_of(&service.id().name) == query.group);
+    java::sized_hash_order(&mut services, capacity, |service| service.id().name.to_string());
+    page_of(services, Query { selector: "", ..query })
 }
 
 /// Keeps services that have a metadata value, or an instance with it.

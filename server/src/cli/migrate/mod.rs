@@ -155,6 +155,16 @@ impl Migration {
             "  weights and metadata that an operator gave to ephemeral instances: they look like the client's own"
         );
         println!("Ephemeral instances come back when their clients connect to the target.");
+        let (source, target) = futures::join!(self.source.version(), self.target.version());
+        if let (Some((source, _)), Some((target, true))) = (source, target)
+            && !source.is_like(target)
+        {
+            println!(
+                "\nThe target responds as Nacos {target}, and the source as {source}. Before the clients move, set {} at \
+                 all its members.",
+                source.setting()
+            );
+        }
         Ok(is_whole)
     }
 
@@ -184,7 +194,11 @@ impl Migration {
     }
 
     async fn pass(&self, pass: Pass, units: &BTreeSet<Unit>) -> anyhow::Result<Vec<(Unit, Vec<Finding>)>> {
-        let doing = format!("{pass:?}").to_lowercase();
+        let doing = match pass {
+            Pass::Reading => "reading",
+            Pass::Copying => "copying",
+            Pass::Comparing => "comparing",
+        };
         let (mut all, progress) = (Vec::new(), Seldom::every(PROGRESS_PERIOD));
         let mut visits =
             stream::iter(units).map(|unit| self.visit(unit, pass)).buffered(AT_ONCE).zip(stream::iter(units));
@@ -261,7 +275,9 @@ fn report(findings: &[Finding], is_dry: bool) {
         match state {
             State::Changed => println!("  {}: {what}", if is_dry { "would replace" } else { "replaced" }),
             State::Failed => println!("  not copied: {what}"),
-            State::New if *kind == Kind::Offline => println!("  kept out of service: {what}"),
+            State::New if *kind == Kind::Offline => {
+                println!("  {} out of service: {what}", if is_dry { "would keep" } else { "kept" });
+            }
             State::New | State::Equal => {}
         }
     }

@@ -1,6 +1,8 @@
 //! Reads the items of a server, through the API of 1.x and 2.x or through that of 3.x.
 
 use serde_json::Value;
+use tandem_cluster::member::TANDEM;
+use tandem_common::compat::Version;
 use tandem_config::file_type;
 use tandem_config::releases::md5;
 use tandem_database::layout::GrayRule;
@@ -56,6 +58,17 @@ impl Server {
         let params = [("namespaceId", named(namespace)), ("withInstances", "false")];
         let services = self.list(path, &params, |entry| Unit::Service(names(entry, "name"))).await?;
         Ok([configs, services].concat())
+    }
+
+    /// The version of Nacos that the server responds as, and whether it is Tandem.
+    pub(super) async fn version(&self) -> Option<(Version, bool)> {
+        for path in ["/v3/admin/core/state", "/v1/console/server/state"] {
+            let state = self.get(path, &[]).await.unwrap_or_default();
+            if let Some(version) = state["version"].as_str().and_then(Version::parse) {
+                return Some((version, state.get(TANDEM).is_some()));
+            }
+        }
+        None
     }
 
     /// The names of all users.

@@ -61,7 +61,7 @@ pub(in crate::http) fn refuse_gray_rule(params: &Params) -> Result<(), ApiError>
 }
 
 /// Data id, group and namespace, checked. A missing namespace is the default one.
-pub(super) fn key(params: &Params) -> Result<ConfigKey, ApiError> {
+pub(in crate::http) fn key(params: &Params) -> Result<ConfigKey, ApiError> {
     let (data_id, group) = (params.spring_required("dataId")?, params.spring_required("group")?);
     let tenant = params.spring_optional("tenant", "");
     validate::tenant(tenant)?;
@@ -75,6 +75,11 @@ pub(super) fn plain_tenant(tenant: &str) -> &str {
 }
 
 fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    publish_from(node, request, source(request))
+}
+
+/// `POST configs`, with the origin that a single configuration gets.
+pub(in crate::http) fn publish_from<'a>(node: &'a Arc<Node>, request: &'a Request, source: Source) -> Answer<'a> {
     let params = &request.params;
     if params.get("import") == Some("true") {
         return config_transfer::import(node, request);
@@ -105,7 +110,7 @@ fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
                 data_key: given("encryptedDataKey").filter(|key| !java::is_blank(key)),
             },
         };
-        request.configs(node)?.publish(&publication, &source(request)).await?;
+        request.configs(node)?.publish(&publication, &source).await?;
         Ok(Response::json_text("true"))
     })
 }

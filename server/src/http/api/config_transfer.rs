@@ -34,9 +34,9 @@ use crate::node::Node;
 /// The official codes and messages of a transfer that does nothing.
 const NO_NAMESPACE: (u32, &str) = (100_001, "目标 namespace 不存在");
 const BAD_META: (u32, &str) = (100_002, "导入的元数据非法");
-const BAD_NAME: (u32, &str) = (100_003, "未读取到合法数据");
-const NO_DATA: (u32, &str) = (100_005, "导入的文件数据为空");
-const NOTHING_CHOSEN: (u32, &str) = (100_006, "没有选择任何配制");
+pub(in crate::http) const BAD_NAME: (u32, &str) = (100_003, "未读取到合法数据");
+pub(in crate::http) const NO_DATA: (u32, &str) = (100_005, "导入的文件数据为空");
+pub(in crate::http) const NOTHING_CHOSEN: (u32, &str) = (100_006, "没有选择任何配制");
 
 /// How Spring names the method when there is no body.
 const CLONE: &str = "public com.alibaba.nacos.common.model.RestResult<java.util.Map<java.lang.String, java.lang.Object>> \

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use tandem_common::peers::headers::VERSION;
 
 use crate::http::request::Request;
 use crate::http::response::Response;
@@ -50,7 +49,7 @@ fn answer(is_well: bool) -> Response {
 fn state<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let mode = if node.settings.standalone { "standalone" } else { "cluster" };
-        let function = &node.settings.function_mode;
-        Response::json(&json!({"version": VERSION, "standalone_mode": mode, "function_mode": function}))
+        let (version, function) = (node.compat().version().to_string(), &node.settings.function_mode);
+        Response::json(&json!({"version": version, "standalone_mode": mode, "function_mode": function}))
     })
 }

@@ -52,7 +52,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// The namespace of a request.
-pub(super) fn namespace(params: &Params) -> Cow<'_, str> {
+pub(in crate::http) fn namespace(params: &Params) -> Cow<'_, str> {
     params.optional("namespaceId", "public")
 }
 
@@ -63,14 +63,14 @@ pub(in crate::http) fn service_id(params: &Params) -> Result<ServiceId, ApiError
     Ok(ServiceId::new(namespace(params), name))
 }
 
-fn cluster(params: &Params) -> SmolStr {
+pub(in crate::http) fn cluster(params: &Params) -> SmolStr {
     match params.optional("clusterName", "") {
         name if java::is_blank(&name) => params.optional("cluster", DEFAULT_CLUSTER).into(),
         name => name.into(),
     }
 }
 
-pub(super) fn int(text: &str) -> Result<i32, ApiError> {
+pub(in crate::http) fn int(text: &str) -> Result<i32, ApiError> {
     java::parse_int(text).map_err(ApiError::illegal)
 }
 
@@ -79,7 +79,7 @@ fn double(text: &str) -> Result<f64, NamingError> {
 }
 
 /// The fields that the official `getIpAddress` reads: all except service name and metadata.
-fn address(node: &Node, params: &Params) -> Result<Instance, ApiError> {
+pub(in crate::http) fn address(node: &Node, params: &Params) -> Result<Instance, ApiError> {
     let ip = params.required("ip")?;
     let port = params.required("port")?;
     let enabled = match params.optional("enabled", "") {
@@ -158,7 +158,7 @@ fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-fn edit(params: &Params) -> Result<Edit, NamingError> {
+pub(in crate::http) fn edit(params: &Params) -> Result<Edit, NamingError> {
     let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
     let mut edit = Edit::default();
     edit.metadata = given("metadata").map(|text| metadata::parse(&text)).transpose()?;

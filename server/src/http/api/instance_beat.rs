@@ -99,8 +99,12 @@ fn full_beat(params: &Params) -> Result<Option<RsInfo>, ApiError> {
 
 /// The service and the instance of a well-formed `PUT instance/beat`.
 pub(in crate::http) fn named(params: &Params) -> Option<(ServiceId, InstanceKey)> {
-    let (full, light_port) = (full_beat(params).ok()?, int(&params.optional("port", "0")).ok()?);
-    Some((service_id(params).ok()?, key(params, full.as_ref(), light_port)?))
+    Some((service_id(params).ok()?, address(params).ok()??))
+}
+
+/// The instance of a heartbeat. `None` for a full one without an address.
+pub(in crate::http) fn address(params: &Params) -> Result<Option<InstanceKey>, ApiError> {
+    Ok(key(params, full_beat(params)?.as_ref(), int(&params.optional("port", "0"))?))
 }
 
 /// The instance of a beat. `None` for a full beat without an address.

@@ -41,35 +41,37 @@ pub(super) fn legacy_id(params: &Params) -> Result<ServiceId, ApiError> {
     Ok(ServiceId::new(namespace(params), format!("DEFAULT_GROUP@@{dom}")))
 }
 
+/// Subscribes a client that names a port for pushes. Returns whether it gets them.
+pub(in crate::http) fn subscribe(node: &Node, request: &Request, id: &ServiceId) -> Result<bool, ApiError> {
+    let (params, client) = (&request.params, request.agent());
+    let udp_port = int(&params.optional("udpPort", "0"))?;
+    if udp_port <= 0 || !may_push(&node.switches.get(), Agent::parse(&client)) {
+        return Ok(false);
+    }
+    let client_ip = params.optional("clientIP", "");
+    let subscriber = address(&client_ip, udp_port).map(|address| Subscriber {
+        service: id.clone(),
+        clusters: params.optional("clusters", "").into_owned(),
+        address,
+        connection: None,
+        by_name: is_name(&client_ip),
+        asked_from: request.peer.ip(),
+        agent: client.into_owned(),
+        app: params.optional("app", "").into_owned(),
+        last_asked: tandem_common::clock::now_ms(),
+    });
+    Ok(subscriber.is_some_and(|subscriber| node.subscribers.subscribe(subscriber)))
+}
+
 fn answer(node: &Node, request: &Request, id: &ServiceId) -> Result<Response, ApiError> {
     let params = &request.params;
     let clusters = params.optional("clusters", "");
-    let client_ip = params.optional("clientIP", "");
-    let udp_port = int(&params.optional("udpPort", "0"))?;
     let env = params.optional("env", "");
     let check_only = java::parse_bool(&params.optional("isCheck", "false"));
-    let app = params.optional("app", "");
     let healthy_only = java::parse_bool(&params.optional("healthyOnly", "false"));
-    let switches = node.switches.get();
-    let client = request.agent();
-    let agent = Agent::parse(&client);
-    let mut cache_millis = switches.default_cache_millis;
-    if udp_port > 0 && may_push(&switches, agent) {
-        let subscriber = address(&client_ip, udp_port).map(|address| Subscriber {
-            service: id.clone(),
-            clusters: clusters.clone().into_owned(),
-            address,
-            connection: None,
-            by_name: is_name(&client_ip),
-            asked_from: request.peer.ip(),
-            agent: client.into_owned(),
-            app: app.into_owned(),
-            last_asked: tandem_common::clock::now_ms(),
-        });
-        if subscriber.is_some_and(|subscriber| node.subscribers.subscribe(subscriber)) {
-            cache_millis = switches.default_push_cache_millis;
-        }
-    }
+    let (switches, agent) = (node.switches.get(), Agent::parse(&request.agent()));
+    let cache_millis =
+        if subscribe(node, request, id)? { switches.default_push_cache_millis } else { switches.default_cache_millis };
     let Some(service) = node.naming.read().get(id) else {
         return Ok(Response::json_text(listing::unknown(&id.name, &clusters, cache_millis)));
     };

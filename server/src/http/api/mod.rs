@@ -26,13 +26,13 @@ pub mod console;
 pub mod health;
 pub mod instance;
 pub(super) mod instance_beat;
-mod instance_list;
+pub(super) mod instance_list;
 pub(super) mod instance_metadata;
 pub mod legacy;
 pub mod namespaces;
 pub mod roles;
 pub mod service;
-mod service_list;
+pub(super) mod service_list;
 pub mod users;
 
 /// The endpoints.

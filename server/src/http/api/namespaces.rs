@@ -29,7 +29,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// The list, one namespace, or whether one exists.
-fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+pub(in crate::http) fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (params, database) = (&request.params, node.current_database()?);
         if params.get("show") == Some("all") {

@@ -20,7 +20,7 @@ use crate::http::routes::Answer;
 use crate::node::Node;
 
 /// The official `NumberUtils.toInt`: returns 0 for a text that is no number.
-fn int_or_zero(text: &str) -> i32 {
+pub(in crate::http) fn int_or_zero(text: &str) -> i32 {
     java::parse_int(text).unwrap_or(0)
 }
 

@@ -3,15 +3,16 @@
 use serde::Serialize;
 use smol_str::SmolStr;
 use tandem_common::telemetry::metrics;
-use tandem_naming::model::{Instance, InstanceId, ServiceId};
+use tandem_naming::model::{Instance, InstanceId};
 use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming_service::v1::UNKNOWN_INSTANCE;
 
 use super::call::Call;
-use super::envelope::{Failure, Outcome, bare, enveloped, ok};
+use super::envelope::{Outcome, bare, enveloped, ok};
 use crate::http::api::instance_beat;
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
+use crate::node::Node;
 
 pub(super) fn routes() -> Vec<Route> {
     [
@@ -28,13 +29,9 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn register(call: Call<'_>) -> Outcome {
-    write(call, &call.service()?, call.instance()?).await?;
+    let (naming, id) = (&call.node.naming, call.service()?);
+    naming.register_all(&id, &[naming.admitted(&id, call.instance()?, &SmolStr::default())?]).await?;
     ok("ok")
-}
-
-async fn write(call: Call<'_>, id: &ServiceId, given: Instance) -> Result<(), Failure> {
-    let naming = &call.node.naming;
-    Ok(naming.register_all(id, &[naming.admitted(id, given, &SmolStr::default())?]).await?)
 }
 
 async fn deregister(call: Call<'_>) -> Outcome {
@@ -42,28 +39,37 @@ async fn deregister(call: Call<'_>) -> Outcome {
     ok("ok")
 }
 
-/// Takes a heartbeat. Returns whether the instance is known.
-async fn is_known(call: Call<'_>, id: &ServiceId, address: &Instance) -> Result<bool, Failure> {
-    metrics::beat();
-    Ok(call.node.naming.beat_at_once(id, address.key()) || call.node.naming.beat(id, address).await?)
-}
-
 async fn register_or_beat(call: Call<'_>) -> Outcome {
     if call.flag("heartBeat")? != Some(true) {
         return register(call).await;
     }
-    match is_known(call, &call.service()?, &Instance { ephemeral: true, ..call.address()? }).await? {
-        true => ok("ok"),
-        false => enveloped(21_003, "instance not found", ()),
+    metrics::beat();
+    match call.node.naming.beat_or_register(&call.service()?, call.address()?, false).await? {
+        Some(_) => ok("ok"),
+        None => enveloped(21_003, "instance not found", ()),
     }
 }
 
+/// The response to a heartbeat.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Beat {
+pub(super) struct Beat {
     client_beat_interval: i64,
     code: i64,
     light_beat_enabled: bool,
+}
+
+impl Beat {
+    /// Counts a heartbeat of a known or an unknown instance.
+    pub(super) fn of(node: &Node, known: Option<BeatAnswer>) -> Self {
+        metrics::beat();
+        let switches = node.switches.get();
+        Beat {
+            client_beat_interval: known.and_then(|it| it.interval).unwrap_or(switches.client_beat_interval),
+            code: if known.is_some() { 10_200 } else { UNKNOWN_INSTANCE },
+            light_beat_enabled: switches.light_beat_enabled,
+        }
+    }
 }
 
 /// As in v1, a heartbeat with the parameter `beat` registers an unknown instance.
@@ -78,17 +84,5 @@ async fn beat(call: Call<'_>) -> Outcome {
         None => call.address()?,
     };
     let instance = call.node.naming.addressed(Instance { instance_id: InstanceId::Usual, ..instance })?;
-    let (key, is_known) =
-        (instance.key(), is_known(call, &id, &Instance { ephemeral: true, ..instance.clone() }).await?);
-    if !is_known && is_full {
-        write(call, &id, instance).await?;
-    }
-    let own =
-        call.node.naming.read().get(&id).and_then(|service| BeatAnswer::of(service.read().record(&key)?).interval);
-    let switches = call.node.switches.get();
-    bare(&Beat {
-        client_beat_interval: own.unwrap_or(switches.client_beat_interval),
-        code: if is_known || is_full { 10_200 } else { UNKNOWN_INSTANCE },
-        light_beat_enabled: switches.light_beat_enabled,
-    })
+    bare(&Beat::of(call.node, call.node.naming.beat_or_register(&id, instance, is_full).await?))
 }

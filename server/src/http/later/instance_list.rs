@@ -103,14 +103,8 @@ async fn catalog(call: Call<'_>) -> Outcome {
 }
 
 /// The instance at an address.
-pub(super) fn find(call: Call<'_>, id: &ServiceId, key: &InstanceKey) -> Result<Host, Failure> {
-    let hosts = host::all(call.node, id);
-    if hosts.is_empty() {
-        let cause = format!("no ips found for cluster {} in service {}", key.cluster, id.name);
-        return Err(NOT_FOUND.with_status(404, cause));
-    }
-    let is_meant = |host: &Host| (&host.ip, host.port, &host.cluster_name) == (&key.ip, key.port, &key.cluster);
-    hosts.into_iter().find(is_meant).ok_or_else(|| NOT_FOUND.with_status(404, "no matched ip found!"))
+pub(super) async fn find(call: Call<'_>, id: &ServiceId, key: &InstanceKey) -> Result<Host, Failure> {
+    host::at(call.node, id, key).await.map_err(|cause| NOT_FOUND.with_status(404, cause))
 }
 
 #[derive(Serialize)]
@@ -130,7 +124,7 @@ async fn detail(call: Call<'_>) -> Outcome {
     let id = call.asked_service()?;
     call.required("ip", "String")?;
     call.required("port", "Integer")?;
-    let host = find(call, &id, &call.address()?.key())?;
+    let host = find(call, &id, &call.address()?.key()).await?;
     if !call.is_v2() {
         return ok(host);
     }

@@ -1,6 +1,7 @@
 //! An operator's changes to instances ([`tandem_naming_service::overrides`]).
 
 use serde_json::json;
+use tandem_naming::model::ServiceId;
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::write::metadata_batch::Action;
 use tandem_naming_service::overrides::Patch;
@@ -28,16 +29,20 @@ pub(super) fn routes() -> Vec<Route> {
     .to_vec()
 }
 
+/// The official message for an update in an unknown service.
+pub(super) fn no_service(id: &ServiceId, is_ephemeral: bool) -> String {
+    let (namespace, group, name) = (&id.namespace, group_of(&id.name), name_of(&id.name));
+    format!(
+        "service not found, namespace: {namespace}, service: Service{{namespace='{namespace}', group='{group}', \
+         name='{name}', ephemeral={is_ephemeral}, revision=0}}"
+    )
+}
+
 /// Replaces all earlier changes. The instance need not be registered.
 async fn update(call: Call<'_>) -> Outcome {
     let (id, instance) = (call.service()?, call.instance()?);
-    if call.node.naming.read().get(&id).is_none() {
-        let (namespace, group, name) = (&id.namespace, group_of(&id.name), name_of(&id.name));
-        return Err(INSTANCE_ERROR.because(format!(
-            "service not found, namespace: {namespace}, service: Service{{namespace='{namespace}', group='{group}', \
-             name='{name}', ephemeral={}, revision=0}}",
-            instance.ephemeral
-        )));
+    if !call.node.naming.comes_to_know(&id, None).await {
+        return Err(INSTANCE_ERROR.because(no_service(&id, instance.ephemeral)));
     }
     call.node.naming.patch(&id, &instance.key(), instance.into()).await?;
     ok("ok")
@@ -51,7 +56,7 @@ async fn patch(call: Call<'_>) -> Outcome {
     let mut key = call.address()?.key();
     // This route alone calls the parameter `cluster`.
     key.cluster = call.given("cluster").map_or(key.cluster, Into::into);
-    find(call, &id, &key)?;
+    find(call, &id, &key).await?;
     let patch = Patch { weight: call.weight()?, enabled: call.flag("enabled")?, metadata: call.metadata()? };
     call.node.naming.patch(&id, &key, patch).await?;
     Ok(Response::text("ok"))
@@ -61,7 +66,7 @@ async fn patch(call: Call<'_>) -> Outcome {
 async fn partial(call: Call<'_>) -> Outcome {
     let (id, instance) = (call.service()?, call.instance()?);
     let key = instance.key();
-    find(call, &id, &key)?;
+    find(call, &id, &key).await?;
     call.node.naming.patch(&id, &key, Patch { metadata: call.metadata()?, ..instance.into() }).await?;
     ok("ok")
 }

@@ -9,6 +9,7 @@
 //! - `config`, `config_list`, `history`: configurations
 //! - `namespace`, `state`, `auth`: namespaces, the node and its members, users
 //! - `prometheus`: service discovery
+//! - `v1`: `/v1` as these versions serve it
 
 /// A route whose handler is an `async fn(Call) -> Outcome`.
 macro_rules! route {
@@ -42,6 +43,7 @@ mod prometheus;
 mod service;
 mod service_list;
 mod state;
+pub(super) mod v1;
 
 pub(super) use self::call::service_names;
 pub(super) use self::config_list::IMPORT;

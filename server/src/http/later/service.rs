@@ -43,19 +43,28 @@ fn settings(call: Call<'_>) -> Result<Settings, Failure> {
     })
 }
 
-/// The official response to a write.
-fn outcome(id: &ServiceId, written: Result<(), ServiceError>) -> Outcome {
+/// The official code and message for a write that has failed a condition.
+pub(super) fn unmet(id: &ServiceId, error: ServiceError) -> Result<(Code, String), NamingError> {
     let name = &id.name;
-    match written {
-        Ok(()) => ok("ok"),
-        Err(ServiceError::Exists) => Err(EXISTS.because(format!("specified service {name} already exists!"))),
-        Err(ServiceError::Unknown) => Err(UNKNOWN.because(format!("service {name} not found!"))),
-        Err(ServiceError::InUse) => {
-            Err(IN_USE
-                .because(format!("Service {name} is not empty, can't be delete. Please unregister instance first")))
+    Ok(match error {
+        ServiceError::Exists => (EXISTS, format!("specified service {name} already exists!")),
+        ServiceError::Unknown => (UNKNOWN, format!("service {name} not found!")),
+        ServiceError::InUse => {
+            (IN_USE, format!("Service {name} is not empty, can't be delete. Please unregister instance first"))
         }
-        Err(other) => Err(NamingError::from(other).into()),
-    }
+        other => return Err(other.into()),
+    })
+}
+
+fn outcome(id: &ServiceId, written: Result<(), ServiceError>) -> Outcome {
+    let Err(error) = written else { return ok("ok") };
+    let (code, cause) = unmet(id, error)?;
+    Err(code.because(cause))
+}
+
+/// The official message for a read of an unknown service.
+pub(super) fn unknown(id: &ServiceId) -> String {
+    format!("service not found, namespace: {}, serviceName: {}", id.namespace, id.name)
 }
 
 async fn create(call: Call<'_>) -> Outcome {
@@ -118,9 +127,7 @@ impl Detail {
 
 async fn detail(call: Call<'_>) -> Outcome {
     let id = call.asked_service()?;
-    let unknown =
-        || UNKNOWN.because(format!("service not found, namespace: {}, serviceName: {}", id.namespace, id.name));
-    let service = call.node.naming.read().get(&id).ok_or_else(unknown)?;
+    let service = call.node.naming.read().get(&id).ok_or_else(|| UNKNOWN.because(unknown(&id)))?;
     ok(Detail::of(call, &id, &service.read()))
 }
 

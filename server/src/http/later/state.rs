@@ -1,9 +1,8 @@
 //! The state of the node and its members, and commands of operators (compat/spec/http-v2-v3.md §7).
 
 use serde_json::{Map, Value, json};
-use tandem_cluster::member::{Member, MemberState};
+use tandem_cluster::member::{Member, MemberState, TANDEM};
 use tandem_common::limits::CONTENT_BYTES_MAX;
-use tandem_common::peers::headers::VERSION;
 use tandem_common::settings::storage::StorageSettings;
 
 use super::ADMIN;
@@ -14,6 +13,7 @@ use crate::http::api::console::fails_for_database;
 use crate::http::guard::Resource;
 use crate::http::operators::{core_cluster, host_load, operator};
 use crate::http::routes::{Caller, Route};
+use crate::node::Node;
 
 const SWITCHES: Resource = Resource::Named("naming/switches");
 
@@ -75,15 +75,20 @@ async fn readiness(call: Call<'_>) -> Outcome {
     }
 }
 
-/// Nacos 3 shows its settings as texts.
 async fn state(call: Call<'_>) -> Outcome {
-    let settings = &call.node.settings;
-    ok(json!({
-        "version": VERSION,
+    ok(state_of(call.node))
+}
+
+/// Nacos shows its settings as texts.
+pub(super) fn state_of(node: &Node) -> Value {
+    let settings = &node.settings;
+    json!({
+        "version": node.compat().version().to_string(),
+        TANDEM: env!("CARGO_PKG_VERSION"),
         "startup_mode": if settings.standalone { "standalone" } else { "cluster" },
         "function_mode": settings.function_mode,
         "server_port": settings.port.to_string(),
-        "auth_enabled": call.node.needs_login().to_string(),
+        "auth_enabled": node.needs_login().to_string(),
         "auth_system_type": "nacos",
         "datasource_platform": match &settings.storage {
             StorageSettings::Embedded => String::new(),
@@ -91,7 +96,7 @@ async fn state(call: Call<'_>) -> Outcome {
         },
         "maxContent": CONTENT_BYTES_MAX.to_string(),
         "config_retention_days": (settings.history_retention.as_secs() / 86_400).to_string(),
-    }))
+    })
 }
 
 async fn switches(call: Call<'_>) -> Outcome {

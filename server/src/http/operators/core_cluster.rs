@@ -6,7 +6,7 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use tandem_cluster::conf_syntax;
 use tandem_cluster::leave;
-use tandem_cluster::member::MemberState;
+use tandem_cluster::member::{Member, MemberState};
 use tandem_common::java;
 use tandem_persistent::entries::GROUP;
 use tracing::info;
@@ -32,7 +32,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 fn own<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
-    Box::pin(async { success(node.members.own()) })
+    Box::pin(async { success(node.members.own().map(Member::for_clients)) })
 }
 
 /// The keyword is a whole address or its beginning.
@@ -41,7 +41,7 @@ fn nodes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let keyword = request.params.get("keyword").filter(|text| !java::is_blank(text)).unwrap_or_default();
         let mut members = node.members.all();
         members.retain(|member| member.address.starts_with(keyword));
-        success(members)
+        success(members.into_iter().map(Member::for_clients).collect::<Vec<_>>())
     })
 }
 

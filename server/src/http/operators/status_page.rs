@@ -11,7 +11,6 @@ use std::sync::Arc;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tandem_cluster::member::Member;
 use tandem_common::clock;
-use tandem_common::peers::headers::VERSION;
 use tandem_common::telemetry::metrics::{self, Backlog};
 use tandem_naming::model::Service;
 use tandem_naming::read::Reader;
@@ -87,9 +86,10 @@ fn render(node: &Arc<Node>, query: &PageQuery) -> String {
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
          <meta name=\"color-scheme\" content=\"light dark\">{refresh}\
          <title>{own} · Tandem</title><link rel=\"icon\" href=\"data:,\"><style>{STYLE}</style></head><body>\n\
-         <header><h1>{own}</h1><p>Tandem {version}, speaks Nacos {VERSION} · {mode} · <b>{status}</b></p></header>\n",
+         <header><h1>{own}</h1><p>Tandem {version}, speaks Nacos {nacos} · {mode} · <b>{status}</b></p></header>\n",
         own = text(own),
         version = env!("CARGO_PKG_VERSION"),
+        nacos = node.compat().version(),
         status = node.status.current().as_str(),
         refresh = if query.still { String::new() } else { refresh_tag() },
     );

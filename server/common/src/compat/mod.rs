@@ -1,0 +1,213 @@
+//! The version of Nacos that a node stands in for (`tandem.compat`), and all that depends on it.
+//!
+//! | from | [`Behaviour`] | before |
+//! |---|---|---|
+//! | 2.0 | `/v1` has the responses of 2.x, and the rules that `/v2` and gRPC have in every mode | those of 1.4 |
+//! | 2.0 | an HTTP client has one instance of a service, whatever its cluster | one in each cluster |
+//! | 2.0 | the paths of clients before 1.0, `/v1/ns/api`, are gone | they are served |
+//! | 2.3 | names have the alphabets and lengths of [`Parameter`], and metadata has a limit | wider limits |
+//! | 3.0 | operators must log in, unless a setting says otherwise | nobody must |
+//! | 3.0 | of `/v1` and `/v2`, only the [`Api`] of clients is served, unless a setting says otherwise | all are served |
+//! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
+//! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
+//!
+//! Nothing that is stored depends on it.
+
+mod parameters;
+
+use std::fmt;
+
+pub use self::parameters::Parameter;
+pub(crate) use self::parameters::{METADATA_CHARS, METADATA_KEY};
+
+/// The key of the setting.
+pub const KEY: &str = "tandem.compat";
+
+/// A version of Nacos.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version([u8; 3]);
+
+impl Version {
+    /// The reference for 1.x, and the version of a node without the setting.
+    pub const V1: Version = Version([1, 4, 1]);
+    /// The reference for 2.x.
+    pub const V2: Version = Version([2, 3, 2]);
+    /// The reference for 3.x.
+    pub const V3: Version = Version([3, 1, 0]);
+    pub(crate) const V3_3: Version = Version([3, 3, 0]);
+
+    /// Parses `2.3` or `2.3.2`, from 1.4 on. Without its third number, a version that has a reference is that reference.
+    pub fn parse(text: &str) -> Option<Self> {
+        let numbers: Vec<u8> = text.split('.').map(|part| part.parse().ok()).collect::<Option<_>>()?;
+        let version = match numbers[..] {
+            [major, minor] => {
+                let first = Version([major, minor, 0]);
+                [Self::V1, Self::V2].into_iter().find(|reference| reference.is_like(first)).unwrap_or(first)
+            }
+            // Some releases have a fourth number.
+            [major, minor, patch] | [major, minor, patch, _] => Version([major, minor, patch]),
+            _ => return None,
+        };
+        (version.is_like(Self::V1) || version >= Version([2, 0, 0])).then_some(version)
+    }
+
+    /// Whether both have the same first two numbers, which alone decide how a node responds.
+    pub fn is_like(self, other: Version) -> bool {
+        self.0[..2] == other.0[..2]
+    }
+
+    /// The line for the settings, such as `tandem.compat=2.3`.
+    pub fn setting(self) -> String {
+        format!("{KEY}={}.{}", self.0[0], self.0[1])
+    }
+
+    /// What to tell an operator without the setting, whose settings or tables are of this version.
+    pub fn advice(self, what: &str) -> String {
+        format!(
+            "the {what} are those of a later Nacos, but this node responds as Nacos 1.4: add {}, with the version that \
+             it replaces, or {} to keep that",
+            self.setting(),
+            Self::V1.setting()
+        )
+    }
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Version([major, minor, patch]) = self;
+        write!(formatter, "{major}.{minor}.{patch}")
+    }
+}
+
+/// The rows of the table of this module, in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the table explains them")]
+pub enum Behaviour {
+    LaterV1,
+    InstancePerAddress,
+    NoLegacyPaths,
+    ParameterCheck,
+    OperatorsLogIn,
+    RetiredApis,
+    NoAggregates,
+    ClientsLogIn,
+}
+
+impl Behaviour {
+    const fn since(self) -> Version {
+        Version(match self {
+            Behaviour::LaterV1 | Behaviour::InstancePerAddress | Behaviour::NoLegacyPaths => [2, 0, 0],
+            Behaviour::ParameterCheck => [2, 3, 0],
+            Behaviour::OperatorsLogIn | Behaviour::RetiredApis | Behaviour::NoAggregates => [3, 0, 0],
+            Behaviour::ClientsLogIn => [3, 3, 0],
+        })
+    }
+}
+
+/// A part of `/v1` and `/v2` that Nacos 3 switches on and off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Api {
+    /// What the SDKs of 1.x send.
+    Client,
+    /// What the console of 2.x sends.
+    Console,
+    /// The rest.
+    Admin,
+}
+
+impl Api {
+    /// The key of its switch.
+    pub const fn key(self) -> &'static str {
+        match self {
+            Api::Client => "nacos.core.api.compatibility.client.enabled",
+            Api::Console => "nacos.core.api.compatibility.console.enabled",
+            Api::Admin => "nacos.core.api.compatibility.admin.enabled",
+        }
+    }
+}
+
+/// How a node responds. By default, as Nacos 1.4.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Compat {
+    pub(crate) stated: Option<Version>,
+    pub(crate) suggested: Option<Version>,
+    pub(crate) retired: Vec<Api>,
+    /// The limit on metadata, characters. `None` while parameters are not checked.
+    pub(crate) metadata_max: Option<usize>,
+}
+
+impl Compat {
+    /// The version in the settings.
+    pub fn stated(&self) -> Option<Version> {
+        self.stated
+    }
+
+    /// The later version whose keys the settings have, if they state none.
+    pub fn suggested(&self) -> Option<Version> {
+        self.suggested
+    }
+
+    /// The version that the node reports to clients. Members are told [`crate::peers::headers::VERSION`].
+    pub fn version(&self) -> Version {
+        self.stated.unwrap_or(Version::V1)
+    }
+
+    /// Whether that version has a behaviour.
+    pub fn has(&self, behaviour: Behaviour) -> bool {
+        self.version() >= behaviour.since()
+    }
+
+    /// Whether a part of `/v1` and `/v2` is served.
+    pub fn serves(&self, api: Api) -> bool {
+        !self.retired.contains(&api)
+    }
+
+    /// Whether [`Self::check`] rejects anything: the version checks parameters, and no setting has switched that off.
+    pub fn checks_parameters(&self) -> bool {
+        self.metadata_max.is_some()
+    }
+
+    /// Validates a parameter as it was sent. A blank one is valid.
+    ///
+    /// # Errors
+    /// The official message.
+    pub fn check(&self, parameter: Parameter, text: &str) -> Result<(), String> {
+        if self.checks_parameters() { parameter.check(text) } else { Ok(()) }
+    }
+
+    /// Validates the names and values of metadata.
+    ///
+    /// # Errors
+    /// The official message, with the setting that raises the limit.
+    pub fn check_metadata<'a>(&self, texts: impl Iterator<Item = &'a str>) -> Result<(), String> {
+        self.metadata_max.map_or(Ok(()), |max| parameters::check_metadata(texts, max))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_has_two_numbers_or_more() {
+        for (text, version) in [
+            ("1.4", Some("1.4.1")),
+            ("1.4.8", Some("1.4.8")),
+            ("2.3", Some("2.3.2")),
+            ("2.3.0", Some("2.3.0")),
+            ("2.4.0.1", Some("2.4.0")),
+            ("3.1", Some("3.1.0")),
+            ("4.0", Some("4.0.0")),
+            ("1.3", None),
+            ("1.5", None),
+            ("2", None),
+            ("2.x", None),
+            ("v2.3", None),
+            ("2.300", None),
+        ] {
+            assert_eq!(Version::parse(text).map(|it| it.to_string()).as_deref(), version, "{text}");
+        }
+    }
+}

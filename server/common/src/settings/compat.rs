@@ -1,0 +1,108 @@
+//! `tandem.compat`, and the keys that count only with some of its versions.
+
+use super::layers::{Layers, SettingsError};
+use super::{Note, keys};
+use crate::compat::{Api, Behaviour, Compat, KEY, METADATA_CHARS, METADATA_KEY, Version};
+
+const APIS: [Api; 3] = [Api::Client, Api::Console, Api::Admin];
+/// Maximum of the limit on metadata. No parameter is longer.
+const METADATA_CHARS_MAX: usize = 1 << 20;
+
+pub(super) fn read(layers: &Layers) -> Result<Compat, SettingsError> {
+    let right = "a version of Nacos from 1.4 on, such as 1.4, 2.3 or 3.1";
+    let stated = layers.parsed(KEY, None, right, |text| Version::parse(text).map(Some))?;
+    let suggested = layers.keys().filter_map(|(key, _)| keys::first_version(key)).max().filter(|_| stated.is_none());
+    let mut compat = Compat { stated, suggested, ..Compat::default() };
+    if compat.has(Behaviour::ParameterCheck) && layers.switch("nacos.core.param.check.enabled", true)? {
+        let right = format!("a whole number from 1 to {METADATA_CHARS_MAX}");
+        let parse = |text: &str| text.parse().ok().filter(|chars| (1..=METADATA_CHARS_MAX).contains(chars));
+        compat.metadata_max = Some(layers.parsed(METADATA_KEY, METADATA_CHARS, &right, parse)?);
+    }
+    if compat.has(Behaviour::RetiredApis) {
+        // The official console of 1.4 knows no other API.
+        let has_old_console = layers.text("tandem.console")?.is_some();
+        for api in APIS {
+            if !layers.switch(api.key(), api == Api::Client || has_old_console)? {
+                compat.retired.push(api);
+            }
+        }
+    }
+    Ok(compat)
+}
+
+/// The line that the settings lack, and the keys without effect in this version.
+pub(super) fn notes(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
+    let compat = read(layers)?;
+    let of_apis = APIS.map(Api::key).into_iter().filter(|_| !compat.has(Behaviour::RetiredApis));
+    let of_apis = of_apis.map(|key| (key, "all APIs are served unless tandem.compat is 3.0 or later"));
+    let of_check = (METADATA_KEY, "it needs the check of parameters, with tandem.compat 2.3 or later");
+    let unused = of_apis.chain((!compat.checks_parameters()).then_some(of_check)).filter(|(key, _)| layers.has(key));
+    let advice = compat.suggested().map(|version| Note::Warning(version.advice("settings")));
+    Ok(unused.map(|(key, why)| Note::Ignored(key.to_owned(), why)).chain(advice).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compat::Parameter;
+    use crate::settings::auth;
+    use crate::settings::layers::Origin;
+
+    fn layers(lines: &str) -> Layers {
+        let mut layers = Layers::default();
+        for (key, value) in lines.split(' ').filter_map(|line| line.split_once('=')) {
+            layers.set(key, value, Origin::Default);
+        }
+        layers
+    }
+
+    #[test]
+    fn a_version_closes_what_its_nacos_closes_by_default() {
+        for (lines, logins, retired) in [
+            ("", (false, false), &[][..]),
+            ("tandem.compat=2.3 nacos.core.api.compatibility.admin.enabled=false", (false, false), &[]),
+            ("tandem.compat=3.0 nacos.core.auth.enabled=false", (false, true), &[Api::Console, Api::Admin]),
+            ("tandem.compat=3.1 nacos.core.api.compatibility.admin.enabled=true", (false, true), &[Api::Console]),
+            ("tandem.compat=3.1 tandem.console=console.jar", (false, true), &[]),
+            ("tandem.compat=3.3 nacos.core.api.compatibility.client.enabled=false", (true, true), &APIS),
+            // An earlier version opens nothing that the keys of a later one close.
+            ("tandem.compat=1.4 nacos.server.main.port=8848", (false, true), &[]),
+        ] {
+            let auth = auth::read(&layers(lines)).unwrap();
+            assert_eq!((auth.is_enabled, auth.is_admin_enabled), logins, "{lines}");
+            assert_eq!(read(&layers(lines)).unwrap().retired, retired, "{lines}");
+        }
+        let error = read(&layers("tandem.compat=2")).unwrap_err().to_string();
+        assert!(error.contains("tandem.compat") && error.contains("such as 1.4, 2.3 or 3.1"), "{error}");
+    }
+
+    #[test]
+    fn the_missing_line_and_keys_without_effect_are_named() {
+        for (lines, said) in [
+            ("nacos.core.auth.default.token.secret.key=x", ""),
+            ("spring.sql.init.platform=mysql", "add tandem.compat=2.3,"),
+            ("spring.sql.init.platform=mysql nacos.server.main.port=8848", "add tandem.compat=3.1,"),
+            ("nacos.plugin.auth.type=nacos", "add tandem.compat=3.3,"),
+            ("nacos.server.main.port=8848 tandem.compat=1.4", ""),
+            ("tandem.compat=2.3 nacos.core.api.compatibility.admin.enabled=false", "admin.enabled has no effect"),
+            ("tandem.compat=2.2 nacos.naming.service.metadata.length=9", "length has no effect"),
+        ] {
+            let notes: String = notes(&layers(lines)).unwrap().iter().map(Note::to_string).collect();
+            assert!(notes.contains(said) && notes.is_empty() == said.is_empty(), "{lines}: {notes}");
+        }
+    }
+
+    #[test]
+    fn parameters_are_checked_from_2_3_on_unless_that_is_switched_off() {
+        for (lines, takes_name, takes_metadata) in [
+            ("tandem.compat=2.2", true, true),
+            ("tandem.compat=2.3", false, false),
+            ("tandem.compat=2.4 nacos.naming.service.metadata.length=2000", false, true),
+            ("tandem.compat=3.1 nacos.core.param.check.enabled=false", true, true),
+        ] {
+            let (compat, value) = (read(&layers(lines)).unwrap(), "v".repeat(1024));
+            assert_eq!(compat.check(Parameter::Namespace, "a.b").is_ok(), takes_name, "{lines}");
+            assert_eq!(compat.check_metadata(["k", &value].into_iter()).is_ok(), takes_metadata, "{lines}");
+        }
+    }
+}

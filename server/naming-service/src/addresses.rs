@@ -1,0 +1,33 @@
+//! Which instance an HTTP client means. Nacos 1.4 goes by address, port and cluster. Nacos 2.x knows the client by
+//! address and port, so its heartbeats and its deregistration count whatever cluster they name, and a registration in
+//! another cluster moves its instance there.
+
+use tandem_common::compat::Behaviour;
+use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+
+use crate::NamingService;
+
+impl NamingService {
+    /// Whether this node knows HTTP clients as Nacos 2.x does. Other members must be able to follow.
+    pub(crate) fn goes_by_address(&self) -> bool {
+        self.compat.has(Behaviour::InstancePerAddress) && self.has_later_rules()
+    }
+
+    /// The instances that the same client has in other clusters. None by the rules of Nacos 1.4.
+    pub(crate) fn in_other_clusters(&self, id: &ServiceId, key: &InstanceKey, ephemeral: bool) -> Vec<InstanceKey> {
+        let Some(service) = self.goes_by_address().then(|| self.parts.registry.get(id)).flatten() else {
+            return Vec::new();
+        };
+        let state = service.read();
+        let clusters = state.clusters.keys().filter(|cluster| **cluster != key.cluster);
+        let others = clusters.map(|cluster| InstanceKey { cluster: cluster.into(), ..key.clone() });
+        let is_of_http = |record: &Instance| record.connection().is_none();
+        others.filter(|other| state.instances(ephemeral).get(other).is_some_and(is_of_http)).collect()
+    }
+
+    /// The ephemeral instance for which a heartbeat counts, by the rules of Nacos 2.x.
+    pub(crate) fn beating(&self, id: &ServiceId, key: &InstanceKey) -> Option<InstanceKey> {
+        let is_known = self.parts.registry.get(id)?.read().ephemeral.contains_key(key);
+        if is_known { Some(key.clone()) } else { self.in_other_clusters(id, key, true).pop() }
+    }
+}

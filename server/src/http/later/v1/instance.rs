@@ -1,0 +1,143 @@
+//! Instances. An update is [a layer over the registration](tandem_naming_service::overrides), and never registers.
+
+use http::Method;
+use serde::Serialize;
+use smol_str::SmolStr;
+use tandem_auth::resource::Action::{Read, Write};
+use tandem_common::compat::Parameter;
+use tandem_common::java;
+use tandem_naming::model::{
+    DEFAULT_CLUSTER, HEART_BEAT_INTERVAL, Instance, InstanceId, InstanceKey, Metadata, ServiceId, validate,
+};
+use tandem_naming::read::service_info::InfoQuery;
+use tandem_naming::write::beat::BeatAnswer;
+use tandem_naming::write::metadata_batch::Action;
+use tandem_naming_service::edits::Edit;
+use tandem_naming_service::overrides::Patch;
+
+use super::{metadata_of, service_of};
+use crate::http::api::instance::{address, cluster, edit, int};
+use crate::http::api::{instance_beat, instance_list, instance_metadata};
+use crate::http::later::host::{self, Host};
+use crate::http::later::instance::Beat;
+use crate::http::later::instance_update::no_service;
+use crate::http::request::{Params, Request};
+use crate::http::response::{ApiError, Response};
+use crate::node::Node;
+
+/// A whole instance. The server makes its id.
+fn instance(node: &Node, request: &Request) -> Result<Instance, ApiError> {
+    let address = address(node, &request.params)?;
+    validate::weight(address.weight)?;
+    Ok(Instance { instance_id: InstanceId::Usual, metadata: metadata_of(node, request)?, ..address })
+}
+
+fn key(params: &Params, cluster: SmolStr) -> Result<InstanceKey, ApiError> {
+    Ok(InstanceKey { ip: params.required("ip")?.into(), port: int(&params.required("port")?)?, cluster })
+}
+
+pub(super) async fn register(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let id = service_of(node, request, Write)?;
+    let admitted = node.naming.admitted(&id, instance(node, request)?, &SmolStr::default())?;
+    node.naming.register_all(&id, &[admitted]).await?;
+    Ok(Response::text("ok"))
+}
+
+pub(super) async fn deregister(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    node.naming.deregister(&service_of(node, request, Write)?, &instance(node, request)?).await?;
+    Ok(Response::text("ok"))
+}
+
+pub(super) async fn beat(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let (id, full) = (service_of(node, request, Write)?, instance_beat::described(&request.params)?);
+    // As in 1.4, a full heartbeat without an address is acknowledged and registers nothing.
+    let Some(InstanceKey { ip, port, cluster }) = instance_beat::address(&request.params)? else {
+        return Response::json(&Beat::of(node, Some(BeatAnswer { interval: None })));
+    };
+    let is_full = full.is_some();
+    let given =
+        Instance { ip, port, cluster_name: cluster, instance_id: InstanceId::Usual, ..full.unwrap_or_default() };
+    let key = given.key();
+    let mut known = node.naming.beat_or_register(&id, given, is_full).await?;
+    if let Some(interval) = known.as_mut().and_then(|answer| answer.interval.as_mut()) {
+        *interval = own_interval(node, &id, &key).unwrap_or(*interval);
+    }
+    Response::json(&Beat::of(node, known))
+}
+
+/// The interval in the metadata of an instance. An invalid one is 0, with which an SDK keeps its own.
+fn own_interval(node: &Node, id: &ServiceId, key: &InstanceKey) -> Option<i64> {
+    let service = node.naming.read().get(id)?;
+    Some(service.read().record(key)?.meta(HEART_BEAT_INTERVAL)?.parse().unwrap_or(0))
+}
+
+pub(super) async fn update(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let (id, given) = (service_of(node, request, Write)?, node.naming.described(instance(node, request)?)?);
+    if !node.naming.comes_to_know(&id, None).await {
+        return Err(ApiError::internal(no_service(&id, given.ephemeral)));
+    }
+    node.naming.patch(&id, &given.key(), given.into()).await?;
+    Ok(Response::text("ok"))
+}
+
+pub(super) async fn patch(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let (id, params) = (service_of(node, request, Write)?, &request.params);
+    let (key, Edit { weight, enabled, metadata, .. }) = (key(params, cluster(params))?, edit(params)?);
+    let metadata = metadata.flatten();
+    node.naming.check_metadata(metadata.as_ref())?;
+    host::at(node, &id, &key).await.map_err(ApiError::internal)?;
+    node.naming.patch(&id, &key, Patch { weight, enabled, metadata }).await?;
+    Ok(Response::text("ok"))
+}
+
+#[derive(Serialize)]
+struct Updated {
+    updated: Vec<String>,
+}
+
+/// Without `instances`, it changes all, whatever `consistencyType` says.
+pub(super) async fn edit_metadata(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let (id, params) = (service_of(node, request, Write)?, &request.params);
+    params.required("metadata")?;
+    let given = metadata_of(node, request)?.unwrap_or_default();
+    let named = instance_metadata::addresses(&params.optional("instances", "[]"))
+        .ok_or_else(|| ApiError::illegal("Param 'instances' is no JSON array of instances"))?;
+    let action = if request.method == Method::PUT { Action::Update } else { Action::Remove };
+    node.naming.comes_to_know(&id, named.last()).await;
+    let updated = node.naming.edit_metadata(&id, &node.naming.registered(&id, &named), &given, action).await?;
+    Response::json(&Updated { updated })
+}
+
+pub(super) async fn list(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let (id, params) = (service_of(node, request, Read)?, &request.params);
+    let mut named = params.get("clusters").unwrap_or_default().split(',');
+    named.try_for_each(|name| node.naming.check_parameter(Parameter::Cluster, name))?;
+    instance_list::subscribe(node, request, &id)?;
+    let query = InfoQuery {
+        clusters: &params.optional("clusters", ""),
+        healthy_only: java::parse_bool(&params.optional("healthyOnly", "false")),
+        cache_millis: node.switches.get().default_push_cache_millis,
+    };
+    Ok(Response::json_text(node.naming.read().served_at_v1(&id, &query)))
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Detail {
+    service: SmolStr,
+    ip: SmolStr,
+    port: i32,
+    cluster_name: SmolStr,
+    weight: f64,
+    healthy: bool,
+    instance_id: Option<SmolStr>,
+    metadata: Metadata,
+}
+
+pub(super) async fn detail(node: &Node, request: &Request) -> Result<Response, ApiError> {
+    let (id, params) = (service_of(node, request, Read)?, &request.params);
+    let key = key(params, params.optional("clusterName", DEFAULT_CLUSTER).into())?;
+    let Host { service_name, ip, port, cluster_name, weight, healthy, instance_id, metadata, .. } =
+        host::at(node, &id, &key).await.map_err(ApiError::internal)?;
+    Response::json(&Detail { service: service_name, ip, port, cluster_name, weight, healthy, instance_id, metadata })
+}

@@ -1,0 +1,48 @@
+//! Publications, namespaces, logins and the state of the node.
+
+use std::sync::Arc;
+
+use tandem_common::java;
+use tandem_common::limits::truncated;
+
+use crate::console::namespaces::all_details;
+use crate::http::api::{config, namespaces, users};
+use crate::http::later::state::state_of;
+use crate::http::request::Request;
+use crate::http::response::{ApiError, Response};
+use crate::http::rest_result;
+use crate::http::routes::Answer;
+use crate::node::Node;
+
+/// How much of the parameter `src_user` is kept.
+const USER_MAX: usize = 128;
+
+/// A caller that need not log in may name itself.
+pub(super) fn publish<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    let mut source = config::source(request);
+    let named = request.params.get("src_user").filter(|name| !java::is_blank(name) && !name.contains('\0'));
+    source.user = source.user.or_else(|| named.map(|name| truncated(name, USER_MAX).to_owned()));
+    config::publish_from(node, request, source)
+}
+
+/// The list has the descriptions.
+pub(super) async fn namespaces(node: &Arc<Node>, request: &Request) -> Result<Response, ApiError> {
+    if ["show", "checkNamespaceIdExist"].iter().any(|name| request.params.get(name).is_some()) {
+        return namespaces::read(node, request).await;
+    }
+    let mut all = all_details(node.current_database()?).await?;
+    namespaces::count_readable(node, request, all.iter_mut().map(|it| &mut it.namespace).collect::<Vec<_>>()).await;
+    rest_result::success(all)
+}
+
+pub(super) fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    users::log_in(node, request, true)
+}
+
+/// The state of `/v3`, with the names that 2.x has for two of its fields.
+pub(super) async fn state(node: &Node, _: &Request) -> Result<Response, ApiError> {
+    let mut state = state_of(node);
+    state["standalone_mode"] = state["startup_mode"].clone();
+    state["login_page_enabled"] = node.needs_operator_login().to_string().into();
+    Response::json(&state)
+}

@@ -1,0 +1,45 @@
+//! Tells the operator when `tandem.compat` is missing, or differs between members.
+
+use tandem_cluster::member::{Member, MemberState};
+use tandem_common::compat::{Compat, KEY, Version};
+use tandem_database::layout::Layout;
+
+use super::Node;
+
+/// The version that the tables of a database server point to, unless the settings state one or point to it as well.
+pub(crate) fn suggested_by_tables(compat: &Compat, layout: &Layout) -> Option<Version> {
+    layout.later_version().filter(|version| compat.stated().is_none() && Some(*version) > compat.suggested())
+}
+
+impl Node {
+    /// The version of Nacos that this node stands in for.
+    pub fn compat(&self) -> &Compat {
+        &self.compat
+    }
+
+    /// The version that the settings should state.
+    pub(crate) fn missing_version(&self) -> Option<Version> {
+        self.version_of_tables().or(self.compat.suggested())
+    }
+
+    pub(super) fn version_of_tables(&self) -> Option<Version> {
+        suggested_by_tables(&self.compat, self.database.get().filter(|it| it.is_shared())?.layout())
+    }
+
+    /// A sentence about a member that responds as another version.
+    pub(super) fn other_version(&self, peers: &[Member]) -> Option<String> {
+        let own = self.compat.version();
+        let mut running = peers.iter().filter(|peer| peer.state != MemberState::Down);
+        let (peer, version) = running.find_map(|peer| {
+            // An official node of a later version has an alarm of its own.
+            let version =
+                if peer.is_tandem() { peer.responds_as()? } else { peer.has_reported().then_some(Version::V1)? };
+            (!version.is_like(own)).then_some((peer, version))
+        })?;
+        Some(format!(
+            "the member {} responds as Nacos {version} and this node as {own}, so clients meet different rules: give \
+             all members the same {KEY}",
+            peer.address
+        ))
+    }
+}
