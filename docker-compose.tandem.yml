@@ -4,10 +4,14 @@
 #
 # The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
 
+x-compat: &compat
+  TANDEM_COMPAT: ${COMPAT:-2.3}
+
 services:
   node1:
     extends: {file: compat/docker/nodes.yml, service: tandem-peer}
     hostname: node1
+    environment: *compat
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE1_GRPC_PORT:-9848}:9848"
@@ -16,6 +20,7 @@ services:
   node2:
     extends: {file: compat/docker/nodes.yml, service: tandem-peer}
     hostname: node2
+    environment: *compat
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE2_GRPC_PORT:-9849}:9848"
@@ -24,6 +29,7 @@ services:
   node3:
     extends: {file: compat/docker/nodes.yml, service: tandem}
     hostname: node3
+    environment: *compat
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"

@@ -46,6 +46,9 @@ service:
 # How long a pod still serves after SIGTERM, until no proxy sends it new connections.
 shutdownDelaySeconds: 5
 
+# The version of Nacos that the cluster responds as, such as "2.3" (docs/use-the-apis.md). Empty means 1.4.
+compat: ""
+
 # Further settings (docs/configuration.md) and variables. A change restarts the pods one by one.
 properties: {}
 env: []

@@ -69,6 +69,10 @@ spec:
   volumes: [{name: backups, persistentVolumeClaim: {claimName: {{ quote .claim }}}}]
 {{- end -}}
 
+{{- define "tandem.refuseTls" -}}
+{{- fail (print . " is not supported, because the probes, backups and scrapes of the chart use plain HTTP. End TLS at an Ingress or a load balancer") -}}
+{{- end -}}
+
 {{/* The lines of application.properties. */}}
 {{- define "tandem.properties" -}}
 tandem.cluster.dns={{ include "tandem.name" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}.
@@ -77,6 +81,9 @@ nacos.core.auth.enabled={{ .Values.auth.enabled }}
 nacos.core.auth.server.identity.key=tandem-identity
 management.endpoints.web.exposure.include=health,prometheus
 tandem.audit.dir=data/logs
+{{- with .Values.compat }}
+tandem.compat={{ . }}
+{{- end }}
 {{- with include "tandem.peerTls" . }}
 tandem.peer.tls.mode={{ . }}
 tandem.peer.tls.certificate=/etc/peer-tls/tls.crt
@@ -88,7 +95,7 @@ tandem.peer.tls.ca=/etc/peer-tls/ca.crt
 {{- fail (printf "properties: the probes and services of the chart depend on %s; service.port sets the port for clients" $key) }}
 {{- end }}
 {{- if and (hasPrefix "server.ssl." (lower $key)) (ne (toString (get $.Values.properties "server.ssl.enabled")) "false") }}
-{{- fail (printf "properties: %s is not supported, because the probes, backups and scrapes of the chart use plain HTTP. End TLS at an Ingress or a load balancer" $key) }}
+{{- include "tandem.refuseTls" (print "properties: " $key) }}
 {{- end }}
 {{ $key }}={{ ternary (int64 $value) $value (kindIs "float64" $value) | toString | replace "\\" "\\\\" | replace "\n" "\\n" }}
 {{- end }}

@@ -51,7 +51,7 @@ spec:
             {{- end }}
             {{- range .Values.env }}
             {{- if and (hasPrefix "SERVER_SSL_" .name) (ne (toString .value) "false") }}
-            {{- fail (printf "env: %s is not supported, because the probes, backups and scrapes of the chart use plain HTTP. End TLS at an Ingress or a load balancer" .name) }}
+            {{- include "tandem.refuseTls" (print "env: " .name) }}
             {{- end }}
             - {{ toJson . }}
             {{- end }}
