@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use super::Exchange;
 use super::api::{Api, Protocol};
 use super::call::Call;
 use super::error::ClientError;
@@ -140,6 +141,14 @@ impl Access {
             Some(token) => Ok(Some(token)),
             None => Box::pin(self.log_in(login, address)).await.map(Some),
         }
+    }
+
+    /// The text of that token, for requests that are written by hand.
+    ///
+    /// # Errors
+    /// When the login fails.
+    pub fn token_text<'a>(&'a self, address: &'a str) -> Exchange<'a, Option<String>, ClientError> {
+        Box::pin(async move { Ok(self.token(address).await?.map(|token| token.value.clone())) })
     }
 
     /// A replacement for a token that a node rejected; `None` if the rejected token is new.

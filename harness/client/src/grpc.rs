@@ -3,9 +3,9 @@
 //! Both gRPC methods of a client use one connection, and the server identifies the client by it.
 
 use std::collections::HashMap;
-use std::io;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use http::uri::{PathAndQuery, Uri};
@@ -22,7 +22,7 @@ use tonic_prost::ProstCodec;
 
 use crate::text::excerpt;
 use crate::tls::Tls;
-use crate::{ClientError, Exchange, Instance, Reply};
+use crate::{Access, ClientError, Exchange, Instance, Reply};
 
 /// Difference between the HTTP port and the port for gRPC clients.
 pub const PORT_OFFSET: u16 = 1000;
@@ -194,6 +194,18 @@ impl Message {
 #[derive(Debug, Clone)]
 pub struct GrpcClient {
     channel: Channel,
+    /// What [`Self::ask`] shows as its credentials.
+    token: Option<Secret>,
+}
+
+/// A token, which `Debug` omits.
+#[derive(Clone)]
+struct Secret(String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("***")
+    }
 }
 
 /// Requests of the server to a client.
@@ -212,6 +224,19 @@ impl GrpcClient {
         Box::pin(Self::dial(address, None))
     }
 
+    /// As [`Self::open`], with the TLS and the token of an access.
+    pub fn open_by<'a>(address: &'a str, access: &'a Access) -> Exchange<'a, Self, Status> {
+        Box::pin(async move {
+            let token = access.token_text(address).await.map_err(|error| Status::unauthenticated(error.to_string()))?;
+            Ok(Self { token: token.map(Secret), ..Self::dial(address, access.tls.as_ref()).await? })
+        })
+    }
+
+    /// As [`Self::connect`], with the TLS and the token of an access.
+    pub fn connect_by<'a>(address: &'a str, access: &'a Access, answers: bool) -> Exchange<'a, (Self, Stream), Status> {
+        Box::pin(async move { Self::open_by(address, access).await?.greet(answers).await })
+    }
+
     async fn dial(address: &str, tls: Option<&Tls>) -> Result<Self, Status> {
         let unusable = || Status::new(Code::InvalidArgument, format!("{address} is no address of a node"));
         let peer = address_of(address).ok_or_else(unusable)?;
@@ -223,7 +248,7 @@ impl GrpcClient {
             Some(tls) => endpoint.connect_with_connector(Encrypted { peer: peer.clone(), tls: tls.clone() }).await,
         };
         let unavailable = |error| Status::unavailable(format!("{peer}: {}", anyhow::Error::new(error).root_cause()));
-        Ok(Self { channel: connected.map_err(unavailable)? })
+        Ok(Self { channel: connected.map_err(unavailable)?, token: None })
     }
 
     /// Connects like an official client: the server knows the connection when this returns. `answers` says whether the
@@ -265,7 +290,7 @@ impl GrpcClient {
 
     /// Sends a request and waits for the answer, at most for [`ASK_LIMIT`].
     pub fn ask<'a>(&'a self, question: &'a Message) -> Exchange<'a, Message, Status> {
-        Box::pin(self.ask_within(question, None, ASK_LIMIT))
+        Box::pin(self.ask_within(question, self.token.as_ref().map(|token| &*token.0), ASK_LIMIT))
     }
 
     /// Sends a request to the node with this HTTP address, and gives the answer the form of an HTTP response.

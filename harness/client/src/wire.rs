@@ -8,7 +8,8 @@
 use std::io;
 use std::time::Duration;
 
-use crate::Exchange;
+use crate::tls::Tls;
+use crate::{Access, Exchange};
 
 mod link;
 mod parse;
@@ -133,11 +134,46 @@ pub enum WireError {
 /// # Errors
 /// See [`WireError`]. An answer with an error status is not an error.
 pub fn exchange<'a>(address: &'a str, request: &'a Request, limits: &'a Limits) -> Exchange<'a, Response, WireError> {
-    Box::pin(exchange_once(address, request, limits))
+    Box::pin(exchange_once(address, None, request, limits))
 }
 
-async fn exchange_once(address: &str, request: &Request, limits: &Limits) -> Result<Response, WireError> {
-    let mut link = Link::open(address, *limits).await?;
+/// As [`exchange`], with the TLS of an access, and with its token unless the request has credentials in its headers.
+///
+/// # Errors
+/// As there, and when the login fails.
+pub fn exchange_by<'a>(
+    address: &'a str,
+    access: &'a Access,
+    mut request: Request,
+    limits: &'a Limits,
+) -> Exchange<'a, Response, WireError> {
+    Box::pin(async move {
+        if values(&request.headers, AUTHORIZATION).next().is_none() {
+            request.headers.extend(bearer(address, access).await?.map(|value| (AUTHORIZATION.to_owned(), value)));
+        }
+        exchange_once(address, access.tls.as_ref(), &request, limits).await
+    })
+}
+
+/// The header for a token.
+pub const AUTHORIZATION: &str = "Authorization";
+
+/// The value of that header; `None` for an access without credentials.
+///
+/// # Errors
+/// When the login fails.
+pub async fn bearer(address: &str, access: &Access) -> Result<Option<String>, WireError> {
+    let failed = |error| WireError::Connect { address: address.to_owned(), source: io::Error::other(error) };
+    Ok(access.token_text(address).await.map_err(failed)?.map(|token| format!("Bearer {token}")))
+}
+
+async fn exchange_once(
+    address: &str,
+    tls: Option<&Tls>,
+    request: &Request,
+    limits: &Limits,
+) -> Result<Response, WireError> {
+    let mut link = Link::open_with(address, tls, *limits).await?;
     link.queue(&encode(address, request));
     loop {
         let answer = link.answer(&request.method).await?;

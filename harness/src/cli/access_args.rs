@@ -23,10 +23,10 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The users that were taken out of the URLs on this process' command line.
 pub(super) static URL_USERS: OnceLock<BTreeMap<String, UserInfo>> = OnceLock::new();
 
-/// Flags of every command that works at running clusters.
+/// Flags of every command that reaches running clusters.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Running clusters")]
-pub(super) struct AccessArgs {
+pub(super) struct LoginArgs {
     /// User to log in as; the password is read from NACOS_PASSWORD or --password-file
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
@@ -36,6 +36,14 @@ pub(super) struct AccessArgs {
     /// PEM file with the certificate authorities to trust for https:// [default: the public ones]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
+}
+
+/// The same, for commands that choose their own names and pace.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Running clusters")]
+pub(super) struct AccessArgs {
+    #[command(flatten)]
+    login: LoginArgs,
     /// Id of the namespace to work in [default: tandem-harness at a URL, else public]
     #[arg(long, value_name = "ID", value_parser = namespace)]
     namespace: Option<String>,
@@ -69,6 +77,15 @@ impl From<ProtocolName> for Protocol {
 }
 
 impl AccessArgs {
+    /// As [`LoginArgs::options`].
+    pub(super) fn options(&self, targets: &[TargetSpec]) -> Result<AccessOptions> {
+        let mut options = self.login.options(targets)?;
+        (options.namespace, options.rate_max) = (self.namespace.clone(), self.max_rate);
+        Ok(options)
+    }
+}
+
+impl LoginArgs {
     /// Reads the files that the flags name.
     ///
     /// # Errors
@@ -76,13 +93,12 @@ impl AccessArgs {
     pub(super) fn options(&self, targets: &[TargetSpec]) -> Result<AccessOptions> {
         let mut urls = targets.iter().filter_map(TargetSpec::urls).flatten().peekable();
         let has_url = urls.peek().is_some();
-        ensure!(self.user.is_none() || has_url, "--user is for a running cluster, named by URL; --auth is for others");
+        ensure!(self.user.is_none() || has_url, "--user is for a running cluster, named by URL");
         ensure!(self.cacert.is_none() || urls.any(|it| it.starts_with("https:")), "--cacert needs an https:// URL");
         let in_urls = URL_USERS.get().cloned().unwrap_or_default();
         let has_user = self.user.is_some() || !in_urls.is_empty();
         ensure!(self.password_file.is_none() || has_user, "--password-file needs --user");
         let mut options = AccessOptions::default();
-        (options.namespace, options.rate_max) = (self.namespace.clone(), self.max_rate);
         options.credentials = self.user.clone().map(|user| self.credentials((user, None))).transpose()?;
         for (host, user) in in_urls {
             options.credentials_by_host.insert(host, self.credentials(user)?);

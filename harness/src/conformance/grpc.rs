@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::normal::MASKED;
 use super::place::Place;
 use super::raw::Step;
+use crate::client::Access;
 use crate::client::grpc::{self, GrpcClient, Message, Stream};
 
 /// How long to wait for a request of the server. It asks a silent client after 20 to 23 s, and drops it after 28 s
@@ -72,15 +73,18 @@ impl Clients {
     ///
     /// # Errors
     /// The text that ends the conversation.
-    pub(super) async fn step(&mut self, step: &Step, place: &Place) -> Result<Option<String>, String> {
+    pub(super) async fn step(&mut self, step: &Step, place: &Place, access: &Access) -> Result<Option<String>, String> {
         let address = place.asked();
         match step {
             Step::Client(name) | Step::Silent(name) | Step::Stranger(name) => {
                 if !self.by_name.contains_key(name) {
                     let connected = match step {
-                        Step::Stranger(_) => GrpcClient::open(address).await.map(|it| Connected::new(it, None)),
+                        Step::Stranger(_) => {
+                            GrpcClient::open_by(address, access).await.map(|it| Connected::new(it, None))
+                        }
                         _ => {
-                            let connecting = GrpcClient::connect(address, matches!(step, Step::Client(_))).await;
+                            let connecting =
+                                GrpcClient::connect_by(address, access, matches!(step, Step::Client(_))).await;
                             connecting.map(|(client, stream)| Connected::new(client, Some(stream)))
                         }
                     };

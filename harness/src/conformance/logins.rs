@@ -1,5 +1,7 @@
-//! Servers at which callers must log in, for the sequence `auth`.
+//! Servers at which callers must log in: those of the sequence `auth`, and running ones with a user for the harness.
 
+use super::case::Case;
+use super::play::described;
 use crate::cluster::spec::Kind;
 
 /// Name of the sequence.
@@ -30,4 +32,16 @@ pub fn later_properties() -> impl Iterator<Item = (String, String)> {
 /// Whether the harness can start such a server with [`PROPERTIES`].
 pub fn can_be_required(kind: &Kind) -> bool {
     matches!(kind, Kind::Tandem | Kind::Nacos(_) | Kind::Docker(_))
+}
+
+/// A case as it is judged for a user. The references had nobody to name as the author of a configuration.
+pub(super) fn of_user(case: &Case) -> Case {
+    let mut case = case.clone();
+    case.patterns.push(r#""(?:create|src|modify)User":(?:null|"[^"]*")"#.to_owned());
+    case
+}
+
+/// Why a running server with users does not get a case.
+pub(super) fn withheld_from_user(case: &Case) -> Option<&'static str> {
+    described(case).contains("/auth").then_some("concerns users, which the harness leaves alone at a running server")
 }

@@ -1,5 +1,6 @@
 //! Sends the cases of a sequence to one server, one by one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -11,7 +12,9 @@ use super::case::{Case, Topology};
 use super::place::Place;
 use super::raw::{self, Step};
 use super::taken::Taken;
+use crate::client::Access;
 use crate::client::wire::{self, Limits, Request, WireError};
+use crate::cluster::{Cluster, NodeKind};
 
 /// Characters that `application/x-www-form-urlencoded` does not encode. A space becomes `%20`, which every server
 /// accepts.
@@ -78,6 +81,7 @@ impl Pace {
 pub struct Player<'a> {
     place: &'a Place,
     pace: &'a Pace,
+    access: Arc<Access>,
     in_vain: Duration,
     failures: u32,
     gone: Option<String>,
@@ -87,7 +91,15 @@ pub struct Player<'a> {
 impl<'a> Player<'a> {
     /// Begins a sequence.
     pub fn new(place: &'a Place, pace: &'a Pace) -> Self {
-        Self { place, pace, in_vain: Duration::ZERO, failures: 0, gone: None, taken: Taken::default() }
+        let access = Arc::default();
+        Self { place, pace, access, in_vain: Duration::ZERO, failures: 0, gone: None, taken: Taken::default() }
+    }
+
+    /// The same, with TLS and the user of a running cluster. Cases log in by themselves at the servers that the harness
+    /// starts.
+    pub(super) fn at(self, cluster: &Cluster) -> Self {
+        let running = cluster.nodes.first().filter(|node| node.kind == NodeKind::Url);
+        Self { access: running.map_or(self.access, |node| Arc::clone(&node.access)), ..self }
     }
 
     /// Sends the request of a case. A read is repeated until `expected` returns true or its deadline has passed; the
@@ -114,7 +126,7 @@ impl<'a> Player<'a> {
         let usual = if self.in_vain < self.pace.budget && !hopeless { self.pace.deadline } else { self.pace.hurried };
         let deadline = case.deadline.map_or(usual, Duration::from_secs_f64);
         loop {
-            let answer = match exchange(case, self.place, &self.pace.limits).await {
+            let answer = match exchange_by(case, self.place, &self.access, &self.pace.limits).await {
                 Ok(answer) => answer,
                 Err(error) => return Err(self.failed(case, &error.to_string())),
             };
@@ -145,10 +157,14 @@ impl<'a> Player<'a> {
 /// # Errors
 /// When there is no answer.
 pub async fn exchange(case: &Case, place: &Place, limits: &Limits) -> Result<Answer, WireError> {
+    exchange_by(case, place, &Access::default(), limits).await
+}
+
+async fn exchange_by(case: &Case, place: &Place, access: &Access, limits: &Limits) -> Result<Answer, WireError> {
     let mut answer = if case.raw.is_empty() {
-        wire::exchange(place.asked(), &request(case, place), limits).await.map(Answer::from)?
+        wire::exchange_by(place.asked(), access, request(case, place), limits).await.map(Answer::from)?
     } else {
-        raw::converse(place, &case.raw).await?
+        raw::converse_by(place, access, &case.raw).await?
     };
     if !case.finds.is_empty() {
         answer.body = found(&case.finds, &answer.body);

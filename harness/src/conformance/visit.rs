@@ -153,6 +153,6 @@ async fn as_member(node: &Node, method: &str, query: &[(&str, &str)]) -> Option<
         Call::new(http::Method::GET, &node.context_path, SWITCHES, query, Expect::Any).ok()?.name().into_bytes();
     let headers = vec![("User-Agent".to_owned(), "Nacos-Server:v1.4.1".to_owned())];
     let request = Request { method: method.to_owned(), target, headers, body: None };
-    let answer = wire::exchange(&node.address, &request, &Limits::default()).await.ok()?;
+    let answer = wire::exchange_by(&node.address, &node.access, request, &Limits::default()).await.ok()?;
     (answer.status == 200).then_some(answer.body)
 }

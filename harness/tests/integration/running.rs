@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tandem::client::grpc::address_of;
 use tandem::cluster::{Cluster, Node, launch};
-use tandem::results::Outcome;
+use tandem::results::{Level, Outcome};
 use tandem_test_support::process::{Signal, send_signal};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -168,6 +168,32 @@ async fn live_instances_log_in_over_tls_with_each_protocol() {
         cluster.shutdown().await.unwrap();
     };
     tokio::join!(measure("grpc"), measure("v1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn conform_logs_in_over_tls() {
+    let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/cases/grpc/tls");
+    let (mut options, user) = (crate::options(), User::new());
+    options.authenticate();
+    options.properties.insert("tandem.compat".to_owned(), "2.3".to_owned());
+    let cluster = launch(&"tandem".parse().unwrap(), &options).await.unwrap();
+    let (address, _proxy) = tls_proxy(&cluster.nodes[0].address, &tls).await;
+    let (certificate, compat) = (tls.join("certificate.pem"), Path::new(env!("CARGO_MANIFEST_DIR")).join("compat"));
+    let at = format!("https://nacos:nacos@{address} --cacert {} --compat {}", certificate.display(), compat.display());
+    let (code, said) = user.run(&format!("conform {at} --random 10")).await;
+    assert!(code == Some(2) && said.contains("need a server with plain HTTP"), "{said}");
+
+    let cases = "--as 2.3.2 --area v2 --recordings-only --level meaning --out out";
+    let (_, said) = user.run(&format!("conform {at} {cases}")).await;
+    let results = results_in(&user.0.path().join("out"));
+    let cases = &results.conformance.as_ref().expect(&said).cases;
+    for id in ["V2I01", "V2C01"] {
+        let case = cases.iter().find(|it| it.id == id).unwrap();
+        assert!(case.observed.as_ref().is_none_or(|it| it.status == 200) && case.is_alike(Level::Meaning), "{case:?}");
+        assert_ne!(case.outcome, Outcome::Skip);
+    }
+    assert!(!(said + &all_text(&user.0.path().join("out"))).contains(TOKEN));
+    cluster.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

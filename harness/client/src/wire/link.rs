@@ -7,9 +7,12 @@ use rustix::net::sockopt::set_socket_linger;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 
 use super::{Limits, Parser, Response, Side, WireError};
-use crate::Exchange;
+use crate::tls::Tls;
+use crate::{Access, Exchange};
 
 /// A connection to a server.
 ///
@@ -20,10 +23,12 @@ pub struct Link {
     address: String,
     limits: Limits,
     deadline: Instant,
-    stream: TcpStream,
+    stream: Either<TcpStream, Box<TlsStream<TcpStream>>>,
     /// Queued bytes, and the number of those already sent.
     outgoing: Vec<u8>,
     sent: usize,
+    /// Whether TLS may still hold sent bytes back.
+    is_unflushed: bool,
     /// Received bytes that are not parsed yet.
     incoming: Vec<u8>,
     parser: Parser,
@@ -35,24 +40,55 @@ pub struct Link {
 enum Advance {
     Sent(io::Result<usize>),
     Received(io::Result<usize>),
+    Flushed,
     Nothing,
 }
 
 impl Link {
     /// Opens a connection. The time limit starts now, and again with every [`Self::renew`].
     pub fn open(address: &str, limits: Limits) -> Exchange<'_, Self, WireError> {
+        Self::open_with(address, None, limits)
+    }
+
+    /// As [`Self::open`], with the TLS of an access if it has that.
+    pub fn open_by<'a>(address: &'a str, access: &'a Access, limits: Limits) -> Exchange<'a, Self, WireError> {
+        Self::open_with(address, access.tls.as_ref(), limits)
+    }
+
+    pub(super) fn open_with<'a>(
+        address: &'a str,
+        tls: Option<&'a Tls>,
+        limits: Limits,
+    ) -> Exchange<'a, Self, WireError> {
         Box::pin(async move {
             let deadline = Instant::now() + limits.time;
+            let connecting = async {
+                let stream = TcpStream::connect(address).await?;
+                let _ = stream.set_nodelay(true);
+                Ok(match tls {
+                    Some(tls) => {
+                        Either::Right(Box::new(tls.for_http(address, stream).await.map_err(io::Error::other)?))
+                    }
+                    None => Either::Left(stream),
+                })
+            };
             let late = |_| WireError::Timeout { address: address.to_owned(), after: limits.time };
-            let stream = timeout_at(deadline, TcpStream::connect(address))
+            let stream = timeout_at(deadline, connecting)
                 .await
                 .map_err(late)?
                 .map_err(|source| WireError::Connect { address: address.to_owned(), source })?;
-            let _ = stream.set_nodelay(true);
-            let address = address.to_owned();
-            let (outgoing, incoming) = (Vec::new(), Vec::new());
-            let parser = Parser::new(Side::Answers, limits.head, limits.body);
-            Ok(Self { address, limits, deadline, stream, outgoing, sent: 0, incoming, parser, is_ended: false })
+            Ok(Self {
+                address: address.to_owned(),
+                limits,
+                deadline,
+                stream,
+                outgoing: Vec::new(),
+                sent: 0,
+                is_unflushed: false,
+                incoming: Vec::new(),
+                parser: Parser::new(Side::Answers, limits.head, limits.body),
+                is_ended: false,
+            })
         })
     }
 
@@ -70,11 +106,11 @@ impl Link {
     /// already.
     pub fn flush(&mut self) -> Exchange<'_, (), WireError> {
         Box::pin(async move {
-            while !self.outgoing.is_empty() {
+            while !self.outgoing.is_empty() || self.is_unflushed {
                 match self.advance().await {
                     Err(WireError::Broken { .. }) => {
                         self.outgoing.clear();
-                        self.is_ended = true;
+                        (self.is_ended, self.is_unflushed) = (true, false);
                     }
                     other => other?,
                 }
@@ -101,8 +137,12 @@ impl Link {
 
     /// Closes the connection with a reset, so that the server's kernel drops unread data.
     pub fn reset(self) {
+        let socket = match &self.stream {
+            Either::Left(plain) => plain,
+            Either::Right(encrypted) => encrypted.get_ref().0,
+        };
         // The call fails only on a broken socket, which needs no reset.
-        let _ = set_socket_linger(&self.stream, Some(Duration::ZERO));
+        let _ = set_socket_linger(socket, Some(Duration::ZERO));
     }
 
     async fn next_answer(&mut self, method: &str) -> Result<Response, WireError> {
@@ -127,18 +167,32 @@ impl Link {
     /// Sends or receives some bytes, whichever is possible first.
     async fn advance(&mut self) -> Result<(), WireError> {
         let mut piece = [0; 8192];
-        let (mut read, mut write) = self.stream.split();
+        let is_encrypted = matches!(self.stream, Either::Right(_));
+        let (mut read, mut write) = tokio::io::split(&mut self.stream);
         let rest = self.outgoing.get(self.sent..).unwrap_or_default();
+        let send = async {
+            if !rest.is_empty() {
+                return Advance::Sent(write.write(rest).await);
+            }
+            // After a failure, the read shows why.
+            let _ = write.flush().await;
+            Advance::Flushed
+        };
         let either = async {
             tokio::select! {
                 count = read.read(&mut piece), if !self.is_ended => Advance::Received(count),
-                count = write.write(rest), if !rest.is_empty() => Advance::Sent(count),
+                sent = send, if !rest.is_empty() || self.is_unflushed => sent,
                 else => Advance::Nothing,
             }
         };
         let advance = timeout_at(self.deadline, either).await;
         let late = |_| WireError::Timeout { address: self.address.clone(), after: self.limits.time };
-        match advance.map_err(late)? {
+        let advance = advance.map_err(late)?;
+        self.is_unflushed |= is_encrypted && matches!(advance, Advance::Sent(Ok(_)));
+        match advance {
+            Advance::Flushed => self.is_unflushed = false,
+            // Many servers close without the last message of TLS.
+            Advance::Received(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => self.is_ended = true,
             Advance::Received(count) => {
                 let count = count.map_err(|source| self.broken(source))?;
                 self.is_ended = count == 0;
