@@ -9,16 +9,18 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 
 use self::guest::AtUsed;
 use super::LaunchArgs;
+use super::access_args::LoginArgs;
 use super::measure::run_id;
 use super::random;
 use super::repeat::Repeat;
+use crate::cluster::options::COMPAT;
 use crate::cluster::spec::Kind;
-use crate::cluster::{TargetSpec, interrupted};
+use crate::cluster::{LaunchOptions, TargetSpec, interrupted};
 use crate::compare::record::Record;
 use crate::compat;
 use crate::conformance::case::{CaseSet, GRPC, Topology, sequences_of};
@@ -104,6 +106,8 @@ pub(super) struct Conform {
     random: random::RandomArgs,
     #[command(flatten)]
     launch: LaunchArgs,
+    #[command(flatten)]
+    login: LoginArgs,
 }
 
 /// Reasons for differences that the terminal shows; reports have all.
@@ -128,6 +132,11 @@ impl Conform {
         compat::folder(self.compat.as_deref())
     }
 
+    /// How servers are started, and how running ones are reached.
+    fn options(&self) -> Result<LaunchOptions> {
+        Ok(LaunchOptions { access: self.login.options(&self.targets)?, ..self.launch.options() })
+    }
+
     /// Whether the verdict on a case is asked for.
     fn asks_for(&self, case: &CaseResult) -> bool {
         let of_area = self.areas.is_empty() || self.areas.iter().any(|area| case.area.contains(area.as_str()));
@@ -145,7 +154,13 @@ pub(super) async fn run(args: Conform) -> Result<ExitCode> {
         () if is_special || args.random.random.is_some() => AtUsed::Nothing,
         () => AtUsed::Confined,
     };
-    let (targets, compat, options) = (args.targets.clone(), args.compat()?, args.launch.options());
+    let (targets, compat, options) = (args.targets.clone(), args.compat()?, args.options()?);
+    let sends_cases =
+        args.clients.is_empty() && args.random.random.is_none() && !args.areas.contains(&hostile::AREA.into());
+    ensure!(
+        sends_cases || guest::is_plain(&targets, &options),
+        "--clients, --random and --area hostile need a server with plain HTTP and no authentication"
+    );
     guest::guarded((&targets, &compat, &options), at_used, async |withheld| judge(args, withheld).await).await
 }
 
@@ -184,7 +199,7 @@ async fn judge(args: Conform, withheld: runner::Withheld) -> Result<ExitCode> {
         shown: args.cases.clone(),
         version: args.version.clone(),
         compat: args.compat()?,
-        launch: args.launch.options(),
+        launch: args.options()?,
     };
     let record = record();
     let mut verdicts = tokio::select! {
@@ -369,6 +384,8 @@ fn print(verdicts: &Verdicts, verbose: bool, level: Level) {
     for (target, areas) in &verdicts.conformance.summary {
         let is_informative = verdicts.conformance.informative.contains(target);
         say!("{target}{}", if is_informative { " (another version: shown, not held to anything)" } else { "" });
+        let nodes = verdicts.targets.iter().filter(|it| it.target == *target).flat_map(|it| it.nodes.first());
+        nodes.take(1).filter(|node| node.launch.contains(COMPAT)).for_each(|node| say!("  {}", node.launch));
         areas.iter().for_each(|(area, counts)| line(area, counts));
         say!("{}", summary(target, &verdicts.conformance, level));
         let holes = hole::told(target, &verdicts.conformance.cases);

@@ -153,6 +153,9 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     ensure!(!args.auth || has_own, "--auth is for servers that the harness starts; --user is for a running cluster");
     let mut options = args.launch.options_with(args.auth, args.access.options(&targets)?);
     options.kubernetes = args.kubernetes.options();
+    if let Some(version) = later_version(&targets) {
+        options.stand_in_for(version);
+    }
     let progress = options.progress.clone();
     let (told, cancel) = (progress.clone(), stop.clone());
     tokio::spawn(async move {
@@ -168,6 +171,13 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let parts = Parts { options, compat };
     let output = if args.json { Output::Json(serde_json::to_string_pretty) } else { Output::Full };
     Ok(Begun { plan, parts, stop, progress, output, version: VERSION, expectations })
+}
+
+/// The version of Nacos 2.x or 3.x that the other targets are compared with, unless one of them has Nacos 1.x.
+fn later_version(targets: &[TargetSpec]) -> Option<&str> {
+    let kinds = || targets.iter().flat_map(TargetSpec::node_kinds);
+    let version = kinds().find_map(|kind| if let Kind::Nacos(version) = kind { version.as_deref() } else { None });
+    version.filter(|_| !kinds().any(Kind::is_nacos_1))
 }
 
 /// Measures the targets as the profile says. `held` is the command's own verdict on the results.

@@ -26,7 +26,7 @@ const BODY_CHARS: usize = 600;
 #[derive(Debug, Clone, Args)]
 pub(super) struct RandomArgs {
     /// Instead of the recorded requests, make this many generated ones in sequences, beside real Nacos; differences are
-    /// shrunk to the shortest sequence. With --as 2.3.2, they are calls of gRPC clients and changes by an operator
+    /// shrunk to the shortest sequence. With --as 2.3.2, they are calls of gRPC and HTTP clients, and changes by an operator
     #[arg(long, value_name = "OPERATIONS", value_parser = clap::value_parser!(u64).range(1..=10_000_000),
           conflicts_with_all = ["recordings_only", "areas"])]
     pub(super) random: Option<u64>,
@@ -71,6 +71,7 @@ pub(super) async fn run(args: &RandomArgs, operations: u64, context: Around<'_>)
     if is_later {
         // Otherwise, every call would have to wait for this delay until queries show it.
         launch.properties.entry(PUSH_DELAY.to_owned()).or_insert_with(|| "0".to_owned());
+        launch.stand_in_for(context.version);
     }
     for kind in &context.subjects {
         let subject = start(kind, &launch).await?;

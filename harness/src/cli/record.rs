@@ -1,12 +1,14 @@
 //! `tandem record`: asks a fresh real server every case and keeps its answers.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 
 use super::LaunchArgs;
+use super::access_args::URL_USERS;
 use super::conform::guest::{AtUsed, guarded};
 use crate::cluster::spec::Kind;
 use crate::cluster::{TargetSpec, interrupted, launch};
@@ -50,6 +52,10 @@ pub(super) async fn run(args: RecordArgs) -> Result<ExitCode> {
     if let Some(id) = unknown {
         bail!("there is no case {id:?} in {}", args.sequence);
     }
+    ensure!(
+        URL_USERS.get().is_none_or(BTreeMap::is_empty),
+        "recordings come from servers without a user for the harness; the sequence auth logs in by itself"
+    );
     let out = args.compat.join("recordings").join(version);
     let recording = Recording { sequence: &args.sequence, only: &args.cases, version, folder: &out };
     let options = launch_options_as(&args.sequence, version, &args.compat, &args.launch.options())?;

@@ -14,7 +14,7 @@ use super::kubernetes::{Namespace, Pod};
 use super::local::Process;
 use super::mariadb::MariaDb;
 use super::nacos::{self, Nacos};
-use super::options::{LaunchOptions, Mode, Network, ReferenceChoice};
+use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::Ports;
 use super::process;
 use super::reference::{Artifact, CacheState, DEFAULT_VERSION};
@@ -453,7 +453,12 @@ impl Launcher {
     ) -> anyhow::Result<(Node, Box<dyn Runtime>)> {
         let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
         let fabric = cluster.fabric.as_ref();
-        let started = |runtime: Box<dyn Runtime>| Ok((Node { pid: runtime.pid(), ..self.describe(seat) }, runtime));
+        let mut node = self.describe(seat);
+        let stated = options.properties_of(seat.index).filter(|(key, _)| *key == COMPAT).last();
+        if let Some((_, version)) = stated.filter(|_| node.kind == NodeKind::Tandem && !node.is_former) {
+            node.launch = format!("{}, with {COMPAT}={version}", node.launch);
+        }
+        let started = |runtime: Box<dyn Runtime>| Ok((Node { pid: runtime.pid(), ..node }, runtime));
         let mut command = match self {
             Self::Tandem(tandem) => tandem.command(seat),
             Self::Nacos(nacos) => nacos.command(seat),

@@ -21,6 +21,9 @@ pub const READY_TIMEOUT: Duration = Duration::from_secs(180);
 /// The property with the delay of a push, in ms, from Nacos 2.0 on.
 pub(crate) const PUSH_DELAY: &str = "nacos.naming.push.pushTaskDelay";
 
+/// The property with the version of Nacos that a Tandem node stands in for. Real Nacos ignores it.
+pub(crate) const COMPAT: &str = "tandem.compat";
+
 /// The delays of real Nacos, in ms, that a tuned target sets to 0: replication in 1.x, replication and push from 2.0 on.
 /// Its task queues are still polled every 100 ms.
 const DELAYS: [&str; 3] =
@@ -149,6 +152,30 @@ impl LaunchOptions {
             options.properties.entry(delay.to_owned()).or_insert_with(|| "0".to_owned());
         }
         options
+    }
+
+    /// Has Tandem nodes respond as this version of Nacos, unless a property names another one.
+    pub(crate) fn stand_in_for(&mut self, version: &str) {
+        self.properties.entry(COMPAT.to_owned()).or_insert_with(|| version.to_owned());
+    }
+
+    /// Lets operators in without a login at nodes that stand in for Nacos 3, as at the reference.
+    pub(crate) fn open_to_operators(&mut self) {
+        self.beside_nacos_3(["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"], false);
+    }
+
+    /// Has such nodes serve all of `/v1`, by which the harness compares their replicas.
+    pub(crate) fn keep_old_apis(&mut self) {
+        let keys = ["nacos.core.api.compatibility.admin.enabled", "nacos.core.api.compatibility.console.enabled"];
+        self.beside_nacos_3(keys, true);
+    }
+
+    fn beside_nacos_3(&mut self, keys: [&str; 2], value: bool) {
+        if self.properties.get(COMPAT).is_some_and(|version| version.starts_with("3.")) {
+            for key in keys {
+                self.properties.entry(key.to_owned()).or_insert_with(|| value.to_string());
+            }
+        }
     }
 
     /// The additional properties of a node. Later ones take precedence.

@@ -47,7 +47,12 @@ impl Parts {
     /// # Errors
     /// When something is missing; the error says what would help.
     pub async fn launch(&self, target: &TargetSpec, quick_java: bool) -> Result<Cluster> {
-        launch(target, &LaunchOptions { quick_java, ..self.options.clone() }).await
+        let mut options = LaunchOptions { quick_java, ..self.options.clone() };
+        if !target.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_))) {
+            options.open_to_operators();
+            options.keep_old_apis();
+        }
+        launch(target, &options).await
     }
 
     /// The reason why no instance expires at a cluster, if so.

@@ -28,8 +28,10 @@ const SELECTED: [&str; 18] = [
     "vipserver-tag",
 ];
 
-/// Maximum length of a body in recordings and results, in characters.
+/// Maximum length of a body in results, and of a cut one in recordings, in characters.
 pub const KEPT_BODY: usize = 4096;
+/// Up to this many bytes, a recording has the whole body.
+pub(super) const WHOLE_BODY: usize = 8192;
 
 /// The compared parts of an HTTP answer.
 #[derive(Debug, Clone, PartialEq, Eq)]

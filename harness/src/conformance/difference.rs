@@ -96,6 +96,11 @@ impl Differences {
         self.by_case.get(result_id).filter(|it| !it.kept)
     }
 
+    /// The deliberate difference from a later version in a case of 1.x, which the table names as `A001@2.3.2`.
+    pub(super) fn beside(&self, version: &str, case: &str) -> Option<&Difference> {
+        self.by_case.get(&format!("{case}@{version}")).filter(|it| it.kept)
+    }
+
     /// Id of a row with the behaviour of Tandem.
     pub fn row<'a>(&'a self, id: &'a str) -> &'a str {
         self.rows.get(id).map_or(id, String::as_str)

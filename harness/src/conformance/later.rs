@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use indexmap::IndexMap;
 use serde::Deserialize;
 
 use super::case::{Case, Topology, read_file};
@@ -23,6 +24,18 @@ pub(super) struct Later {
     unordered: String,
     #[serde(default)]
     pub(super) unjudged: Vec<Unjudged>,
+    #[serde(default)]
+    added: Vec<Added>,
+}
+
+/// Parameters without which a version does not do what the cases of an endpoint are about.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Added {
+    version: String,
+    method: String,
+    paths: Vec<String>,
+    params: IndexMap<String, String>,
 }
 
 /// Cases with responses that vary between runs of a real server.
@@ -55,6 +68,11 @@ impl Later {
             case.patterns.extend(self.patterns.iter().cloned());
             case.unordered_keys.extend(self.unordered_keys.iter().cloned());
             case.unordered.get_or_insert_with(|| self.unordered.clone());
+            let is_for_case =
+                |it: &&Added| it.version == version && it.method == case.method && it.paths.contains(&case.path);
+            for (name, value) in self.added.iter().find(is_for_case).into_iter().flat_map(|it| &it.params) {
+                case.params.entry(name.clone()).or_insert_with(|| value.clone());
+            }
         } else {
             case.cluster.get_or_insert_default();
             case.is_retired = case.area.starts_with("v2") && !version.starts_with("2.");

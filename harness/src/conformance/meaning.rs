@@ -64,7 +64,13 @@ fn as_http(answer: &BareAnswer) -> BareAnswer {
 
 /// 2 for a success, 3 for a redirection, 4 and above for a failure.
 fn class(status: u32) -> u32 {
-    status / 100
+    // Nacos 2.x sends its code for invalid JSON as the status.
+    if status == 101 { 5 } else { status / 100 }
+}
+
+/// Whether a client takes a status for a failure.
+pub(super) fn is_failure(status: u32) -> bool {
+    class(status) >= 4
 }
 
 fn bodies(expected: &str, observed: &str, call: Option<ClientCall>, found: &mut BTreeSet<String>) {
@@ -230,6 +236,7 @@ mod tests {
     #[test]
     fn a_failure_is_a_failure() {
         assert_eq!(noticed((400, "a"), (500, "b")), "");
+        assert_eq!(noticed((101, ""), (500, "b")), "");
         assert_eq!(noticed((200, "ok"), (500, "ok")), "fails with status 500");
         assert_eq!(noticed((404, "a"), (200, "ok")), "succeeds where the reference refuses");
         assert_eq!(noticed((302, "a"), (404, "a")), "fails with status 404");

@@ -12,7 +12,8 @@ use tokio::time::sleep;
 use super::answer::Answer;
 use super::grpc::Clients;
 use super::place::Place;
-use crate::client::wire::{Framing, Limits, Link, Response, WireError};
+use crate::client::Access;
+use crate::client::wire::{self, AUTHORIZATION, Framing, Limits, Link, Response, WireError};
 use crate::workload::push_socket::PushSocket;
 
 /// Placeholder for the length of the body.
@@ -72,9 +73,16 @@ pub enum Step {
 /// # Errors
 /// When the server refuses a connection. Later failures on a connection are part of the answer.
 pub async fn converse(place: &Place, steps: &[Step]) -> Result<Answer, WireError> {
+    converse_by(place, &Access::default(), steps).await
+}
+
+/// As [`converse`], with the TLS of an access, and with its token in every request.
+pub(super) async fn converse_by(place: &Place, access: &Access, steps: &[Step]) -> Result<Answer, WireError> {
     let limits = Limits::default();
     let mut talk = Talk {
         place,
+        access,
+        bearer: wire::bearer(place.asked(), access).await?,
         limits,
         link: None,
         method: String::new(),
@@ -99,6 +107,9 @@ pub async fn converse(place: &Place, steps: &[Step]) -> Result<Answer, WireError
 
 struct Talk<'a> {
     place: &'a Place,
+    access: &'a Access,
+    /// The value of the header with the token.
+    bearer: Option<String>,
     limits: Limits,
     link: Option<Link>,
     /// Method of the current request.
@@ -133,7 +144,7 @@ impl Talk<'_> {
             | Step::Ask(_)
             | Step::Told(_)
             | Step::Leave
-            | Step::Tls => match self.clients.step(step, self.place).await {
+            | Step::Tls => match self.clients.step(step, self.place, self.access).await {
                 Ok(said) => said.iter().for_each(|it| self.said.note(it)),
                 Err(why) => return Ok(self.said.end(&why)),
             },
@@ -145,7 +156,7 @@ impl Talk<'_> {
     async fn step_on_connection(&mut self, step: &Step, next: &[Step]) -> Result<bool, WireError> {
         let mut link = match self.link.take() {
             Some(link) => link,
-            None => Link::open(self.place.asked(), self.limits).await?,
+            None => Link::open_by(self.place.asked(), self.access, self.limits).await?,
         };
         link.renew();
         let can_follow = match step {
@@ -154,7 +165,7 @@ impl Talk<'_> {
                     text.split(' ').next().unwrap_or_default().clone_into(&mut self.method);
                 }
                 let port = self.pushes.as_ref().map_or(0, |socket| socket.address().port());
-                let text = text.replace(PUSH_PORT, &port.to_string());
+                let text = self.logged_in(text.replace(PUSH_PORT, &port.to_string()));
                 link.queue(&bytes(self.place, &with_length(self.place, text, next)));
                 link.flush().await.is_ok()
             }
@@ -194,6 +205,13 @@ impl Talk<'_> {
         Ok(can_follow)
     }
 
+    /// Adds the token after every request line in a text.
+    fn logged_in(&self, text: String) -> String {
+        let Some(bearer) = &self.bearer else { return text };
+        let with_header = |text: String, end| text.replace(end, &format!("{end}{AUTHORIZATION}: {bearer}\r\n"));
+        [" HTTP/1.1\r\n", " HTTP/1.0\r\n"].into_iter().fold(text, with_header)
+    }
+
     async fn push(&mut self) {
         let pushed = match &self.pushes {
             Some(socket) => socket.next(self.limits.time).await,
@@ -228,20 +246,26 @@ pub struct BareAnswer {
 
 /// Extracts the answers from the text of a conversation.
 pub fn bare_answers(text: &str) -> Vec<BareAnswer> {
-    let mut all: Vec<BareAnswer> = Vec::new();
-    let mut in_headers = false;
+    counted_answers(text).into_iter().map(|(_, answer)| answer).collect()
+}
+
+/// As [`bare_answers`], each with how often it came in a row.
+pub(super) fn counted_answers(text: &str) -> Vec<(usize, BareAnswer)> {
+    let mut all: Vec<(usize, BareAnswer)> = Vec::new();
+    let (mut in_headers, mut times) = (false, None);
     for line in text.lines() {
         let status = line.strip_prefix("HTTP/1.").and_then(|it| it.split(' ').nth(1)?.parse().ok());
-        let is_count = line.starts_with('[') && line.ends_with(" times]");
+        let count = line.strip_prefix('[').and_then(|it| it.strip_suffix(" times]")?.parse().ok());
+        let before = std::mem::replace(&mut times, count).unwrap_or(1);
         if let Some(status) = status {
             in_headers = true;
-            all.push(BareAnswer { status, body: String::new() });
+            all.push((before, BareAnswer { status, body: String::new() }));
         } else if line.starts_with("[no ") || is_message(line) {
             in_headers = false;
-            all.push(BareAnswer { status: 0, body: line.to_owned() });
-        } else if is_count || line == CLOSED || line == OPEN || in_headers {
+            all.push((before, BareAnswer { status: 0, body: line.to_owned() }));
+        } else if count.is_some() || line == CLOSED || line == OPEN || in_headers {
             in_headers &= !line.is_empty();
-        } else if let Some(last) = all.last_mut() {
+        } else if let Some((_, last)) = all.last_mut() {
             last.body.push_str(line);
         }
     }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use indexmap::IndexMap;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::answer::KEPT_BODY;
+use super::answer::{KEPT_BODY, WHOLE_BODY};
 use super::case::{Case, CaseSet, Topology};
 use super::place::Fixture;
 use super::play::{Pace, Player, described};
@@ -85,8 +85,8 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
     let when = when.format(&time::format_description::well_known::Rfc3339).context("cannot write the time")?;
     let with = RecordedWith {
         how: format!(
-            "the cases in their order, at one fresh {} server; reads {} ms after the last write; bodies cut at \
-             {KEPT_BODY} characters",
+            "the cases in their order, at one fresh {} server; reads {} ms after the last write; bodies over \
+             {WHOLE_BODY} bytes cut at {KEPT_BODY} characters",
             topology.name(),
             settle.as_millis()
         ),

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
-use super::answer::{Answer, Origin, kept};
+use super::answer::{Answer, Origin, WHOLE_BODY, kept};
 use super::case::Topology;
 use super::place::Place;
 use crate::client::wire::Framing;
@@ -129,7 +129,8 @@ impl Line {
         self.status = answer.status;
         self.reason_phrase = answer.reason_phrase;
         self.content_type.clone_from(&answer.content_type);
-        let text = kept(&answer.body);
+        // A cut body has no meaning that could be compared.
+        let text = if answer.body.len() <= WHOLE_BODY { &answer.body } else { kept(&answer.body) };
         self.body_length = (text.len() < answer.body.len()).then(|| answer.body.chars().count());
         text.clone_into(&mut self.body);
         let lines = answer.headers.iter().filter_map(|(name, lines)| Some((name.clone(), lines.last()?.clone())));

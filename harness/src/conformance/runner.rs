@@ -13,23 +13,24 @@ use tokio::sync::mpsc;
 
 use super::answer::Answer;
 use super::case::{Case, CaseSet, Topology};
-use super::difference::{Differences, KNOWN};
+use super::difference::{Difference, Differences, KNOWN};
+use super::logins;
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
 use super::recording::Recordings;
 use super::verdict::{Expected, Given, Verdict};
 use crate::cluster::spec::is_first_generation;
 use crate::cluster::{Cluster, NodeKind};
-use crate::results::{CaseResult, Conformance, Counts, Outcome};
+use crate::results::{CaseResult, Conformance, Counts, Level, Outcome};
 
 /// Tags of cases that stop the Raft group of a real cluster permanently (`compat/spec/naming-api.md` §17, 15), and of
 /// cases for a cluster in that state.
 const DESTRUCTIVE: [&str; 2] = ["destroys-cluster", "destroyed-cluster"];
 
 /// Why Tandem does not get a case of an API that the reference has switched off.
-const RETIRED: &str = "this version has switched /v2 off; Tandem serves it as 2.3.2 does, which --as 2.3.2 compares";
+const RETIRED: &str = "this version has switched /v2 off; --as 2.3.2 compares it";
 
-/// The row of `compat/DIFFERENCES.md` for `/v1` beside 2.x and 3.x. The recordings of 1.4.1 pin each of these responses.
+/// The row of `compat/DIFFERENCES.md` for the wording of `/v1` beside 2.x and 3.x, and for what SDKs do not call.
 const V1_OF_LATER: &str = "N18";
 
 /// Callback after each case, with the target, the number of finished cases and the total number.
@@ -176,7 +177,7 @@ pub(super) fn place(cluster: &Cluster, fixture: &Fixture) -> Place {
 
 /// A sequence at one target.
 struct Sequence<'a> {
-    target: &'a str,
+    cluster: &'a Cluster,
     /// Known differences. They apply to Tandem servers only.
     known: Option<&'a Differences>,
     topology: Topology,
@@ -212,7 +213,7 @@ impl<'a> Sequence<'a> {
             _ => usual,
         };
         Self {
-            target: &cluster.target,
+            cluster,
             known: is_tandem.then_some(&options.differences),
             topology,
             asked,
@@ -226,11 +227,14 @@ impl<'a> Sequence<'a> {
     }
 
     async fn play(self) -> Vec<CaseResult> {
-        let Self { target, known, topology, asked, place, pace, recordings, options, mut feed, listeners } = self;
-        let mut player = Player::new(&place, &pace);
+        let Self { cluster, known, topology, asked, place, pace, recordings, options, mut feed, listeners } = self;
+        let (target, mut player) = (cluster.target.as_str(), Player::new(&place, &pace).at(cluster));
+        let has_user = cluster.nodes.iter().any(|node| node.kind == NodeKind::Url && node.access.user().is_some());
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
         for (index, case) in asked.iter().enumerate() {
+            let of_user = has_user.then(|| logins::of_user(case));
+            let case = of_user.as_ref().unwrap_or(case);
             let is_v1_of_later =
                 known.is_some() && is_first_generation(&case.since) && !is_first_generation(&options.version);
             // The differences of Tandem in the cases of 1.x are differences from 1.x.
@@ -246,6 +250,7 @@ impl<'a> Sequence<'a> {
                 None => None,
             };
             let withheld = options.withheld.get(target).and_then(|it| it.get(&case.id)).copied();
+            let withheld = withheld.or_else(|| logins::withheld_from_user(case).filter(|_| has_user));
             if let Some(reason) = withheld.or((case.is_retired && known.is_some()).then_some(RETIRED)) {
                 out.extend(verdict.result(Outcome::Skip, reason));
                 continue;
@@ -273,8 +278,7 @@ impl<'a> Sequence<'a> {
                 result.observed = observed.as_ref().ok().map(Answer::to_result);
             }
             if let Some(result) = result.as_mut().filter(|it| is_v1_of_later && it.outcome == Outcome::Fail) {
-                result.tags.push(KNOWN.to_owned());
-                result.difference = Some(V1_OF_LATER.to_owned());
+                explain(result, options.differences.beside(&options.version, &case.id));
             }
             out.extend(result);
             older.extend(observed.ok());
@@ -283,6 +287,21 @@ impl<'a> Sequence<'a> {
             }
         }
         out
+    }
+}
+
+/// Names the reason why `/v1` of Tandem differs from that of a later version: the row that lists the case, if a client would
+/// notice the difference.
+fn explain(result: &mut CaseResult, listed: Option<&Difference>) {
+    match listed.filter(|_| !result.is_alike(Level::Meaning)) {
+        Some(Difference { row, reason, .. }) => {
+            (result.outcome, result.difference) = (Outcome::Kept, Some(row.clone()));
+            result.reason = format!("{reason} ({})", result.reason);
+        }
+        None => {
+            result.tags.push(KNOWN.to_owned());
+            result.difference = Some(V1_OF_LATER.to_owned());
+        }
     }
 }
 

@@ -231,6 +231,8 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
     }
     if !is_first_generation(version) {
         without_push_delay(sequence, &mut options);
+        options.stand_in_for(version);
+        options.open_to_operators();
     }
     if sequence == GRPC {
         // Official servers speak TLS on this port once they have a certificate.

@@ -6,6 +6,7 @@ use super::compare::{At, differences, levels};
 use super::difference::{Differences, KNOWN, REFUSED};
 use super::group;
 use super::kept::Kept;
+use super::meaning;
 use super::normal::Rules;
 use super::place::Place;
 use super::play::described;
@@ -152,7 +153,7 @@ impl Verdict<'_> {
                 result = again;
             }
         }
-        if expected.answer().is_some_and(|it| it.status >= 400) {
+        if expected.answer().is_some_and(|it| meaning::is_failure(it.status)) {
             result.tags.push(REFUSED.to_owned());
         }
         if let (Some(hole), Ok(answer)) = (&self.case.hole, observed) {

@@ -46,7 +46,7 @@ pub(super) async fn run(args: &Conform) -> Result<ExitCode> {
             shown: args.cases.clone(),
             version: version.to_owned(),
             compat: args.compat()?,
-            launch: args.launch.options(),
+            launch: args.options()?,
         };
         let judged = tokio::select! {
             done = session.run() => done?,

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use crate::cli::access_args::URL_USERS;
 use crate::cli::clean::sentence;
 use crate::client::text::visible;
 use crate::cluster::{LaunchOptions, TargetSpec, launch};
@@ -22,6 +21,12 @@ pub(in crate::cli) enum AtUsed {
     Confined,
     /// Nothing: the command cannot leave cases out.
     Nothing,
+}
+
+/// Whether all running servers among the targets have plain HTTP, and no user for the harness.
+pub(in crate::cli) fn is_plain(targets: &[TargetSpec], options: &LaunchOptions) -> bool {
+    let has_user = options.access.credentials.is_some() || !options.access.credentials_by_host.is_empty();
+    !has_user && targets.iter().filter_map(TargetSpec::urls).flatten().all(|url| url.starts_with("http:"))
 }
 
 /// Runs `work` with the cases that it must withhold. Afterwards, also after an error or a signal that ended the work,
@@ -52,13 +57,7 @@ async fn begin(
     visits: &mut Vec<(String, Visit)>,
 ) -> Result<Withheld> {
     let mut withheld = BTreeMap::new();
-    for target in targets {
-        let Some(urls) = target.urls() else { continue };
-        let is_plain = URL_USERS.get().is_none_or(BTreeMap::is_empty) && urls.iter().all(|it| it.starts_with("http:"));
-        ensure!(
-            is_plain,
-            "the cases are sent byte for byte, so they need a server with plain HTTP and no authentication"
-        );
+    for target in targets.iter().filter(|it| it.urls().is_some()) {
         let mut cases = Vec::new();
         for folder in ALL_SEQUENCES.map(|it| compat.join("cases").join(it)).iter().filter(|it| it.is_dir()) {
             cases.extend(CaseSet::load(folder)?.cases);

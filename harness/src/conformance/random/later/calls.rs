@@ -1,4 +1,4 @@
-//! Generates what gRPC clients and an operator do with one service and one configuration.
+//! Generates what gRPC clients, HTTP clients and an operator do with one service and one configuration.
 //!
 //! The values are few, so that calls meet: two clients register one address, and the operator changes what exists.
 
@@ -26,8 +26,7 @@ const CONTENTS: [(&str, &str); 2] =
 /// The steps of one call.
 pub(super) type Call = Vec<Step>;
 
-/// A sequence. Its first call subscribes the client that [`last_push`] listens to, and registers an instance: `/v1` has the
-/// rules of 1.4 for a service that no later client has used.
+/// A sequence. Its first call subscribes the client that [`last_push`] listens to, and registers an instance.
 pub(super) fn sequence(seed: u64, number: u64, length: usize) -> Vec<Call> {
     let mut dice = Dice(StdRng::seed_from_u64(seed.rotate_left(32) ^ number));
     let subscription = about_service(json!({"subscribe": true, "clusters": dice.pick(&FILTERS)}));
@@ -54,7 +53,7 @@ impl Dice {
 
     fn call(&mut self) -> Call {
         let client = self.pick(&CLIENTS);
-        match self.0.random_range(0..100) {
+        match self.0.random_range(0..130) {
             0..24 => self.registration(client),
             24..32 => {
                 let instances: Vec<_> = (0..self.0.random_range(0..4)).map(|_| self.instance()).collect();
@@ -65,7 +64,8 @@ impl Dice {
             37..43 => vec![Step::Client(client.to_owned()), Step::Leave],
             43..51 => query(self.pick(&FILTERS), self.0.random()),
             51..88 => self.operator(),
-            _ => self.configuration(client),
+            88..100 => self.configuration(client),
+            _ => self.http_client(),
         }
     }
 
@@ -87,6 +87,37 @@ impl Dice {
 
     fn metadata(&mut self) -> Value {
         self.pick(&METADATA).iter().map(|(key, value)| (*key, *value)).collect()
+    }
+
+    fn http_client(&mut self) -> Call {
+        let api = self.pick(&["v1", "v1", "v2"]);
+        let (ip, cluster, weight) = (self.pick(&IPS), self.pick(&CLUSTERS), self.pick(&WEIGHTS));
+        let mut instance = vec![("ip", ip.to_owned()), ("port", "80".to_owned()), ("clusterName", cluster.to_owned())];
+        // Nothing expires during a sequence.
+        let mut metadata = self.metadata();
+        for key in ["preserved.heart.beat.timeout", "preserved.ip.delete.timeout"] {
+            metadata[key] = "600000".into();
+        }
+        match self.0.random_range(0..20) {
+            0..7 => {
+                instance.extend([("weight", weight.to_string()), ("metadata", metadata.to_string())]);
+                instance.push(("enabled", self.0.random_bool(0.85).to_string()));
+                http("POST", &format!("{api}/ns/instance"), &instance)
+            }
+            7..10 => {
+                let full = json!({"ip": ip, "port": 80, "cluster": cluster, "weight": weight, "metadata": metadata});
+                instance.extend(self.0.random_bool(0.5).then(|| ("beat", full.to_string())));
+                http("PUT", "v1/ns/instance/beat", &instance)
+            }
+            10..14 => http("DELETE", &format!("{api}/ns/instance"), &instance),
+            _ => {
+                let filters = [
+                    ("clusters", self.pick(&FILTERS).to_owned()),
+                    ("healthyOnly", self.0.random::<bool>().to_string()),
+                ];
+                http("GET", "v1/ns/instance/list", &filters)
+            }
+        }
     }
 
     fn operator(&mut self) -> Call {
@@ -117,9 +148,12 @@ impl Dice {
                 let threshold = [("protectThreshold", self.pick(&[0.0, 0.5, 1.0]).to_string())];
                 // Real Nacos pushes a new threshold only with the next change of an instance (G1).
                 let free = [("ip", "127.0.0.99".to_owned()), ("port", "80".to_owned())];
-                [http("PUT", "v2/ns/service", &threshold), http("PUT", "v2/ns/instance", &free)].concat()
+                [
+                    http("PUT", &format!("{api}/ns/service"), &threshold),
+                    http("PUT", &format!("{api}/ns/instance"), &free),
+                ]
+                .concat()
             }
-            17 => http("DELETE", &format!("{api}/ns/instance"), &instance),
             _ => http("GET", "v2/ns/instance/list", &[("clusterName", self.pick(&FILTERS).to_owned())]),
         }
     }
@@ -178,7 +212,15 @@ mod tests {
         assert_ne!(calls, sequence(7, 4, 200));
         assert_eq!(calls.len(), 200);
         let text = format!("{calls:?}");
-        for part in ["BatchInstanceRequest", "Leave", "PATCH /nacos/v2/ns/instance?", "metadata/batch", "casMd5"] {
+        for part in [
+            "BatchInstanceRequest",
+            "Leave",
+            "PATCH /nacos/v2/ns/instance?",
+            "metadata/batch",
+            "casMd5",
+            "POST /nacos/v1/ns/instance?",
+            "/beat?",
+        ] {
             assert!(text.contains(part), "{part}");
         }
     }

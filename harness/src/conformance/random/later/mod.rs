@@ -1,4 +1,4 @@
-//! Generated sequences for Nacos 2.x: calls of gRPC clients, and changes that an operator makes over HTTP.
+//! Generated sequences for Nacos 2.x: calls of gRPC and HTTP clients, and changes that an operator makes over HTTP.
 //!
 //! A sequence is one conversation ([`raw`]), because its connections hold the instances. The instances are read after every
 //! call, and responses are compared by their meaning.
@@ -155,7 +155,8 @@ fn without_runs(calls: &[Call]) -> Vec<Vec<Call>> {
 
 /// What a server says in a conversation. The last entry marks the end, so that a missing response is a difference.
 async fn responses(place: &Place, steps: &[Step]) -> Result<Vec<Answer>> {
-    let said = raw::bare_answers(&raw::converse(place, steps).await?.body);
-    let said = said.into_iter().map(|it| Answer::plain(it.status, it.body));
+    let said = raw::counted_answers(&raw::converse(place, steps).await?.body);
+    // One server may repeat a response where the other one reorders it.
+    let said = said.into_iter().flat_map(|(times, it)| vec![Answer::plain(it.status, it.body); times]);
     Ok(said.chain([Answer::plain(0, "[end]".to_owned())]).collect())
 }
