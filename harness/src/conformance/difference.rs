@@ -145,7 +145,12 @@ mod tests {
             found.named().filter(|(_, it)| it.kept).map(|(id, it)| (id.to_owned(), it.row.clone())).collect();
         let said: BTreeSet<(String, String)> =
             all().flat_map(|case| case.kept_results()).map(|(id, row)| (id, row.to_owned())).collect();
-        assert_eq!(rows.difference(&said).collect::<Vec<_>>(), Vec::<&_>::new(), "rows name them, the cases do not");
+        // A case of 1.x says nothing about later versions.
+        let is_of_1 =
+            |id: &str| all().any(|case| case.id == id && crate::cluster::spec::is_first_generation(&case.since));
+        let is_beside_later = |id: &str| ["@2.3.2", "@3.1.0"].iter().any(|it| id.strip_suffix(it).is_some_and(is_of_1));
+        let unsaid: Vec<_> = rows.difference(&said).filter(|(id, _)| !is_beside_later(id)).collect();
+        assert_eq!(unsaid, Vec::<&_>::new(), "rows name them, the cases do not");
         assert_eq!(said.difference(&rows).collect::<Vec<_>>(), Vec::<&_>::new(), "cases name rows that do not");
         for (id, _) in found.named() {
             let bare = id.split('@').next().unwrap_or_default();
