@@ -19,7 +19,7 @@ fn restart_as(node: &mut Node, flags: &[&str]) {
 
 fn json(node: &Node, path: &str) -> Value {
     let (_, body) = node.get(path);
-    serde_json::from_str(&body).expect(&body)
+    serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error}: {body}"))
 }
 
 /// Cluster, weight and metadata of each listed instance.
