@@ -171,7 +171,7 @@ fn the_plot_of_the_readmes_is_that_of_the_published_run() {
 fn the_compatibility_report_is_that_of_the_published_runs() {
     let (mut tables, mut reasons) = (String::new(), String::new());
     by_version(&RUNS).iter().for_each(|it| markdown::by_api(&mut tables, it));
-    markdown::by_level(&mut reasons, published("overview", "3xtandem"));
+    markdown::by_level(&mut reasons, published("conform", "nacos@2.3.2"));
     compare_parts("compat/reports/compatibility.md", &[tables, reasons]);
 }
 
