@@ -37,7 +37,8 @@ pub fn settle(settings: &mut Settings) -> anyhow::Result<()> {
             "derby-data" => settings.storage == StorageSettings::Embedded,
             // A member of a 1.4 cluster gets them from its leader.
             "naming/data" => settings.standalone,
-            _ => true,
+            // So does a member of a later one.
+            _ => !tandem_nacos2::survey::folder(&settings.home).exists(),
         };
         if is_needed && fs::read_dir(data.join(name)).is_ok_and(|mut files| files.next().is_some()) {
             settings.notes.push(Note::Warning(format!(

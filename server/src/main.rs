@@ -7,7 +7,7 @@
 //!    Open requests may finish within their `DRAIN_MAX`.
 //! 3. [`Node::resign`] sends the last changes, and [`Node::stop`] stops the background tasks within its `STOP_MAX`.
 //! 4. The process ends: with 0, or with 1 when a background task had failed. A node that stopped in order to mend its
-//!    persistent data starts again in the same process.
+//!    persistent data, or because its members turned out to run Nacos 2.x, starts again in the same process.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -23,6 +23,7 @@ use tandem_common::compat::Compat;
 use tandem_common::listener;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::safeguards::Safeguards;
+use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
 use tandem_server::cli::CommandLine;
@@ -30,7 +31,7 @@ use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
 use tandem_server::http::https::Https;
 use tandem_server::http::server;
-use tandem_server::node::Node;
+use tandem_server::node::{Node, nacos2};
 use tandem_server::reload::Watch;
 use tandem_server::{cli_probe, home};
 use tokio::net::TcpListener;
@@ -83,12 +84,20 @@ fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::R
     cli_probe::ask(&Endpoint::load(flags, environment)?)
 }
 
-fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
+fn start(flags: &Flags, mut environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
     apply_malloc_settings();
+    let early = tokio::runtime::Builder::new_current_thread().enable_all().build().context("no runtime")?;
+    let cluster = early.block_on(nacos2::find(&Sources::read(flags, environment.clone())?, &mut environment))?;
     let watch = Watch::begin(flags, environment)?;
     let mut settings = watch.sources().settings()?;
     let (safeguards, compat) = (watch.sources().safeguards()?, watch.sources().compat()?);
     logs::start(&settings.log);
+    if let Some(cluster) = cluster {
+        early.block_on(cluster.admit(&settings, &safeguards))?;
+        cluster.remember(&settings.home)?;
+        cluster.caveats().iter().for_each(|caveat| tracing::warn!("{caveat}"));
+    }
+    early.shutdown_background();
     home::settle(&mut settings)?;
     logs::notes(&settings.notes);
     if settings.prometheus {
@@ -165,6 +174,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
             grpc_port,
             mode = if node.settings.standalone { "standalone" } else { "cluster" },
             responds_as = %node.compat().version(),
+            member_of = node.compat().member_of().map(tracing::field::display),
             storage = node.settings.storage.kind(),
             authentication = node.settings.auth.scope(),
             home = %node.settings.home.display(),
@@ -189,7 +199,8 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     node.stop().await;
     tracing::info!("stopped");
     served.context("serving ended early")?.context("serving stopped")?;
-    if node.persistent.get().is_some_and(|member| member.wants_restart())
+    let has_found_nacos_2 = node.tasks.has_failed() && node.members.later_nacos().is_some();
+    if (has_found_nacos_2 || node.persistent.get().is_some_and(|member| member.wants_restart()))
         && tokio::time::timeout(RESTART_PAUSE, signalled).await.is_err()
     {
         tracing::error!(error = %execute_again(Vec::new()), "this node cannot start again by itself");

@@ -4,12 +4,14 @@
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
 //! - `health`: alarms, and when the node sends its clients away
 //! - `compat`: whether the node responds as the right version of Nacos
+//! - [`nacos2`]: the node in a cluster of Nacos 2.x or 3.x
 //! - `access`: logouts, the reset of a password, and the audit of the member list
 
 pub(crate) mod access;
 pub(crate) mod compat;
 mod health;
 mod life;
+pub mod nacos2;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -122,6 +124,8 @@ pub struct Node {
     before_jraft: Arc<BeforeJraft>,
     /// This node as a member of the consensus group, once the group has started.
     pub persistent: OnceLock<Arc<GroupMember>>,
+    /// In its place: this node as a member of a Nacos 2.x or 3.x cluster.
+    membership: OnceLock<Arc<tandem_nacos2::Membership>>,
     /// Configurations, namespaces, users and permissions, once it is open.
     database: OnceLock<Arc<Database>>,
     /// Users and permissions, once they are read.
@@ -150,7 +154,8 @@ impl Node {
 
     /// As [`Node::new`], with the settings that [`Settings`] has no place for.
     pub fn with(settings: Settings, safeguards: Safeguards, compat: Compat) -> Arc<Self> {
-        let members = Arc::new(Members::new(&settings).with_tls(safeguards.peer_tls.clone()));
+        let members =
+            Arc::new(Members::new(&settings).with_tls(safeguards.peer_tls.clone()).of_nacos(compat.member_of()));
         let http = PeerHttp::with_tls(settings.members.timeout, members.tls().cloned());
         let tasks = Tasks::default();
         let registry = Arc::new(Registry::new());
@@ -203,6 +208,7 @@ impl Node {
             distro,
             before_jraft,
             persistent: OnceLock::new(),
+            membership: OnceLock::new(),
             database: OnceLock::new(),
             auth: Arc::default(),
             console: OnceLock::new(),
@@ -232,14 +238,23 @@ impl Node {
         self.lookup.start().await?;
         self.callers.resolve().await;
         self.tasks.keep("callers", Arc::clone(&self.callers).keep_resolving());
+        if let Some(files) = ConsoleFiles::named_in(&self.settings) {
+            self.console.get_or_init(|| files);
+        }
+        match self.compat.member_of() {
+            Some(version) => self.start_as_member(version).await?,
+            None => self.start_replication().await?,
+        }
+        self.status.started();
+        Ok(())
+    }
+
+    async fn start_replication(&self) -> anyhow::Result<()> {
         self.reporter.survey().await;
         if let Some(why) = self.members.later_nacos() {
             anyhow::bail!(why);
         }
         let stored = Stored::open_among(&self.settings, &self.members).await?;
-        if let Some(files) = ConsoleFiles::named_in(&self.settings) {
-            self.console.get_or_init(|| files);
-        }
         if !self.settings.standalone {
             self.start_reporter();
         }
@@ -251,6 +266,13 @@ impl Node {
             tracing::warn!("{}", version.advice("tables"));
         }
         self.start_persistent(stored, &database).await?;
+        self.start_services(database).await?;
+        self.distro.start(&self.tasks, Arc::clone(&self.status)).await;
+        Ok(())
+    }
+
+    /// Starts what every kind of cluster has.
+    async fn start_services(&self, database: Arc<Database>) -> anyhow::Result<()> {
         self.start_naming();
         self.tasks.keep("metrics upkeep", metrics::upkeep());
         self.tasks.keep("clock", clock::watch());
@@ -260,8 +282,6 @@ impl Node {
             self.start_auth(Arc::clone(&database)).await?;
             self.start_configs(database).await?;
         }
-        self.distro.start(&self.tasks, Arc::clone(&self.status)).await;
-        self.status.started();
         Ok(())
     }
 
@@ -284,11 +304,12 @@ impl Node {
         let (place, members, client) =
             (Arc::clone(&self.configs), Arc::clone(&self.members), Arc::clone(self.distro.client()));
         let (settings, tasks, versions) = (self.settings.clone(), self.tasks.clone(), self.safeguards.history_versions);
-        let compat = self.compat.clone();
+        let (compat, messenger) = (self.compat.clone(), self.membership.get().map(|it| it.messenger()));
         async move {
             if settings.function_mode.is_none() {
                 let started = Configs::start_as(compat, database, &members, client, &settings, &tasks).await;
                 let started = started.context("the configurations cannot be loaded")?;
+                messenger.into_iter().for_each(|messenger| started.tell_by(messenger));
                 if let Some(kept) = versions {
                     tasks.keep("bound on history", Arc::clone(&started).bound_history(members, kept));
                 }
@@ -364,6 +385,7 @@ impl Node {
             (None, _) => {}
         }
         self.distro.client().set_identities(&identities(&self.members, || access.identities()));
+        self.membership.get().inspect(|membership| membership.set_identity(access.identity.clone()));
         self.callers.set_key_public(access.auth.key.is_public());
         self.callers.set_identities(access.identities());
         self.audit().within("settings", None, || audit::done("auth.settings", access.auth.scope()));
@@ -399,7 +421,7 @@ impl Node {
 
     /// Whether this node has stopped applying the changes of persistent data.
     pub fn is_behind(&self) -> bool {
-        self.persistent.get().is_some_and(|member| member.trouble().is_some())
+        self.storage_trouble().is_some()
     }
 
     /// Whether a quorum of other members may have newer configurations than this node can get.
@@ -472,6 +494,10 @@ impl Node {
         let distro = Arc::clone(&self.distro);
         let responsible = Box::new(move |service: &str| distro.responsible(service));
         let checks = HealthCheck::new(Arc::clone(&self.registry), responsible, Arc::clone(&self.switches));
+        let checks = match self.groups() {
+            Some(groups) => checks.by_address(Arc::clone(groups) as _),
+            None => checks,
+        };
         self.tasks.keep("health check", checks.run());
         let push = Push::new(
             Arc::clone(&self.registry),
@@ -491,6 +517,10 @@ impl Node {
     pub fn start_upkeep(&self) {
         self.serve_when_up();
         self.tasks.keep("sessions", Arc::clone(&self.sessions).run());
+        if self.members.is_of_nacos_2() {
+            // There the owner of an address judges heartbeats, and the groups remove services.
+            return;
+        }
         let naming = &self.settings.naming;
         let (distro, members) = (Arc::clone(&self.distro), Arc::clone(&self.members));
         // A node that joins may be in its own ring without being in those of the others, and then gets no heartbeats.

@@ -1,9 +1,10 @@
-//! Recognises members that run Nacos 2.x or 3.x. They replicate over gRPC, which this node does not speak with members.
-//! Beside them, each side would serve only the instances that were registered there.
+//! Recognises members of a Nacos 2.x or 3.x cluster at a node that has not started as one of them. They replicate over
+//! gRPC, so each side would serve only the instances that were registered there.
 
 use http::{HeaderMap, Method};
 use serde_json::Value;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::MEMBER_KEY;
 use tandem_common::peers::transport::Call;
 
 use crate::member::{Member, TANDEM, VERSION};
@@ -45,11 +46,12 @@ fn is_later(version: &str) -> bool {
 impl Members {
     /// A sentence about a member that runs Nacos 2.x or later, with the way out.
     pub fn later_nacos(&self) -> Option<String> {
-        let peer = self.peers().into_iter().find(|it| !it.is_tandem() && it.version().is_some_and(is_later))?;
+        let mut peers = self.peers().into_iter().filter(|_| !self.is_of_nacos_2());
+        let peer = peers.find(|it| it.version().is_some_and(is_later))?;
         Some(format!(
-            "the member {} runs Nacos {}, and Tandem joins only clusters of Nacos 1.4: instances would not be \
-             replicated. Give Tandem a member list of its own, and move with `tandem-server migrate` \
-             (docs/move-from-nacos.md)",
+            "the member {} is of a cluster of Nacos {}, and this node is not: instances would not be replicated. To \
+             join that cluster, start this node with an empty data folder and {MEMBER_KEY} set to that version \
+             (docs/operate-a-cluster.md). Otherwise give it a member list of its own",
             peer.address,
             tandem_common::limits::truncated(peer.version()?, 32).escape_debug()
         ))

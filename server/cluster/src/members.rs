@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::{RwLock, RwLockWriteGuard};
 use serde_json::Value;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::peers::tls::PeerTls;
 use tandem_common::settings::Settings;
 use tokio::sync::watch;
@@ -23,7 +24,7 @@ use tracing::{info, warn};
 use self::discovered::Discovered;
 use super::ability::Ability;
 use super::conf_syntax::Entry;
-use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION};
+use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION, TANDEM, VERSION};
 use super::phase::{self, PHASE, Phase};
 use super::ring::Ring;
 
@@ -40,6 +41,7 @@ pub struct Members {
     phase: RwLock<Phase>,
     discovered: Option<Discovered>,
     tls: Option<Arc<PeerTls>>,
+    is_of_nacos_2: bool,
 }
 
 impl Members {
@@ -68,12 +70,30 @@ impl Members {
             phase: RwLock::new(if settings.standalone { Phase::Serving } else { Phase::Joining }),
             discovered: Discovered::of(settings),
             tls: None,
+            is_of_nacos_2: false,
         }
     }
 
     /// The same, for members that call each other with these certificates.
     pub fn with_tls(self, tls: Option<Arc<PeerTls>>) -> Self {
         Members { tls, ..self }
+    }
+
+    /// The same, for a cluster of this version of Nacos from 2.0 on. Its members have no peer stream and no phases.
+    pub fn of_nacos(mut self, version: Option<Version>) -> Self {
+        let (Some(version), Some(own)) = (version, self.list.get_mut().get_mut(&self.self_address)) else {
+            return self;
+        };
+        own.extend_info.retain(|key, _| key == TANDEM || !key.starts_with(TANDEM));
+        own.extend_info.insert(VERSION.to_owned(), version.to_string().into());
+        own.extend_info.insert("readyToUpgrade".to_owned(), true.into());
+        own.extend_info.insert("supportGrayModel".to_owned(), version.has(Behaviour::GrayNames).into());
+        Members { is_of_nacos_2: true, ..self }
+    }
+
+    /// Whether the members speak the protocol of Nacos 2.x.
+    pub fn is_of_nacos_2(&self) -> bool {
+        self.is_of_nacos_2
     }
 
     /// The certificates of this member.
@@ -194,6 +214,9 @@ impl Members {
 
     /// A member that has reported without this ability.
     pub fn lacking(&self, ability: Ability) -> Option<String> {
+        if self.is_of_nacos_2 && matches!(ability, Ability::LaterRules | Ability::Clients) {
+            return None;
+        }
         let lacks = |it: &&Member| it.has_reported() && !it.can(ability);
         self.list.read().values().find(lacks).map(|member| member.address.clone())
     }

@@ -165,6 +165,13 @@ impl Configs {
         Ok(configs)
     }
 
+    /// Tells members of changes in this way from now on. Only the first call counts.
+    pub fn tell_by(&self, messenger: Arc<dyn notices::Messenger>) {
+        if let Some(notices) = &self.notices {
+            notices.messenger.get_or_init(|| messenger);
+        }
+    }
+
     /// Whether other nodes use the same database.
     pub fn is_shared(&self) -> bool {
         self.notices.is_some()

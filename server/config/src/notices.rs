@@ -2,13 +2,15 @@
 //! notice says only what changed: the content is in the database that all share.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tandem_cluster::member::MemberState;
 use tandem_cluster::members::Members;
 use tandem_common::peers::client::{ConfigChange, PeerClient};
+use tandem_common::peers::transport::PeerError;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tracing::{debug, warn};
@@ -39,10 +41,17 @@ struct Notice {
     kind: Kind,
 }
 
+/// Another way to the members than the HTTP request of Nacos 1.4.
+pub trait Messenger: Send + Sync {
+    /// Tells the member with this address of a change.
+    fn tell<'a>(&'a self, member: &'a str, change: ConfigChange<'a>) -> BoxFuture<'a, Result<(), PeerError>>;
+}
+
 /// The notices under way. A change of what a member is being told of costs no further notice.
 pub struct Notices {
     members: Arc<Members>,
     client: Arc<PeerClient>,
+    pub(crate) messenger: OnceLock<Arc<dyn Messenger>>,
     tasks: Tasks,
     /// With the time of a change that came after the call began.
     under_way: Mutex<HashMap<Notice, Option<i64>>>,
@@ -57,7 +66,7 @@ impl std::fmt::Debug for Notices {
 impl Notices {
     /// To these members.
     pub fn new(members: Arc<Members>, client: Arc<PeerClient>, tasks: Tasks) -> Arc<Self> {
-        Arc::new(Notices { members, client, tasks, under_way: Mutex::default() })
+        Arc::new(Notices { members, client, messenger: OnceLock::new(), tasks, under_way: Mutex::default() })
     }
 
     /// Tells every other member of a change at this time (ms since the epoch), however long that takes.
@@ -109,7 +118,10 @@ impl Notices {
         let tag = if let Kind::Tag(tag) = &notice.kind { tag.as_str() } else { "" };
         let is_beta = notice.kind == Kind::Beta;
         let change = ConfigChange { data_id, group, tenant, tag, is_beta, modified_ms };
-        let told = self.client.config_changed(&notice.member, change).await;
+        let told = match self.messenger.get() {
+            Some(messenger) => messenger.tell(&notice.member, change).await,
+            None => self.client.config_changed(&notice.member, change).await,
+        };
         if let Err(error) = &told {
             debug!(member = notice.member, key = %notice.key, %error, "a member took no note of a configuration");
         }

@@ -92,7 +92,7 @@ pub struct Distro {
     /// Peers that have not received all changes yet.
     behind: Mutex<HashSet<String>>,
     /// The connected clients of all nodes, and their replication.
-    clients: Clients,
+    clients: Arc<Clients>,
     exchange: clients::Exchange,
 }
 
@@ -112,7 +112,7 @@ impl Distro {
         switches: Arc<Switches>,
     ) -> Arc<Self> {
         Arc::new(Distro {
-            clients: Clients::new(Arc::clone(&registry), members.self_address()),
+            clients: Arc::new(Clients::new(Arc::clone(&registry), members.self_address())),
             exchange: clients::Exchange::default(),
             registry,
             members,
@@ -184,6 +184,11 @@ impl Distro {
     /// The connected clients of all nodes.
     pub fn clients(&self) -> &Clients {
         &self.clients
+    }
+
+    /// The same table, for another protocol between members.
+    pub fn shared_clients(&self) -> Arc<Clients> {
+        Arc::clone(&self.clients)
     }
 
     /// The client for calls to the peers.

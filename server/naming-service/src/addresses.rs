@@ -2,6 +2,7 @@
 //! address and port, so its heartbeats and its deregistration count whatever cluster they name, and a registration in
 //! another cluster moves its instance there.
 
+use smol_str::SmolStr;
 use tandem_common::compat::Behaviour;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 
@@ -11,6 +12,12 @@ impl NamingService {
     /// Whether this node knows HTTP clients as Nacos 2.x does. Other members must be able to follow.
     pub(crate) fn goes_by_address(&self) -> bool {
         self.compat.has(Behaviour::InstancePerAddress) && self.has_later_rules()
+    }
+
+    /// In a cluster of Nacos 2.x, the other member that takes the ephemeral writes of the HTTP client at this address.
+    pub fn other_owner_of_address(&self, ip: &str, port: i32) -> Option<SmolStr> {
+        let members = Some(&self.parts.members).filter(|members| members.is_of_nacos_2())?;
+        members.owner(&format!("{ip}:{port}")).filter(|owner| owner != members.self_address()).map(SmolStr::from)
     }
 
     /// The instances that the same client has in other clusters. None by the rules of Nacos 1.4.

@@ -40,7 +40,7 @@ use tandem_distro::Distro;
 use tandem_naming::error::NamingError;
 use tandem_naming::read::Reader;
 use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::Consistency;
+use tandem_naming::write::consistency::{Consistency, Group, Overriding};
 use tandem_persistent::member::GroupMember;
 
 /// How long a write may wait while this node loads the lists of its peers. If it were applied to the empty list, the
@@ -74,6 +74,7 @@ pub struct NamingService {
     /// Maximum bytes by which one request lets the records of a service grow.
     growth_max: usize,
     group: OnceLock<Arc<GroupMember>>,
+    overriding: OnceLock<Arc<dyn Overriding>>,
 }
 
 impl NamingService {
@@ -82,7 +83,16 @@ impl NamingService {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
         let (growth_max, settings) = (settings.limits.client_body_bytes, settings.naming.clone());
         let compat = Compat::default();
-        NamingService { parts, is_standalone, context_path, settings, compat, growth_max, group: OnceLock::new() }
+        NamingService {
+            parts,
+            is_standalone,
+            context_path,
+            settings,
+            compat,
+            growth_max,
+            group: OnceLock::new(),
+            overriding: OnceLock::new(),
+        }
     }
 
     /// The same, with the rules of another version of Nacos.
@@ -92,8 +102,14 @@ impl NamingService {
 
     /// Passes persistent writes to this member of the Raft group from now on. Only the first call counts.
     pub fn join(&self, member: Arc<GroupMember>) {
-        self.parts.consistency.join(Arc::clone(&member.writer) as _);
+        self.write_through(Arc::clone(&member.writer));
         self.group.get_or_init(|| member);
+    }
+
+    /// As [`Self::join`], for any kind of group.
+    pub fn write_through(&self, group: Arc<impl Group + Overriding + 'static>) {
+        self.parts.consistency.join(Arc::clone(&group) as _);
+        self.overriding.get_or_init(|| group);
     }
 
     /// Reads services and instances.
@@ -114,9 +130,10 @@ impl NamingService {
         self.parts.status.wait_started(LOADING_MAX).await
     }
 
-    /// Whether this node owns the service with this grouped name.
+    /// Whether this node owns the service with this grouped name. In a cluster of Nacos 2.x, every node takes the writes to
+    /// every service, except [those for an address](Self::other_owner_of_address).
     pub fn owns(&self, name: &str) -> bool {
-        self.is_standalone || self.parts.distro.responsible(name)
+        self.is_standalone || self.parts.members.is_of_nacos_2() || self.parts.distro.responsible(name)
     }
 
     /// The member that the ring names for a service. `None` while no member is healthy.

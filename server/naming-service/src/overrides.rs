@@ -14,8 +14,8 @@ use tandem_common::clock;
 use tandem_common::compat::Behaviour;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, Override, Overrides, ServiceId, ServiceState, validate};
+use tandem_naming::write::consistency::Overriding;
 use tandem_naming::write::metadata_batch::Action;
-use tandem_persistent::writer::Writer;
 use tokio::time::Instant;
 
 use crate::NamingService;
@@ -123,13 +123,12 @@ impl NamingService {
         addresses: &[InstanceKey],
         change: &(dyn Fn(&mut Override) + Sync),
     ) -> Result<(), Rejection> {
-        // Boxed, so that other requests need no room for it.
-        Ok(Box::pin(self.writer()?.edit_overrides(id, addresses, change)).await?)
+        Ok(self.writer()?.edit(id, addresses, change).await?)
     }
 
-    fn writer(&self) -> Result<&Writer, Rejection> {
+    fn writer(&self) -> Result<&dyn Overriding, Rejection> {
         self.need_later_rules("it cannot keep a change apart from the registration; change the instance by /v1")?;
-        Ok(&self.group.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?.writer)
+        Ok(&**self.overriding.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?)
     }
 
     /// Lets a health that was set by hand outlast restarts, if the instance is persistent and no check corrects it.
@@ -140,8 +139,8 @@ impl NamingService {
         healthy: bool,
     ) -> Result<(), NamingError> {
         let lasts = |state: &ServiceState| state.persistent.contains_key(key) && state.is_unchecked(key);
-        match self.group.get().filter(|_| self.parts.registry.get(id).is_some_and(|it| lasts(&it.read()))) {
-            Some(group) => Box::pin(group.writer.keep_health(id, key, healthy)).await,
+        match self.overriding.get().filter(|_| self.parts.registry.get(id).is_some_and(|it| lasts(&it.read()))) {
+            Some(group) => group.keep_health(id, key, healthy).await,
             None => Ok(()),
         }
     }
@@ -185,7 +184,7 @@ impl NamingService {
             has_ended && !self.is_registered(id, key)
         };
         let Ok(writer) = self.writer() else { return };
-        if let Err(error) = writer.remove_overrides(id, &is_over).await {
+        if let Err(error) = writer.remove(id, &is_over).await {
             tracing::debug!(service = %id.name, %error, "changes to instances that have gone are not removed yet");
         }
     }

@@ -43,6 +43,7 @@ impl NamingService {
                 Ok(())
             }
             Some(_) => self.act(id, Action::Register(given.to_vec())).await,
+            None if self.other_owner_of_address(&last.ip, last.port).is_some() => self.register(id, last.clone()).await,
             None => self.register_ephemeral_here(id, given),
         }
     }
@@ -67,6 +68,7 @@ impl NamingService {
     ) -> Result<Option<BeatAnswer>, Rejection> {
         let at_once = match self.other_owner(id) {
             Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), given.key()),
+            None if self.other_owner_of_address(&given.ip, given.port).is_some() => None,
             None => self.beat_here(id, &given.key()),
         };
         if at_once.is_some() {

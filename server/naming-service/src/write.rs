@@ -105,6 +105,13 @@ impl NamingService {
     /// node must apply the write.
     async fn at_owner(&self, kind: Kind, id: &ServiceId, instance: &Instance) -> Result<Option<Bytes>, NamingError> {
         self.started().await?;
+        if let Some(owner) = self.other_owner_of_address(&instance.ip, instance.port).filter(|_| instance.ephemeral) {
+            return match Box::pin(self.send(&owner, kind, id, instance)).await {
+                Ok((200, body)) => Ok(Some(body)),
+                Ok((status, body)) => Err(NamingError::Nacos(status, String::from_utf8_lossy(&body).into())),
+                Err(error) => Err(NamingError::Nacos(500, v1::exception(&error, &owner))),
+            };
+        }
         let effect = || Effect {
             service: (kind != Kind::Beat).then(|| id.clone()),
             is_persistent: !instance.ephemeral,

@@ -6,7 +6,7 @@
 //! | 1 | journal and snapshots, with naming data |
 //! | 2 | the embedded database: its transactions in the log, its file in snapshots |
 //! | 3 | this number in every file, entries over 3 MiB, entries that compare replicas, keys of encrypted contents, an operator's changes to instances, and entries of single instances |
-//! | 4 | a record for the changes to each instance, and entries with a health that was set by hand |
+//! | 4 | a record for the changes to each instance, entries with a health that was set by hand, and the groups of a Nacos 2.x cluster in a folder of their own |
 
 use crate::core::store::StoreError;
 

@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use http::StatusCode;
 use tandem_common::settings::Settings;
+use tandem_nacos2::survey;
 use tandem_persistent::backup::{self, Source};
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
@@ -59,6 +60,8 @@ impl Backup {
         let folder = Folder::of_home(&settings.home);
         let running = match from {
             Some(url) => Some(url),
+            // Only a running member of Nacos 2.x knows that its data are current.
+            None if survey::remembered(&settings.home)?.is_some() => Some(local_url(&settings)),
             None if !folder.exists() => bail!(
                 "{} has no data of Tandem: name a node's folder with --home DIR, or a running node with --from URL",
                 settings.home.display()

@@ -1,12 +1,13 @@
 //! `tandem-server check`. It changes nothing, and may run beside the node.
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::Args;
-use tandem_cluster::conf_syntax;
+use tandem_cluster::lookup;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::sources::Sources;
-use tandem_common::settings::{LookupKind, Note, Settings, text};
+use tandem_common::settings::{LookupKind, Note, Settings};
 use tandem_database::servers::examine_with_layouts;
+use tandem_nacos2::survey::Cluster;
 use tokio::runtime::Handle;
 
 use super::{Environment, start_log};
@@ -14,6 +15,7 @@ use crate::grpc::tls::Tls;
 use crate::home;
 use crate::http::https::Https;
 use crate::node::compat::suggested_by_tables;
+use crate::node::nacos2;
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None, mut_arg("health", |it| it.hide(true)))]
@@ -23,7 +25,10 @@ pub struct Check {
 }
 
 impl Check {
-    pub(super) fn run(self, environment: Environment) -> anyhow::Result<()> {
+    pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<()> {
+        let first = Sources::read(&self.flags, environment.clone())?;
+        // Invalid settings are shown first.
+        let cluster = Handle::current().block_on(nacos2::find(&first, &mut environment));
         let sources = Sources::read(&self.flags, environment)?;
         println!("Settings (all others have their defaults):");
         for (key, found) in sources.effective() {
@@ -59,29 +64,43 @@ impl Check {
             println!("warning: {}", version.advice("tables"));
         }
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
-        Ok(())
+        cluster?.map_or(Ok(()), |cluster| membership(&cluster, &settings, &sources))
     }
 }
 
 fn mode(settings: &Settings) -> anyhow::Result<String> {
-    let (members, path) = (&settings.members, settings.cluster_conf());
-    let entries = match (members.lookup, &members.list) {
-        (LookupKind::Standalone, _) => return Ok("standalone".to_owned()),
-        (LookupKind::AddressServer, _) => {
-            return Ok(format!("cluster, with the members at {}", members.address_server.url));
-        }
-        (LookupKind::Dns, _) => {
+    let members = &settings.members;
+    Ok(match members.lookup {
+        LookupKind::Standalone => "standalone".to_owned(),
+        LookupKind::AddressServer => format!("cluster, with the members at {}", members.address_server.url),
+        LookupKind::Dns => {
             let names: Vec<_> = members.discovery.iter().flat_map(|it| &it.names).map(|(name, _)| &**name).collect();
-            return Ok(format!("cluster, with the members behind {}", names.join(", ")));
+            format!("cluster, with the members behind {}", names.join(", "))
         }
-        _ if !members.servers.is_empty() => conf_syntax::parse(&members.servers.join("\n")).context("NACOS_SERVERS")?,
-        (_, Some(list)) if !path.exists() => conf_syntax::parse_list(list).context("nacos.member.list")?,
-        _ => {
-            let read = || anyhow::Ok(conf_syntax::parse(&text::decode(&text::read(&path)?)?)?);
-            read().with_context(|| format!("{} cannot be read", path.display()))?
+        LookupKind::File => {
+            let listed = lookup::listed(settings)?;
+            ensure!(!listed.is_empty(), "{} names no member", settings.cluster_conf().display());
+            format!("cluster of {}", listed.join(", ").escape_debug())
         }
-    };
-    ensure!(!entries.is_empty(), "{} names no member", path.display());
-    let members: Vec<_> = entries.iter().map(|it| format!("{}:{}", it.host.escape_debug(), it.port)).collect();
-    Ok(format!("cluster of {}", members.join(", ")))
+    })
+}
+
+/// Says whether this node can join a cluster of Nacos 2.x or 3.x.
+fn membership(cluster: &Cluster, settings: &Settings, sources: &Sources) -> anyhow::Result<()> {
+    println!("Member of:       a cluster of Nacos {}", cluster.version);
+    for member in &cluster.members {
+        let kind = if member.is_tandem { "Tandem, as Nacos" } else { "Nacos" };
+        println!(
+            "  {}: {kind} {}",
+            member.address,
+            member.version.map_or("before 1.4".to_owned(), |it| it.to_string())
+        );
+    }
+    Handle::current().block_on(cluster.admit(settings, &sources.safeguards()?))?;
+    match cluster.members.is_empty() {
+        true => println!("  no other member responds"),
+        false => println!("  this node can join"),
+    }
+    cluster.caveats().iter().for_each(|caveat| println!("warning: {caveat}"));
+    Ok(())
 }

@@ -59,6 +59,7 @@ fn file(path: &Path) -> anyhow::Result<Vec<String>> {
 
 /// Prints what a folder holds. Returns its damage.
 fn folder(path: &Path) -> anyhow::Result<Vec<String>> {
+    super::ensure_own_data(path)?;
     let folder = Folder::find(path).with_context(|| format!("{} has no data of Tandem", path.display()))?;
     ensure!(!folder.is_in_use(), "a node runs in {}: stop it, or inspect a backup of it", path.display());
     let salvage = Salvage::of(&folder)?;

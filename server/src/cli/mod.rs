@@ -18,6 +18,7 @@ mod restore;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
@@ -25,6 +26,7 @@ use clap::{Args, Parser, Subcommand};
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
+use tandem_nacos2::survey;
 use tandem_persistent::disk::folder::Folder;
 
 use crate::{cli_probe, home};
@@ -144,6 +146,16 @@ impl Place {
 
 fn start_log(settings: &Settings) {
     logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
+}
+
+/// Refuses the home of a node whose persistent data belong to a cluster of Nacos 2.x or 3.x.
+fn ensure_own_data(home: &Path) -> anyhow::Result<()> {
+    let Some(version) = survey::remembered(home)? else { return Ok(()) };
+    anyhow::bail!(
+        "{} is a member of a cluster of Nacos {version}, and this command does not work on its data: a member that \
+         starts without its data folder gets all from the others, and a backup restores into a new home (docs/backup.md)",
+        home.display()
+    )
 }
 
 /// The URL of the node that runs in the home of these settings.

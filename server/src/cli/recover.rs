@@ -21,6 +21,7 @@ pub struct Recover {
 impl Recover {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<()> {
         let home = self.place.settings(environment)?.home;
+        super::ensure_own_data(&home)?;
         let folder = Folder::of_home(&home);
         ensure!(folder.exists(), "{} has no data of Tandem: name a node's folder with --home DIR", home.display());
         ensure!(!folder.is_in_use(), "a node runs in {}: stop it first", home.display());

@@ -24,6 +24,7 @@ pub struct Restore {
 impl Restore {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<()> {
         let settings = self.place.with_storage(environment)?;
+        super::ensure_own_data(&settings.home)?;
         let unchanged = || format!("{} is not restored", self.file.display());
         let (header, contents) = backup::verify(&mut reading(&self.file, "verifying")?).with_context(unchanged)?;
         let folder = Folder::of_home(&settings.home);

@@ -30,11 +30,11 @@ use tracing::debug;
 
 use super::outbox::{Outbox, Subject};
 use super::patterns::{Pattern, Patterns};
-use super::payload::Received;
 use super::turns::Turns;
 use crate::connections::Connection;
 use crate::http::request::client_address;
 use crate::node::Node;
+use tandem_nacos2::payload::Received;
 
 /// A client, from the start of its TCP connection.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
 use tracing::debug;
 
 use super::client::Client;
-use super::payload;
+use tandem_nacos2::payload;
 
 /// Maximum size of a message on this stream, bytes. Clients send their set-up and acknowledgements.
 const MESSAGE_BYTES_MAX: usize = 256 * 1024;

@@ -7,7 +7,6 @@
 //! - `calls`: limits the memory of open calls
 //! - `turns`: shares the processors between the addresses of clients
 //! - `client`: the state of a connected client, and what ends with it
-//! - `payload`: the envelope of every message
 //! - `requests`: what clients ask, one file per subject
 //! - `conversation`, `outbox`: what the node tells clients, and their acknowledgements
 //! - `patterns`: the names that fuzzy watches match
@@ -18,7 +17,6 @@ mod client;
 mod conversation;
 mod outbox;
 mod patterns;
-mod payload;
 mod requests;
 pub mod server;
 mod silence;
@@ -28,6 +26,6 @@ mod turns;
 /// Reads these bytes as an envelope, and as the JSON of every request.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn parse(bytes: &[u8]) {
-    let _ = payload::read(bytes::Bytes::copy_from_slice(bytes));
+    let _ = tandem_nacos2::payload::read(bytes::Bytes::copy_from_slice(bytes));
     requests::parse(bytes);
 }

@@ -23,7 +23,7 @@ use tandem_naming::push::PushCount;
 use tandem_naming::push::connected::{Connection, ListMessage};
 use tokio::time::Instant;
 
-use super::payload;
+use tandem_nacos2::payload;
 
 /// The official time for acknowledgements of pushes.
 pub(super) const ACK_TIMEOUT: Duration = Duration::from_secs(5);

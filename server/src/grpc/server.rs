@@ -14,6 +14,7 @@ use futures::future::BoxFuture;
 use h2::RecvStream;
 use h2::server::{Connection, SendResponse};
 use tandem_common::{budget, listener};
+use tandem_nacos2::payload;
 use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -27,7 +28,7 @@ use super::patterns::Patterns;
 use super::silence::Clients;
 use super::tls::{self, Stream, Tls};
 use super::turns::TurnsByAddress;
-use super::{conversation, payload, requests};
+use super::{conversation, requests};
 use crate::node::Node;
 
 const REQUEST: &str = "/Request/request";

@@ -147,7 +147,7 @@ impl Host for Serving<'_> {
     }
 
     fn is_leader(&self) -> bool {
-        self.node.persistent.get().is_some_and(|member| member.is_leader())
+        self.node.is_leader()
     }
 
     fn trouble(&self) -> Option<String> {

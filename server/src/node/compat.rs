@@ -31,9 +31,9 @@ impl Node {
         let own = self.compat.version();
         let mut running = peers.iter().filter(|peer| peer.state != MemberState::Down);
         let (peer, version) = running.find_map(|peer| {
-            // An official node of a later version has an alarm of its own.
-            let version =
-                if peer.is_tandem() { peer.responds_as()? } else { peer.has_reported().then_some(Version::V1)? };
+            // Official nodes of later versions differ during their own upgrades.
+            let is_of_1_4 = || peer.has_reported() && !self.members.is_of_nacos_2();
+            let version = if peer.is_tandem() { peer.responds_as()? } else { is_of_1_4().then_some(Version::V1)? };
             (!version.is_like(own)).then_some((peer, version))
         })?;
         Some(format!(

@@ -145,7 +145,7 @@ impl Node {
                 this.upgrade().into_iter().for_each(|node| node.look(&mut watch));
             }
         });
-        if self.settings.standalone {
+        if self.settings.standalone || self.members.is_of_nacos_2() {
             return;
         }
         let (reporter, tls) = (self.reporter.clone(), self.members.tls().cloned());
@@ -194,7 +194,8 @@ impl Node {
 
     fn find_alarms(&self, peers: &[Member], settling: Duration, watch: &mut Watch) -> BTreeMap<Alarm, String> {
         let group = self.persistent.get();
-        let is_leaderless = group.is_some_and(|group| !group.has_leader()) && !self.is_leaving();
+        let has_leader = group.is_none_or(|it| it.has_leader()) && self.groups().is_none_or(|it| it.have_leaders());
+        let is_leaderless = !has_leader && !self.is_leaving();
         let witness = peers.iter().find(|peer| peer.state == MemberState::Up && leader_of(peer).is_some());
         let has_lasted = watch.leaderless.has_lasted(is_leaderless, settling);
         let is_cut_off = watch.led_elsewhere.has_lasted(is_leaderless && witness.is_some(), settling);
@@ -220,7 +221,7 @@ impl Node {
         let alarms = [
             (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
             (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
-            (Storage, group.and_then(|it| it.trouble()).map(|why| format!("this node applies no changes: {why}"))),
+            (Storage, self.storage_trouble().map(|why| format!("this node applies no changes: {why}"))),
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
             (ForeignMember, self.members.later_nacos().or_else(|| group?.foreign_member())),

@@ -35,7 +35,9 @@ impl Node {
             if let Some(group) = self.persistent.get() {
                 group.hand_over(&self.members).await;
             }
-            self.distro.flush().await;
+            if self.membership.get().is_none() {
+                self.distro.flush().await;
+            }
             sleep_until(end).await;
         })
     }
@@ -43,6 +45,9 @@ impl Node {
     /// Sends the last changes, and leaves the voters. Call it after the last request was served.
     pub fn resign(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
+            if let Some(membership) = self.membership.get() {
+                return membership.hand_over().await;
+            }
             self.distro.flush().await;
             if let Some(group) = self.persistent.get() {
                 group.resign(&self.members).await;

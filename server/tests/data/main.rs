@@ -21,6 +21,7 @@ mod long_lists;
 mod mending;
 mod migrate;
 mod moving;
+mod nacos2;
 mod node;
 mod operators;
 mod oversized;

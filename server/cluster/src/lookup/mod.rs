@@ -18,7 +18,7 @@ use anyhow::Context as _;
 use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Settings};
+use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Settings, text};
 use tandem_common::tasks::Tasks;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -26,6 +26,25 @@ use tracing::{info, warn};
 
 use super::conf_syntax::{self, Entry};
 use super::members::Members;
+
+/// The addresses of the members as the settings or `cluster.conf` list them now. None for other kinds of lookup. It changes
+/// nothing.
+///
+/// # Errors
+/// If the list cannot be read.
+pub fn listed(settings: &Settings) -> anyhow::Result<Vec<String>> {
+    let (members, path) = (&settings.members, settings.cluster_conf());
+    let entries = match &members.list {
+        _ if members.lookup != LookupKind::File => Vec::new(),
+        _ if !members.servers.is_empty() => conf_syntax::parse(&members.servers.join("\n")).context("NACOS_SERVERS")?,
+        Some(list) if !path.exists() => conf_syntax::parse_list(list).context("nacos.member.list")?,
+        _ => {
+            let read = || anyhow::Ok(conf_syntax::parse(&text::decode(&text::read(&path)?)?)?);
+            read().with_context(|| format!("{} cannot be read", path.display()))?
+        }
+    };
+    Ok(entries.iter().map(|entry| format!("{}:{}", entry.host, entry.port)).collect())
+}
 
 /// The lookup of a node. Its kind can be changed while the node runs.
 #[derive(Debug)]

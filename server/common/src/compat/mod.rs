@@ -11,7 +11,16 @@
 //! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //!
-//! Nothing that is stored depends on it.
+//! Nothing that is stored depends on it. These depend on the version of the cluster that a node is a member of:
+//!
+//! | from | [`Behaviour`] |
+//! |---|---|
+//! | 2.2.1 | members report by gRPC |
+//! | 2.5 | members name a gray release in their notices |
+//! | 3.0 | members send the identity in every call |
+//! | 3.0 | members call the default tenant `public` |
+//! | 3.0 | members have a Raft group for locks |
+//! | 3.2 | members speak a protocol that Tandem does not know |
 
 mod parameters;
 
@@ -22,6 +31,8 @@ pub(crate) use self::parameters::{METADATA_CHARS, METADATA_KEY};
 
 /// The key of the setting.
 pub const KEY: &str = "tandem.compat";
+/// The key with the version of the 2.x or 3.x cluster that a node is a member of.
+pub const MEMBER_KEY: &str = "tandem.cluster.nacos";
 
 /// A version of Nacos.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +45,7 @@ impl Version {
     pub const V2: Version = Version([2, 3, 2]);
     /// The reference for 3.x.
     pub const V3: Version = Version([3, 1, 0]);
+    pub(crate) const FIRST: Version = Version([1, 4, 0]);
     pub(crate) const V3_3: Version = Version([3, 3, 0]);
 
     /// Parses `2.3` or `2.3.2`, from 1.4 on. Without its third number, a version that has a reference is that reference.
@@ -49,6 +61,16 @@ impl Version {
             _ => return None,
         };
         (version.is_like(Self::V1) || version >= Version([2, 0, 0])).then_some(version)
+    }
+
+    /// Whether this version has a behaviour.
+    pub fn has(self, behaviour: Behaviour) -> bool {
+        self >= behaviour.since()
+    }
+
+    /// Whether [`MEMBER_KEY`] may have this version.
+    pub fn is_joinable(self) -> bool {
+        self.has(Behaviour::ReportsByGrpc)
     }
 
     /// Whether both have the same first two numbers, which alone decide how a node responds.
@@ -79,7 +101,7 @@ impl fmt::Display for Version {
     }
 }
 
-/// The rows of the table of this module, in order.
+/// The rows of the tables of this module, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the table explains them")]
@@ -92,15 +114,25 @@ pub enum Behaviour {
     RetiredApis,
     NoAggregates,
     ClientsLogIn,
+    ReportsByGrpc,
+    GrayNames,
+    MembersSendIdentity,
+    PublicTenant,
+    Locks,
+    UnknownMembers,
 }
 
 impl Behaviour {
-    const fn since(self) -> Version {
+    pub(crate) const fn since(self) -> Version {
         Version(match self {
             Behaviour::LaterV1 | Behaviour::InstancePerAddress | Behaviour::NoLegacyPaths => [2, 0, 0],
             Behaviour::ParameterCheck => [2, 3, 0],
             Behaviour::OperatorsLogIn | Behaviour::RetiredApis | Behaviour::NoAggregates => [3, 0, 0],
             Behaviour::ClientsLogIn => [3, 3, 0],
+            Behaviour::ReportsByGrpc => [2, 2, 1],
+            Behaviour::GrayNames => [2, 5, 0],
+            Behaviour::MembersSendIdentity | Behaviour::PublicTenant | Behaviour::Locks => [3, 0, 0],
+            Behaviour::UnknownMembers => [3, 2, 0],
         })
     }
 }
@@ -133,6 +165,7 @@ impl Api {
 pub struct Compat {
     pub(crate) stated: Option<Version>,
     pub(crate) suggested: Option<Version>,
+    pub(crate) member_of: Option<Version>,
     pub(crate) retired: Vec<Api>,
     /// The limit on metadata, characters. `None` while parameters are not checked.
     pub(crate) metadata_max: Option<usize>,
@@ -142,6 +175,11 @@ impl Compat {
     /// The version in the settings.
     pub fn stated(&self) -> Option<Version> {
         self.stated
+    }
+
+    /// The version of the 2.x or 3.x cluster that the node is a member of.
+    pub fn member_of(&self) -> Option<Version> {
+        self.member_of
     }
 
     /// The later version whose keys the settings have, if they state none.
@@ -156,7 +194,7 @@ impl Compat {
 
     /// Whether that version has a behaviour.
     pub fn has(&self, behaviour: Behaviour) -> bool {
-        self.version() >= behaviour.since()
+        self.version().has(behaviour)
     }
 
     /// Whether a part of `/v1` and `/v2` is served.

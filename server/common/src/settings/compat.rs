@@ -2,17 +2,29 @@
 
 use super::layers::{Layers, SettingsError};
 use super::{Note, keys};
-use crate::compat::{Api, Behaviour, Compat, KEY, METADATA_CHARS, METADATA_KEY, Version};
+use crate::compat::{Api, Behaviour, Compat, KEY, MEMBER_KEY, METADATA_CHARS, METADATA_KEY, Version};
 
 const APIS: [Api; 3] = [Api::Client, Api::Console, Api::Admin];
 /// Maximum of the limit on metadata. No parameter is longer.
 const METADATA_CHARS_MAX: usize = 1 << 20;
 
 pub(super) fn read(layers: &Layers) -> Result<Compat, SettingsError> {
-    let right = "a version of Nacos from 1.4 on, such as 1.4, 2.3 or 3.1";
-    let stated = layers.parsed(KEY, None, right, |text| Version::parse(text).map(Some))?;
+    let version = |key, right, first| {
+        layers.parsed(key, None, right, |text| Version::parse(text).filter(|it| *it >= first).map(Some))
+    };
+    let member_of = version(
+        MEMBER_KEY,
+        "a version of Nacos from 2.2.1 on, such as 2.3.2 or 3.1.0",
+        Behaviour::ReportsByGrpc.since(),
+    )?;
+    let stated = match member_of {
+        None => version(KEY, "a version of Nacos from 1.4 on, such as 1.4, 2.3 or 3.1", Version::FIRST)?,
+        Some(_) => {
+            version(KEY, "2.0 or later in a cluster of Nacos 2.x or 3.x", Behaviour::LaterV1.since())?.or(member_of)
+        }
+    };
     let suggested = layers.keys().filter_map(|(key, _)| keys::first_version(key)).max().filter(|_| stated.is_none());
-    let mut compat = Compat { stated, suggested, ..Compat::default() };
+    let mut compat = Compat { stated, suggested, member_of, ..Compat::default() };
     if compat.has(Behaviour::ParameterCheck) && layers.switch("nacos.core.param.check.enabled", true)? {
         let right = format!("a whole number from 1 to {METADATA_CHARS_MAX}");
         let parse = |text: &str| text.parse().ok().filter(|chars| (1..=METADATA_CHARS_MAX).contains(chars));

@@ -75,6 +75,10 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.member.list", Honoured("members, comma-separated, while conf/cluster.conf does not exist")),
     ("nacos.core.member.lookup.type", Honoured("file or address-server [file if there is a list]")),
     (
+        "tandem.cluster.nacos",
+        Honoured("version of the Nacos 2.x or 3.x cluster that this node is a member of [what the listed members say]"),
+    ),
+    (
         "tandem.cluster.dns",
         Honoured("find the members by this DNS name, such as a headless service; the identity is their secret"),
     ),

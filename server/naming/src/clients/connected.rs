@@ -89,7 +89,7 @@ impl Connected {
     /// The latest confirmation of a connection other than this one at an address, ms since the epoch.
     pub(super) fn latest_beside(&self, key: &InstanceKey, connection: &str) -> Option<i64> {
         let others = self.addresses.get(key)?.claims.iter().filter(|claim| claim.of.connection != connection);
-        others.map(|claim| claim.of.confirmed).max()
+        others.map(|claim| claim.of.confirmed).filter(|confirmed| *confirmed != super::copies::UNDOUBTED).max()
     }
 
     /// The latest claim at an address, ms since the epoch.

@@ -7,9 +7,11 @@
 //! # Layout
 //! - `publication`: the instances of one connection in one service
 //! - `log`: the publications of one holder; `replica`: a copy of it, and when its holder counts as dead
+//! - `copies`: the clients of members that speak the protocol of Nacos 2.x
 //! - `connected`: the projection in one service, and which of two connections at an address counts; `lists` applies it
 
 pub(crate) mod connected;
+mod copies;
 mod lists;
 mod log;
 mod publication;
@@ -101,6 +103,7 @@ struct Table {
     own: Log,
     pulse: u64,
     replicas: BTreeMap<SmolStr, Replica>,
+    copies: copies::Copies,
     lists: Lists,
 }
 
@@ -109,7 +112,13 @@ impl Clients {
     pub fn new(registry: Arc<Registry>, address: &str) -> Self {
         let has_doubted = Arc::new(Notify::new());
         let lists = Lists::new(Arc::clone(&registry), Arc::clone(&has_doubted));
-        let table = Mutex::new(Table { own: Log::default(), pulse: 1, replicas: BTreeMap::new(), lists });
+        let table = Mutex::new(Table {
+            own: Log::default(),
+            pulse: 1,
+            replicas: BTreeMap::new(),
+            copies: Default::default(),
+            lists,
+        });
         let holder = format_smolstr!("{address}/{}", now_ms());
         Clients { registry, holder, table, revision: watch::Sender::new(0), has_doubted }
     }
@@ -252,7 +261,7 @@ impl Clients {
 
     /// Lets a second pass: doubts and silences grow, and old tombstones end.
     pub fn tick(&self) {
-        let Table { own, pulse, replicas, lists } = &mut *self.table();
+        let Table { own, pulse, replicas, lists, .. } = &mut *self.table();
         *pulse += 1;
         own.tick().iter().for_each(|tombstone| lists.remove(tombstone));
         replicas.retain(|_, replica| replica.tick(lists));

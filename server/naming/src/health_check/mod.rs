@@ -27,4 +27,4 @@ mod schedule;
 mod status;
 mod tcp;
 
-pub use schedule::HealthCheck;
+pub use schedule::{ByAddress, HealthCheck};

@@ -28,8 +28,18 @@ const CHECKS_MAX: u64 = 512;
 /// Maximum number of connections kept open between checks.
 const KEPT_MAX: u64 = 4_096;
 
+/// Checks as in a cluster of Nacos 2.x: the owner of an address checks it, and the Raft log has the result.
+pub trait ByAddress: Send + Sync {
+    /// Whether this node owns the address of an instance.
+    fn is_owner(&self, key: &InstanceKey) -> bool;
+
+    /// Has a changed health stored and shown, without waiting for that.
+    fn found(self: Arc<Self>, id: ServiceId, key: InstanceKey, healthy: bool);
+}
+
 /// Checks persistent instances.
 pub struct HealthCheck {
+    by_address: Option<Arc<dyn ByAddress>>,
     registry: Arc<Registry>,
     responsible: Responsible,
     switches: Arc<Switches>,
@@ -149,7 +159,13 @@ impl State {
 impl HealthCheck {
     /// The switches are read before every check and after it.
     pub fn new(registry: Arc<Registry>, responsible: Responsible, switches: Arc<Switches>) -> Self {
-        HealthCheck { registry, responsible, switches }
+        HealthCheck { by_address: None, registry, responsible, switches }
+    }
+
+    /// The same, where members share the work by addresses and not by services.
+    #[must_use]
+    pub fn by_address(self, by_address: Arc<dyn ByAddress>) -> Self {
+        HealthCheck { by_address: Some(by_address), responsible: Box::new(|_| true), ..self }
     }
 
     /// Runs until dropped. Checks in progress end with it.
@@ -246,7 +262,8 @@ impl HealthCheck {
             return true;
         }
         for instance in service.persistent.values() {
-            if instance.cluster_name != *id.cluster || instance.marked {
+            let is_of_other = || self.by_address.as_ref().is_some_and(|it| !it.is_owner(&instance.key()));
+            if instance.cluster_name != *id.cluster || instance.marked || is_of_other() {
                 continue;
             }
             let key = instance.key();
@@ -318,6 +335,9 @@ impl HealthCheck {
             }
         }
         let Some(healthy) = new_health else { return };
+        if let Some(by_address) = self.by_address.clone() {
+            return by_address.found(check.cluster.service, check.key, healthy);
+        }
         let is_changed = self.registry.update(&service, |state| {
             if state.persistent.get(&check.key).is_none_or(|one| one.healthy == healthy) {
                 return (false, Change::default());

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use crate::error::NamingError;
-use crate::model::{InstanceKey, ServiceId};
+use crate::model::{InstanceKey, Override, ServiceId};
 use crate::registry::Registry;
 
 /// The outcome of a write to the group.
@@ -42,6 +42,27 @@ pub trait Group: std::fmt::Debug + Send + Sync {
 
     /// Sets a switch on all members.
     fn switch<'a>(&'a self, entry: &'a str, value: &'a str) -> Answer<'a>;
+}
+
+/// The part of a [`Group`] that keeps an operator's changes to instances.
+pub trait Overriding: std::fmt::Debug + Send + Sync {
+    /// Changes the overrides at these addresses.
+    fn edit<'a>(
+        &'a self,
+        id: &'a ServiceId,
+        addresses: &'a [InstanceKey],
+        change: &'a (dyn Fn(&mut Override) + Sync),
+    ) -> Answer<'a>;
+
+    /// Removes the overrides for which a condition holds.
+    fn remove<'a>(
+        &'a self,
+        id: &'a ServiceId,
+        is_over: &'a (dyn Fn(&InstanceKey, &Override) -> bool + Sync),
+    ) -> Answer<'a>;
+
+    /// Stores the health of a persistent instance.
+    fn keep_health<'a>(&'a self, id: &'a ServiceId, address: &'a InstanceKey, healthy: bool) -> Answer<'a>;
 }
 
 /// Passes writes to persistent data to the consensus group.

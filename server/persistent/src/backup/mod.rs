@@ -24,6 +24,10 @@ use tandem_common::clock::now_ms;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_database::tables::{NAMES, Tables};
 use tandem_database::{Database, Value};
+use tandem_naming::datum::keys::{SWITCH_KEY, list_key, meta_key};
+use tandem_naming::datum::{overrides, record};
+use tandem_naming::registry::Registry;
+use tandem_naming::switches::SwitchDomain;
 use tandem_raft::format::FORMAT;
 use tempfile::TempDir;
 
@@ -84,6 +88,32 @@ impl Source {
         .await??;
         source.header.caveat = (!is_confirmed).then(|| "no leader confirmed that the node had all changes".to_owned());
         Ok(source)
+    }
+
+    /// The data of a node that keeps naming in other groups, from what it shows.
+    ///
+    /// # Errors
+    /// If its database does not answer.
+    pub fn of_registry(
+        registry: &Registry,
+        switches: &SwitchDomain,
+        database: &Database,
+        address: String,
+    ) -> anyhow::Result<Self> {
+        let mut naming = KeyValues::new();
+        let mut put = |key: String, value: &[u8]| naming.insert(key.clone().into(), record::wrap(&key, value).into());
+        put(SWITCH_KEY.to_owned(), &serde_json::to_vec(switches)?);
+        for service in registry.services() {
+            let (id, state) = (service.id(), service.read());
+            if state.declared || !state.persistent.is_empty() {
+                put(meta_key(id), &record::write_meta(id, &state, ""));
+                put(list_key(id), &record::write_instances(state.persistent.values()));
+            }
+        }
+        for (id, all) in registry.all_overrides() {
+            naming.insert(overrides::key(&id).into(), overrides::write(&all).into());
+        }
+        Ok(Source::new(address, naming, database.view()?))
     }
 
     /// The data of a stopped node. An embedded database is put together below `scratch`.

@@ -7,6 +7,7 @@ use prost::Message as _;
 use tandem_naming::datum::{health, overrides};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{InstanceKey, Override, Overrides, ServiceId};
+use tandem_naming::write::consistency::{Answer, Overriding};
 
 use super::Writer;
 use super::service_lock::Record;
@@ -142,5 +143,28 @@ fn limited(request: WriteRequest) -> Result<WriteRequest, NamingError> {
     match request.encoded_len() {
         ..=BYTES_MAX => Ok(request),
         _ => Err(NamingError::illegal(format!("the changes to the instances may have {} MiB", BYTES_MAX >> 20))),
+    }
+}
+
+impl Overriding for Writer {
+    fn edit<'a>(
+        &'a self,
+        id: &'a ServiceId,
+        addresses: &'a [InstanceKey],
+        change: &'a (dyn Fn(&mut Override) + Sync),
+    ) -> Answer<'a> {
+        Box::pin(self.edit_overrides(id, addresses, change))
+    }
+
+    fn remove<'a>(
+        &'a self,
+        id: &'a ServiceId,
+        is_over: &'a (dyn Fn(&InstanceKey, &Override) -> bool + Sync),
+    ) -> Answer<'a> {
+        Box::pin(self.remove_overrides(id, is_over))
+    }
+
+    fn keep_health<'a>(&'a self, id: &'a ServiceId, address: &'a InstanceKey, healthy: bool) -> Answer<'a> {
+        Box::pin(Writer::keep_health(self, id, address, healthy))
     }
 }

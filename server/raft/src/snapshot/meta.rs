@@ -70,7 +70,8 @@ struct UserMeta {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct UserFileMeta {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Nacos 2.x spells it in both ways.
+    #[serde(default, alias = "checksum", skip_serializing_if = "Option::is_none")]
     check_sum: Option<String>,
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::client::RaftClient;
 use super::wire;
 use crate::core::PeerId;
+use crate::driver::RaftGroup;
 
 const GET_PEERS: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$GetPeersRequest/_call";
 const ADD_PEER: &str = "/com.alipay.sofa.jraft.rpc.CliRequests$AddPeerRequest/_call";
@@ -97,4 +98,35 @@ pub async fn transfer(client: &RaftClient, group: &str, leader: &PeerId, to: &Pe
 pub async fn snapshot(client: &RaftClient, group: &str, peer: &PeerId) -> Result<(), String> {
     let message = wire::SnapshotRequest { group_id: group.to_owned(), peer_id: Some(peer.to_string()) };
     judge(client.call(peer.endpoint(), SNAPSHOT, message, TIMEOUT).await.map(Some))
+}
+
+/// Runs an operator's command in the group of this member (compat/spec/jraft.md §14, B-17). As in official nodes, any
+/// member accepts a command and forwards it to the member concerned.
+///
+/// # Errors
+/// The message of the member that refused it.
+pub async fn maintain(client: &RaftClient, member: &RaftGroup, command: &str, value: &str) -> Result<(), String> {
+    let group = member.name();
+    let peer = |text: &str| PeerId::parse(text.trim()).ok_or_else(|| format!("Fail to parse peer id {text}"));
+    let peers = || value.split(',').map(peer).collect::<Result<Vec<_>, _>>();
+    let leader = || member.status().leader.ok_or_else(|| format!("Fail to get leader of group {group}"));
+    let is_only_voter = || member.status().configuration.has_peers(std::slice::from_ref(member.me()));
+    match command {
+        "transferLeader" => transfer(client, group, &leader()?, &peer(value)?).await,
+        // A standalone node has no port to call, and a large snapshot takes longer than a call may.
+        "doSnapshot" if is_only_voter() || peer(value)? == *member.me() => {
+            member.snapshot().await.map_err(|error| error.to_string())
+        }
+        "doSnapshot" => snapshot(client, group, &peer(value)?).await,
+        "removePeer" | "removePeers" => {
+            for peer in if command == "removePeer" { vec![peer(value)?] } else { peers()? } {
+                if member.status().configuration.contains(&peer) {
+                    remove_peer(client, group, &leader()?, &peer).await?;
+                }
+            }
+            Ok(())
+        }
+        "changePeers" | "restRaftCluster" => change_peers(client, group, &leader()?, &peers()?).await,
+        other => Err(format!("Not support command : {other}")),
+    }
 }

@@ -26,8 +26,8 @@ use tandem_naming_service::rules::Rejection;
 use super::client::{About, Client};
 use super::outbox::Subject;
 use super::patterns::Kind;
-use super::payload::Received;
 use crate::large_requests;
+use tandem_nacos2::payload::Received;
 
 /// Maximum number of instances or configurations in one request.
 const LIST_MAX: usize = 10_000;

@@ -82,7 +82,7 @@ async fn state(call: Call<'_>) -> Outcome {
 /// Nacos shows its settings as texts.
 pub(super) fn state_of(node: &Node) -> Value {
     let settings = &node.settings;
-    json!({
+    let mut state = json!({
         "version": node.compat().version().to_string(),
         TANDEM: env!("CARGO_PKG_VERSION"),
         "startup_mode": if settings.standalone { "standalone" } else { "cluster" },
@@ -96,7 +96,11 @@ pub(super) fn state_of(node: &Node) -> Value {
         },
         "maxContent": CONTENT_BYTES_MAX.to_string(),
         "config_retention_days": (settings.history_retention.as_secs() / 86_400).to_string(),
-    })
+    });
+    if let Some(version) = node.compat().member_of() {
+        state[tandem_nacos2::survey::MEMBER_OF] = version.to_string().into();
+    }
+    state
 }
 
 async fn switches(call: Call<'_>) -> Outcome {

@@ -65,8 +65,9 @@ pub(crate) fn figures(node: &Node) -> Figures {
         pushed,
         unanswered,
         push_costs: node.pushes.costs(),
-        leads: node.persistent.get().is_some_and(|member| member.is_leader()),
-        is_storage_healthy: node.persistent.get().is_some_and(|member| member.trouble().is_none())
+        leads: node.is_leader(),
+        is_storage_healthy: (node.persistent.get().is_some() || node.groups().is_some())
+            && !node.is_behind()
             && node.database().is_ok_and(|database| database.trouble().is_none()),
         configs: configs.map_or(0, |configs| configs.cache.len()),
         polls: configs.map_or(0, |configs| configs.polls.len()),

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use tandem_auth::resource::{self, Action};
 use tandem_common::telemetry::audit;
 use tandem_persistent::backup::Source;
@@ -29,10 +30,8 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
             return Err(tandem_auth::not_allowed(PATH, Action::Read).into());
         }
         let unavailable = |why: String| ApiError { status: 503, causes: vec![why] };
-        let member = node.persistent.get().ok_or_else(|| unavailable("this node still starts".to_owned()))?;
         let turn = node.large_transfer()?;
-        let source = Source::of_node(member, node.database()?, node.settings.address()).await;
-        let source = source.map_err(|error| unavailable(format!("{error:#}")))?;
+        let source = source(node).await.map_err(|error| unavailable(format!("{error:#}")))?;
         tracing::info!(to = %request.peer, user = request.user.as_ref().map(|it| &it.name), "a backup is sent");
         audit::done("backup", node.settings.address());
         let download = Download::of(None, move |out| {
@@ -48,4 +47,13 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
             ..Response::default()
         })
     })
+}
+
+async fn source(node: &Node) -> anyhow::Result<Source> {
+    let (database, address) = (node.database()?, node.settings.address());
+    let Some(groups) = node.groups() else {
+        return Source::of_node(node.persistent.get().context("this node still starts")?, database, address).await;
+    };
+    anyhow::ensure!(groups.is_current().await, "no leader has confirmed that this node has all persistent data");
+    tandem_common::tasks::wait(|| Source::of_registry(&node.registry, &node.switches.get(), database, address))
 }

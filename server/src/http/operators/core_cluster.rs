@@ -106,6 +106,9 @@ fn raft_ops<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 pub(in crate::http) async fn maintain(node: &Node, request: &Request) -> Result<Result<(), String>, ApiError> {
     let commands: IndexMap<String, String> = body(request, SIGNATURES.raft_ops)?;
     let text = |key| commands.get(key).map_or("null", String::as_str);
+    if let Some(groups) = node.groups() {
+        return Ok(groups.maintain(commands.get("groupId").map(String::as_str), text("command"), text("value")).await);
+    }
     let is_ours = commands.get("groupId").is_none_or(|group| group == GROUP);
     let is_possible = !node.settings.standalone || text("command") == "doSnapshot";
     Ok(match node.persistent.get().filter(|_| is_ours && is_possible) {

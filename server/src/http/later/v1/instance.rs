@@ -13,11 +13,13 @@ use tandem_naming::read::service_info::InfoQuery;
 use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming::write::metadata_batch::Action;
 use tandem_naming_service::edits::Edit;
+use tandem_naming_service::forward::MISDIRECTED;
 use tandem_naming_service::overrides::Patch;
 
 use super::{metadata_of, service_of};
 use crate::http::api::instance::{address, cluster, edit, int};
 use crate::http::api::{instance_beat, instance_list, instance_metadata};
+use crate::http::forward::PEER_AGENT;
 use crate::http::later::host::{self, Host};
 use crate::http::later::instance::Beat;
 use crate::http::later::instance_update::no_service;
@@ -36,15 +38,25 @@ fn key(params: &Params, cluster: SmolStr) -> Result<InstanceKey, ApiError> {
     Ok(InstanceKey { ip: params.required("ip")?.into(), port: int(&params.required("port")?)?, cluster })
 }
 
+/// Rejects a write that a member has forwarded to this node, which would forward it again.
+fn check_owner(node: &Node, request: &Request, instance: Instance) -> Result<Instance, ApiError> {
+    let is_forwarded = instance.ephemeral && request.header("user-agent").contains(PEER_AGENT);
+    match is_forwarded && node.naming.other_owner_of_address(&instance.ip, instance.port).is_some() {
+        true => Err(ApiError::illegal(format!("{MISDIRECTED} {}", request.peer.ip()))),
+        false => Ok(instance),
+    }
+}
+
 pub(super) async fn register(node: &Node, request: &Request) -> Result<Response, ApiError> {
     let id = service_of(node, request, Write)?;
     let admitted = node.naming.admitted(&id, instance(node, request)?, &SmolStr::default())?;
-    node.naming.register_all(&id, &[admitted]).await?;
+    node.naming.register_all(&id, &[check_owner(node, request, admitted)?]).await?;
     Ok(Response::text("ok"))
 }
 
 pub(super) async fn deregister(node: &Node, request: &Request) -> Result<Response, ApiError> {
-    node.naming.deregister(&service_of(node, request, Write)?, &instance(node, request)?).await?;
+    let (id, instance) = (service_of(node, request, Write)?, instance(node, request)?);
+    node.naming.deregister(&id, &check_owner(node, request, instance)?).await?;
     Ok(Response::text("ok"))
 }
 
@@ -58,7 +70,7 @@ pub(super) async fn beat(node: &Node, request: &Request) -> Result<Response, Api
     let given =
         Instance { ip, port, cluster_name: cluster, instance_id: InstanceId::Usual, ..full.unwrap_or_default() };
     let key = given.key();
-    let mut known = node.naming.beat_or_register(&id, given, is_full).await?;
+    let mut known = node.naming.beat_or_register(&id, check_owner(node, request, given)?, is_full).await?;
     if let Some(interval) = known.as_mut().and_then(|answer| answer.interval.as_mut()) {
         *interval = own_interval(node, &id, &key).unwrap_or(*interval);
     }

@@ -11,15 +11,16 @@ const METADATA_BYTES_MAX: usize = 64 * 1024;
 
 /// A received message.
 #[derive(Debug, Default)]
-pub(super) struct Received {
+#[non_exhaustive]
+pub struct Received {
     /// The simple name of its Java class.
-    pub(super) kind: String,
+    pub kind: String,
     /// Headers, with the token of the client.
-    pub(super) headers: HashMap<String, String>,
+    pub headers: HashMap<String, String>,
     /// The address that the client takes for its own.
-    pub(super) client_ip: String,
+    pub client_ip: String,
     /// The message as JSON.
-    pub(super) json: Bytes,
+    pub json: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -49,7 +50,7 @@ struct Any {
 }
 
 /// Reads a message. `None` if it is none.
-pub(super) fn read(message: Bytes) -> Option<Received> {
+pub fn read(message: Bytes) -> Option<Received> {
     let Payload { metadata, body } = Payload::decode(message).ok()?;
     if metadata.len() > METADATA_BYTES_MAX {
         return None;
@@ -59,7 +60,12 @@ pub(super) fn read(message: Bytes) -> Option<Received> {
 }
 
 /// A framed message of this type.
-pub(super) fn write(kind: &str, json: Vec<u8>) -> Bytes {
-    let metadata = Metadata { kind: kind.to_owned(), ..Metadata::default() }.encode_to_vec().into();
+pub fn write(kind: &str, json: Vec<u8>) -> Bytes {
+    write_with(kind, HashMap::new(), json)
+}
+
+/// As [`write()`], with headers.
+pub(crate) fn write_with(kind: &str, headers: HashMap<String, String>, json: Vec<u8>) -> Bytes {
+    let metadata = Metadata { kind: kind.to_owned(), headers, ..Metadata::default() }.encode_to_vec().into();
     frame::framed(&Payload { metadata, body: Some(Any { value: json.into() }) })
 }

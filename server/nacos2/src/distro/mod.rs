@@ -1,0 +1,260 @@
+//! Replicates ephemeral instances by whole clients (compat/spec/members-2.md §3). The member that is responsible for a
+//! client sends its changes, and has every peer verify its revision.
+//!
+//! | client | id | responsible | in this node |
+//! |---|---|---|---|
+//! | gRPC | that of its connection | the member with the connection | [`Clients`], own or as a copy |
+//! | HTTP | `ip:port#true` | the owner of `ip:port` in the ring | the ephemeral lists of its services |
+//!
+//! # Layout
+//! - `data`: the messages
+//! - `send`: changes and verifications for each peer, and the snapshot at the start
+//! - `http`: follows the lists for clients without a connection, and judges their heartbeats
+//! - here: the table, and what peers send
+
+pub(crate) mod data;
+mod http;
+mod send;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use indexmap::IndexMap;
+use parking_lot::Mutex;
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Value, json};
+use smol_str::SmolStr;
+use tandem_common::clock;
+use tandem_naming::clients::Clients;
+use tandem_naming::model::{Instance, ServiceId};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use self::data::{Body, ClientData, Operation, Request, Snapshot, Verification};
+use crate::Parts;
+use crate::link::Links;
+use crate::port::Rejection;
+
+pub(crate) const REQUEST: &str = "DistroDataRequest";
+/// A copy ends this long after its last verification, as in official members.
+const COPY_MAX: Duration = Duration::from_secs(180);
+const TICK: Duration = Duration::from_secs(1);
+/// How long a node that stops waits for its clients to register elsewhere. Official clients need up to 3 s, and official
+/// members another second to tell.
+const MOVE_MAX: Duration = Duration::from_secs(8);
+const MOVE_LOOK: Duration = Duration::from_millis(100);
+
+pub(crate) struct Distro {
+    parts: Parts,
+    links: Arc<Links>,
+    /// Whether instances without heartbeats are removed.
+    removes_silent: bool,
+    table: Mutex<Table>,
+    /// Wakes the senders.
+    has_changed: watch::Sender<()>,
+}
+
+#[derive(Default)]
+struct Table {
+    clients: HashMap<SmolStr, Client>,
+    /// The HTTP clients in each service.
+    in_service: HashMap<ServiceId, HashSet<SmolStr>>,
+    /// For each peer, the clients whose change it lacks, with the time of that change.
+    due: HashMap<String, IndexMap<SmolStr, Instant>>,
+    /// Until a snapshot is loaded: the clients that have ended, which it may still have.
+    ended: Option<HashSet<SmolStr>>,
+    last_revision: i32,
+}
+
+struct Client {
+    data: Box<RawValue>,
+    revision: i64,
+    /// When a peer last sent or verified it, or this node was responsible for it.
+    renewed: Instant,
+    kind: Kind,
+}
+
+enum Kind {
+    /// Connected to this node.
+    Own,
+    /// Connected to another member.
+    Copy,
+    Http(http::Addressed),
+}
+
+impl Table {
+    /// An empty client with a new revision. 0 would fit every copy.
+    fn begin(&mut self, id: &SmolStr) -> ClientData {
+        self.last_revision = self.last_revision.wrapping_add(1).max(1);
+        ClientData::new(id.clone(), self.last_revision)
+    }
+
+    fn insert(&mut self, data: &ClientData, kind: Kind) {
+        // These types always make JSON.
+        let Ok(json) = to_raw_value(data) else { return };
+        let client = Client { data: json, revision: data.revision(), renewed: Instant::now(), kind };
+        self.clients.insert(data.client_id.clone(), client);
+    }
+}
+
+impl Distro {
+    pub(crate) fn new(parts: Parts, links: Arc<Links>, removes_silent: bool) -> Self {
+        // Peers may still have revisions of the process before this one.
+        let table = Table { ended: Some(HashSet::new()), last_revision: clock::now_ms() as i32, ..Table::default() };
+        Distro { parts, links, removes_silent, table: table.into(), has_changed: watch::Sender::new(()) }
+    }
+
+    fn clients(&self) -> &Clients {
+        &self.parts.clients
+    }
+
+    /// Follows the clients of this node, and ends those that are silent, until dropped.
+    pub(crate) async fn run(&self) {
+        futures::future::join3(self.follow_connections(), self.follow_lists(), self.expire()).await;
+    }
+
+    fn is_responsible(&self, id: &str, client: &Client) -> bool {
+        match client.kind {
+            Kind::Own => true,
+            Kind::Copy => false,
+            Kind::Http(_) => self.owns(id),
+        }
+    }
+
+    /// Has a change of this node sent to all peers.
+    fn announce(&self, table: &mut Table, id: &SmolStr) {
+        table.due.values_mut().for_each(|due| _ = due.insert(id.clone(), Instant::now()));
+        self.has_changed.send_replace(());
+    }
+
+    async fn follow_connections(&self) {
+        let (mut revision, mut seen) = (self.clients().revision(), 0);
+        loop {
+            let changed;
+            (seen, changed) = self.clients().changed_after(seen);
+            for id in changed {
+                let (held, mut table) = (self.clients().held_by(&id), self.table.lock());
+                if held.is_empty() {
+                    table.clients.remove(&id);
+                } else {
+                    let mut data = table.begin(&id);
+                    held.iter().for_each(|(service, all)| data.push(service, all.iter().flat_map(|it| it.iter())));
+                    table.insert(&data, Kind::Own);
+                }
+                self.announce(&mut table, &id);
+            }
+            // The sender lives as long as the table of clients.
+            let _ = revision.changed().await;
+        }
+    }
+
+    async fn expire(&self) {
+        loop {
+            let asleep = Instant::now();
+            clock::next_tick(TICK).await;
+            self.clients().tick();
+            // A process that was suspended has heard nothing.
+            let was_suspended = asleep.elapsed() > 3 * TICK;
+            let (mut table, mut silent) = (self.table.lock(), Vec::new());
+            for (id, client) in &mut table.clients {
+                let is_responsible = self.is_responsible(id, client);
+                if is_responsible || was_suspended {
+                    client.renewed = Instant::now();
+                } else if client.renewed.elapsed() > COPY_MAX {
+                    silent.push(id.clone());
+                }
+                if let Kind::Http(addressed) = &mut client.kind {
+                    self.judge(addressed, is_responsible && !was_suspended);
+                }
+            }
+            silent.iter().for_each(|id| self.remove_copy(&mut table, id));
+            table.due.values_mut().for_each(|due| due.retain(|_, since| since.elapsed() < COPY_MAX));
+        }
+    }
+
+    /// Handles the request of a peer.
+    pub(crate) fn receive(&self, json: &[u8]) -> Result<Value, Rejection> {
+        let Request { data_operation, body } = serde_json::from_slice(json)?;
+        let (content, mut table) = (body.content()?, self.table.lock());
+        let response = match data_operation {
+            Operation::Add | Operation::Change => {
+                self.copy(&mut table, serde_json::from_slice(&content)?)?;
+                Body::default()
+            }
+            Operation::Delete => {
+                self.remove_copy(&mut table, &body.client().into());
+                Body::default()
+            }
+            Operation::Verify => {
+                let Verification { client_id, revision } = serde_json::from_slice(&content)?;
+                let client = table.clients.get_mut(&client_id).filter(|it| [0, it.revision].contains(&revision));
+                client.ok_or_else(|| Rejection(500, "distro data verify failed".to_owned()))?.renewed = Instant::now();
+                Body::default()
+            }
+            // A peer takes the first snapshot, even an empty one.
+            Operation::Snapshot if table.ended.is_some() => return Err(Rejection(500, "not loaded yet".to_owned())),
+            Operation::Snapshot => {
+                let client_sync_data_list = table.clients.values().map(|client| &client.data).collect();
+                Body::new(data_operation, "SNAPSHOT", &serde_json::to_vec(&Snapshot { client_sync_data_list })?)
+            }
+            Operation::Query => {
+                let found = |client: &Client| Body::new(data_operation, body.client(), client.data.get().as_bytes());
+                table.clients.get(body.client()).map(found).unwrap_or_default()
+            }
+        };
+        Ok(json!(response))
+    }
+
+    /// Takes a client as a peer has sent it. Its text is kept for snapshots.
+    fn copy(&self, table: &mut Table, json: Box<RawValue>) -> serde_json::Result<()> {
+        let data: ClientData = serde_json::from_str(json.get())?;
+        let (id, revision) = (data.client_id.clone(), data.revision());
+        let kind = match table.clients.get(&id) {
+            Some(Client { kind: Kind::Own, .. }) => return Ok(()),
+            _ if http::address(&id).is_some() => Kind::Http(self.list(table, &id, data.services(""))),
+            _ => {
+                self.clients().copy(&id, data.services(&id));
+                Kind::Copy
+            }
+        };
+        table.clients.insert(id, Client { data: json, revision, renewed: Instant::now(), kind });
+        Ok(())
+    }
+
+    fn remove_copy(&self, table: &mut Table, id: &SmolStr) {
+        table.ended.iter_mut().for_each(|ended| _ = ended.insert(id.clone()));
+        match table.clients.get(id).map(|client| &client.kind) {
+            None | Some(Kind::Own) => return,
+            Some(Kind::Copy) => self.clients().copy(id, Vec::new()),
+            Some(Kind::Http(_)) => drop(self.list(table, id, Vec::new())),
+        }
+        table.clients.remove(id);
+    }
+
+    /// Ends the connections of this node whose clients have registered elsewhere. Peers would keep them for minutes,
+    /// also after such a client has deregistered. Call it when no client is connected any more.
+    pub(crate) async fn hand_over(&self) {
+        let has_moved = |id: &SmolStr| {
+            let is_elsewhere = |service: &ServiceId, held: &Instance| {
+                let others = |record: &Instance| record.registrations().any(|it| it.connection() != Some(id));
+                self.parts.registry.get(service).is_some_and(|it| it.read().record(&held.key()).is_some_and(others))
+            };
+            self.clients().held_by(id).iter().all(|(service, all)| all.iter().all(|it| is_elsewhere(service, &it[0])))
+        };
+        let begun = Instant::now();
+        while begun.elapsed() < MOVE_MAX {
+            let (own, is_sent): (Vec<_>, _) = {
+                let Table { clients, due, .. } = &*self.table.lock();
+                let own = clients.iter().filter(|(_, client)| matches!(client.kind, Kind::Own));
+                let is_sent = due.iter().all(|(peer, due)| due.is_empty() || !self.parts.members.is_up(peer));
+                (own.map(|(id, _)| id.clone()).collect(), is_sent)
+            };
+            if own.is_empty() && is_sent {
+                return;
+            }
+            own.iter().filter(|id| has_moved(id)).for_each(|id| self.clients().end(id));
+            sleep(MOVE_LOOK).await;
+        }
+    }
+}

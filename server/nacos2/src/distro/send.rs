@@ -1,0 +1,138 @@
+//! What this node asks of its peers.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures::{StreamExt as _, stream};
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+use smol_str::SmolStr;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::data::{Body, Operation, Request, Snapshot, Verification};
+use super::{Distro, REQUEST, http};
+use crate::link::{CALL_MAX, CallError};
+
+/// Calls of one kind to one peer at a time. No two changes are about one client, because the last to arrive wins.
+const CALLS_MAX: usize = 32;
+const VERIFY_PERIOD: Duration = Duration::from_secs(5);
+/// Pause after a failure.
+const RETRY: Duration = Duration::from_millis(500);
+const SNAPSHOT_MAX: Duration = Duration::from_secs(20);
+
+impl Distro {
+    /// Keeps a peer up to date, until dropped.
+    pub(crate) async fn serve(&self, peer: &str) {
+        self.table.lock().due.entry(peer.to_owned()).or_default();
+        futures::future::join(self.send_changes(peer), self.verify(peer)).await;
+    }
+
+    pub(crate) fn forget(&self, peer: &str) {
+        self.table.lock().due.remove(peer);
+    }
+
+    async fn call(&self, peer: &str, request: Request) -> Result<IgnoredAny, CallError> {
+        self.links.call(peer, REQUEST, &request, CALL_MAX).await
+    }
+
+    async fn send_changes(&self, peer: &str) {
+        let mut has_changed = self.has_changed.subscribe();
+        loop {
+            has_changed.mark_unchanged();
+            let due = self.table.lock().due.get(peer).cloned().unwrap_or_default();
+            if due.is_empty() {
+                // The sender lives as long as this table.
+                let _ = has_changed.changed().await;
+                continue;
+            }
+            let sent = stream::iter(due).map(|(id, since)| self.send_change(peer, id, since));
+            if !self.parts.members.is_up(peer) || !sent.buffer_unordered(CALLS_MAX).fold(true, all).await {
+                sleep(RETRY).await;
+            }
+        }
+    }
+
+    /// Returns whether the change is done with.
+    async fn send_change(&self, peer: &str, id: SmolStr, since: Instant) -> bool {
+        // A node that was cut off has taken all HTTP clients for its own, and has missed their heartbeats.
+        let is_outdated = since.elapsed() > CALL_MAX && http::address(&id).is_some() && !self.owns(&id);
+        let request = match self.table.lock().clients.get(&id) {
+            Some(client) => Request::new(Operation::Change, &id, client.data.get().as_bytes()),
+            None => Request::new(Operation::Delete, &id, &[]),
+        };
+        if !is_outdated && (!self.parts.members.is_up(peer) || self.call(peer, request).await.is_err()) {
+            return false;
+        }
+        if let Some(due) = self.table.lock().due.get_mut(peer).filter(|due| due.get(&id) == Some(&since)) {
+            due.swap_remove(&id);
+        }
+        true
+    }
+
+    async fn verify(&self, peer: &str) {
+        loop {
+            let next = Instant::now() + VERIFY_PERIOD;
+            let ids: Vec<_> = self.table.lock().clients.keys().cloned().collect();
+            stream::iter(ids).for_each_concurrent(CALLS_MAX, |id| self.verify_one(peer, id)).await;
+            sleep_until(next).await;
+        }
+    }
+
+    async fn verify_one(&self, peer: &str, id: SmolStr) {
+        let own = self.table.lock().clients.get(&id).filter(|it| self.is_responsible(&id, it)).map(|it| it.revision);
+        let Some(revision) = own.filter(|_| self.parts.members.is_up(peer)) else { return };
+        let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
+        if let Err(CallError::Rejected(500, _)) = self.call(peer, Request::new(Operation::Verify, &id, &content)).await
+        {
+            self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), Instant::now()));
+            self.has_changed.send_replace(());
+        }
+    }
+
+    /// Fetches the clients of a peer. If running peers have no snapshot, their next verifications bring the clients.
+    pub(crate) async fn load(&self) {
+        let end = Instant::now() + VERIFY_PERIOD + CALL_MAX;
+        'attempts: loop {
+            let mut is_anybody = false;
+            for peer in self.parts.members.peers() {
+                match self.load_from(&peer.address).await {
+                    Ok(clients) => {
+                        tracing::info!(from = peer.address, clients, "the clients of the cluster are loaded");
+                        break 'attempts;
+                    }
+                    Err(CallError::Refused) => {}
+                    Err(error) => {
+                        tracing::debug!(peer = peer.address, %error, "no snapshot of clients");
+                        is_anybody = true;
+                    }
+                }
+            }
+            if !is_anybody || Instant::now() > end {
+                break;
+            }
+            sleep(RETRY).await;
+        }
+        self.table.lock().ended = None;
+    }
+
+    async fn load_from(&self, peer: &str) -> Result<usize, CallError> {
+        let request = Request::new(Operation::Snapshot, "", &[]);
+        let content = self.links.call::<Body>(peer, REQUEST, &request, SNAPSHOT_MAX).await?.content();
+        let all: Snapshot<Box<RawValue>> =
+            serde_json::from_slice(&content.context("invalid Base64")?).context("an invalid snapshot")?;
+        let count = all.client_sync_data_list.len();
+        for json in all.client_sync_data_list {
+            let Verification { client_id, .. } = serde_json::from_str(json.get()).context("a client has no id")?;
+            let mut table = self.table.lock();
+            // What has arrived meanwhile is newer.
+            if !table.clients.contains_key(&client_id) && !table.ended.iter().any(|it| it.contains(&client_id)) {
+                self.copy(&mut table, json).context("an invalid client")?;
+            }
+        }
+        Ok(count)
+    }
+}
+
+async fn all(before: bool, now: bool) -> bool {
+    before && now
+}

@@ -1,0 +1,90 @@
+//! The writes that no client asks for: results of health checks, the end of empty services, and a reminder for official
+//! members that return.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tandem_cluster::member::{Member, MemberState};
+use tandem_naming::health_check::ByAddress;
+use tandem_naming::model::{InstanceKey, Override, ServiceId, ServiceState};
+use tandem_naming::write::consistency::Overriding as _;
+use tokio::time::{Instant, sleep};
+
+use super::Groups;
+use super::machine::Operation;
+use super::overrides::Overrides;
+use super::services::Services;
+
+/// How long a service stays without instances. Official members remove it after one to two minutes, and its settings
+/// a minute later.
+const EMPTY_MAX: Duration = Duration::from_secs(180);
+
+impl ByAddress for Groups {
+    fn is_owner(&self, key: &InstanceKey) -> bool {
+        self.common.members.responsible(&format!("{}:{}", key.ip, key.port), true)
+    }
+
+    fn found(self: Arc<Self>, id: ServiceId, key: InstanceKey, healthy: bool) {
+        self.tasks.clone().spawn("result of a health check", async move {
+            // After a failure, the next check finds the same.
+            let kept = self.keep_health(&id, &key, healthy).await;
+            tracing::info!(service = %id.name, ip = %key.ip, key.port, healthy, ?kept, "a health check changed the health");
+        });
+    }
+}
+
+impl Groups {
+    /// Removes services that stay empty, until dropped.
+    pub(crate) async fn remove_empty_services(&self) {
+        let (naming, mut since) = (&self.common.settings.naming, HashMap::new());
+        if !naming.empty_service_auto_clean {
+            return std::future::pending().await;
+        }
+        loop {
+            sleep(naming.empty_service_period).await;
+            let before = std::mem::take(&mut since);
+            for service in self.registry().services().into_iter().filter(|service| service.read().is_empty()) {
+                let id = service.id();
+                if since.entry(id.clone()).or_insert(before.get(id).copied().unwrap_or(Instant::now())).elapsed()
+                    < EMPTY_MAX
+                {
+                    continue;
+                }
+                if !service.read().declared {
+                    self.registry().remove_if(id, |state| ServiceState::is_empty(state) && !state.declared);
+                } else if self.is_current().await && service.read().is_empty() {
+                    let request = Services::request(Operation::Delete, id, &service.read(), &[]);
+                    let _ = self.services.write(request).await;
+                }
+            }
+        }
+    }
+
+    /// An official member that loads the overrides after the instances lists the instances without them, until the service
+    /// changes (compat/spec/members-2.md §5). When one returns, the first Tandem node therefore changes each such service,
+    /// at an address that no instance has. Runs until dropped.
+    pub(crate) async fn remind_returning_members(&self) {
+        let members = &self.common.members;
+        let up = |is: fn(&Member) -> bool| {
+            let all = members.all().into_iter().filter(move |it| it.state == MemberState::Up && is(it));
+            all.map(|member| member.address)
+        };
+        let official = || up(|it| it.has_reported() && !it.is_tandem()).collect::<HashSet<_>>();
+        let (mut changes, mut known) = (members.subscribe(), official());
+        while changes.changed().await.is_ok() {
+            let before = std::mem::replace(&mut known, official());
+            if known.is_subset(&before) || up(Member::is_tandem).next().as_deref() != Some(members.self_address()) {
+                continue;
+            }
+            let nowhere = InstanceKey { ip: "0.0.0.0".into(), port: 0, cluster: "tandem".into() };
+            for id in self.registry().all_overrides().keys() {
+                for changes in [Some(&Override::default()), None] {
+                    while self.overrides.write(Overrides::request(id, &nowhere, changes)).await.is_err() {
+                        sleep(Duration::from_secs(1)).await;
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Reports by which members know each other's state (compat/spec/members-2.md §2).
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use tandem_cluster::member::{Member, Outcome};
+use tandem_cluster::members::Members;
+use tandem_common::clock::now_ms;
+use tandem_common::java::jackson;
+use tandem_common::telemetry::logs::Seldom;
+
+use crate::link::{CALL_MAX, CallError, Links};
+use crate::port::Rejection;
+
+pub(crate) const REQUEST: &str = "MemberReportRequest";
+/// Time between two reports to a member. They also keep the connection alive.
+const PERIOD: Duration = Duration::from_secs(2);
+const WARNING_PERIOD: Duration = Duration::from_secs(60);
+
+/// A report, and the response to one.
+#[derive(Deserialize)]
+struct Report {
+    node: Box<RawValue>,
+}
+
+impl Report {
+    fn member(&self) -> Option<Member> {
+        jackson::read::<Member>(self.node.get()).ok().filter(Member::is_valid)
+    }
+}
+
+fn own(members: &Members) -> Value {
+    let mut node = json!(members.own());
+    node["grpcReportEnabled"] = true.into();
+    node["abilities"] = json!({"remoteAbility": {"supportRemoteConnection": true, "grpcReportEnabled": true}});
+    json!({"node": node})
+}
+
+pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection> {
+    let member = serde_json::from_slice::<Report>(json)?.member();
+    members.accept_report(member.ok_or_else(|| Rejection(400, "Node information is illegal".to_owned()))?, now_ms());
+    Ok(own(members))
+}
+
+/// Reports to a member until dropped.
+pub(crate) async fn send(members: &Members, links: &Links, address: &str) {
+    let warning = Seldom::every(WARNING_PERIOD);
+    loop {
+        let call = async || links.call::<Report>(address, REQUEST, &own(members), CALL_MAX).await;
+        // After the end of a process, its connection breaks first. A new one shows at once that nothing listens.
+        let called = match call().await {
+            Err(CallError::Failed(_)) => call().await,
+            called => called,
+        };
+        match called.map(|report| report.member().filter(|member| member.address == address)) {
+            Ok(Some(member)) => drop(members.accept_report(member, now_ms())),
+            Ok(None) => members.judge(address, Outcome::Accepted),
+            Err(CallError::Refused) => members.judge(address, Outcome::Refused),
+            Err(error) => {
+                if matches!(error, CallError::Rejected(403, _)) && warning.is_due() {
+                    tracing::warn!(member = address, "{}", crate::survey::OTHER_IDENTITY);
+                }
+                tracing::debug!(member = address, %error, "report failed");
+                members.judge(address, Outcome::Failed);
+            }
+        }
+        tokio::time::sleep(PERIOD).await;
+    }
+}

@@ -1,0 +1,228 @@
+//! Finds out, before a node starts, whether its cluster is one of Nacos 2.x or 3.x, and whether the node may join it.
+//! Nothing here changes the cluster: in particular, no report is sent.
+//!
+//! The version is that of `tandem.cluster.nacos`, else the oldest among the members that respond, else the one of the
+//! last start.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use futures::future::{join, join_all};
+use http::{HeaderMap, HeaderName, Method};
+use serde::de::IgnoredAny;
+use serde_json::Value;
+use tandem_cluster::member::TANDEM;
+use tandem_common::compat::{Behaviour, MEMBER_KEY, Version};
+use tandem_common::peers::transport::{Call, PeerHttp};
+use tandem_common::settings::Settings;
+use tandem_common::settings::safeguards::Safeguards;
+use tandem_common::settings::storage::StorageSettings;
+use tandem_persistent::disk::folder::Folder;
+use tandem_persistent::disk::salvage::Salvage;
+use tandem_raft::transport::client::RaftClient;
+
+use crate::distro::data::{Operation, Request};
+use crate::link::{CALL_MAX, CallError, Links, port_of};
+
+/// The field in the state of a Tandem node with the version of such a cluster.
+pub const MEMBER_OF: &str = "tandem_member_of";
+pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this node: give both the same \
+                                         nacos.core.auth.server.identity.key and .value";
+const MIGRATE: &str = "Give Tandem a member list of its own, and move with `tandem-server migrate` \
+                       (docs/move-from-nacos.md)";
+/// How long a host may take to show whether it has a port for members.
+const REACH_MAX: Duration = Duration::from_millis(500);
+
+/// A cluster of Nacos 2.x or 3.x.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Cluster {
+    /// The version that this node reports in it.
+    pub version: Version,
+    /// The members that have responded.
+    pub members: Vec<Seen>,
+    is_stated: bool,
+}
+
+/// A member that has responded.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Seen {
+    /// Its HTTP address.
+    pub address: String,
+    /// The version of Nacos that it speaks with members. `None` before 1.4.
+    pub version: Option<Version>,
+    /// Whether it is a Tandem node.
+    pub is_tandem: bool,
+}
+
+/// The folder with the groups, and with the version of their cluster.
+pub fn folder(home: &Path) -> PathBuf {
+    home.join("data/protocol/tandem")
+}
+
+/// The version of the cluster that this home belongs to, if that is one of 2.x or 3.x.
+///
+/// # Errors
+/// If its file is damaged.
+pub fn remembered(home: &Path) -> anyhow::Result<Option<Version>> {
+    let path = folder(home).join("version");
+    let read = || Version::parse(std::fs::read_to_string(&path).ok()?.trim());
+    let why = || format!("{} cannot be read: write the version of the cluster into it, such as 2.3.2", path.display());
+    path.exists().then(|| read().with_context(why)).transpose()
+}
+
+async fn get(settings: &Settings, address: &str, path: &str, headers: HeaderMap) -> Option<(u16, Value)> {
+    let url = format!("http://{address}{}{path}", settings.context_path);
+    let call = Call { method: Method::GET, url, headers, body: Default::default() };
+    let (status, body) = tokio::time::timeout(CALL_MAX, PeerHttp::new(2 * CALL_MAX).ask(call)).await.ok()?.ok()?;
+    Some((status, serde_json::from_slice(&body).unwrap_or_default()))
+}
+
+async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
+    let [of_3, of_2] =
+        ["/v3/admin/core/state", "/v1/console/server/state"].map(|it| get(settings, address, it, HeaderMap::new()));
+    let states: [_; 2] = join(of_3, of_2).await.into();
+    states.into_iter().flatten().find_map(|(_, state)| {
+        let state = state.get("data").unwrap_or(&state);
+        let (is_tandem, own) = (state.get(TANDEM).is_some(), state.get("version")?.as_str()?);
+        let spoken = if is_tandem { state[MEMBER_OF].as_str().unwrap_or("1.4") } else { own };
+        Some(Seen {
+            address: address.to_owned(),
+            version: spoken.split('-').next().and_then(Version::parse),
+            is_tandem,
+        })
+    })
+}
+
+impl Cluster {
+    /// Asks the members with these addresses. `None` for any other kind of cluster.
+    ///
+    /// # Errors
+    /// As [`remembered`].
+    pub async fn find(settings: &Settings, stated: Option<Version>, listed: &[String]) -> anyhow::Result<Option<Self>> {
+        let former = remembered(&settings.home)?;
+        let asked = listed.iter().filter(|address| **address != settings.address()).map(async |address| {
+            // Members of other clusters lack this port, and are not asked further.
+            if stated.or(former).is_none() {
+                PeerHttp::new(REACH_MAX).reach(&port_of(address)?, REACH_MAX).await.ok()?;
+            }
+            ask(settings, address).await
+        });
+        let members: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
+        let oldest = |is_tandem| {
+            let versions = members.iter().filter(|it| it.is_tandem == is_tandem).filter_map(|it| it.version);
+            versions.filter(|version| version.has(Behaviour::LaterV1)).min()
+        };
+        let version = stated.or(oldest(false)).or(oldest(true)).or(former);
+        Ok(version.map(|version| Cluster { version, members, is_stated: stated.is_some() }))
+    }
+
+    /// Checks that this node can be a member.
+    ///
+    /// # Errors
+    /// One sentence with the way out.
+    pub async fn admit(&self, settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<()> {
+        let version = self.version;
+        let cluster = format!("a cluster of Nacos {version}");
+        ensure!(
+            !settings.standalone,
+            "this node belongs to {cluster}, and cannot run standalone; a backup moves its data (docs/backup.md)"
+        );
+        for Seen { address, version: its, .. } in &self.members {
+            let its = its.filter(|its| its.has(Behaviour::LaterV1));
+            let its = its.with_context(|| format!("the member {address} is of a cluster that began as Nacos 1.4 or as Tandem, and this node of {cluster}: correct the member list, or {MEMBER_KEY}"))?;
+            ensure!(
+                its.is_joinable(),
+                "the member {address} runs Nacos {its}: upgrade it to 2.2.1 or later. {MIGRATE}"
+            );
+            ensure!(
+                self.is_stated || !its.has(Behaviour::UnknownMembers),
+                "the member {address} runs Nacos {its}, and Tandem knows the protocol up to 3.1; {MEMBER_KEY}={its} tries it \
+                 anyway. {MIGRATE}"
+            );
+        }
+        for member in self.members.iter().filter(|member| !member.is_tandem) {
+            let address = &member.address;
+            ensure!(
+                !has_derby(address).await,
+                "the member {address} keeps configurations in Derby, which Tandem cannot share. {MIGRATE}"
+            );
+        }
+        ensure!(
+            settings.storage != StorageSettings::Embedded,
+            "a member of {cluster} needs the database server of that cluster: give it the db.* settings of the other \
+             members. If they use Derby: {MIGRATE}"
+        );
+        ensure!(safeguards.peer_tls.is_none(), "a member of {cluster} cannot have tandem.peer.tls.*");
+        ensure!(
+            settings.members.discovery.is_none(),
+            "a member of {cluster} needs a member list, and not tandem.cluster.dns"
+        );
+        let own = Folder::of_home(&settings.home);
+        if own.exists() && Salvage::of(&own)?.outline()?.has_data {
+            bail!(
+                "{} has the persistent data of another cluster than {cluster}: move it away, or correct the member list",
+                own.path().display()
+            );
+        }
+        for Seen { address, .. } in &self.members {
+            ensure!(!self.rejects_identity(settings, address).await, "{address}: {OTHER_IDENTITY}");
+        }
+        Ok(())
+    }
+
+    /// 2.x looks at the identity in forwarded HTTP requests while authentication is on, and 3.x in every call of a member.
+    async fn rejects_identity(&self, settings: &Settings, address: &str) -> bool {
+        if self.version.has(Behaviour::MembersSendIdentity) {
+            let (links, request) =
+                (Links::new(self.version, settings.identity.clone()), Request::new(Operation::Query, "", &[]));
+            let called = links.call::<IgnoredAny>(address, crate::distro::REQUEST, &request, CALL_MAX).await;
+            return matches!(called, Err(CallError::Rejected(403, _)));
+        }
+        let header = |(name, value): (String, String)| Some((HeaderName::try_from(name).ok()?, value.try_into().ok()?));
+        let headers = settings.identities().into_iter().filter_map(header).collect();
+        get(settings, address, "/v1/ns/instance/list?serviceName=tandem-survey", headers)
+            .await
+            .is_some_and(|it| it.0 == 403)
+    }
+
+    /// What an operator should know before this node joins.
+    pub fn caveats(&self) -> Vec<String> {
+        let version = self.version;
+        let untested =
+            format!("Tandem is tested beside Nacos {} and {}, and not beside {version}", Version::V2, Version::V3);
+        let locks = "clients of Tandem nodes get no distributed locks and no AI registries, and locks stop for all clients \
+                     when official nodes are no majority";
+        let caveats = [
+            (![Version::V2, Version::V3].contains(&version), untested),
+            (version.has(Behaviour::Locks), locks.to_owned()),
+        ];
+        caveats.into_iter().filter_map(|(holds, text)| holds.then_some(text)).collect()
+    }
+
+    /// Notes on the disk that this home belongs to such a cluster, also when no official member is left.
+    ///
+    /// # Errors
+    /// If the folder cannot be written.
+    pub fn remember(&self, home: &Path) -> anyhow::Result<()> {
+        let (folder, text) = (folder(home), format!("{}\n", self.version));
+        let write = || {
+            tandem_raft::private::folder(&folder)?;
+            let unfinished = folder.join("version.unfinished");
+            std::fs::write(&unfinished, text)?;
+            std::fs::File::open(&unfinished)?.sync_all()?;
+            std::fs::rename(unfinished, folder.join("version"))
+        };
+        write().with_context(|| format!("cannot write to {}", folder.display()))
+    }
+}
+
+/// Only members on Derby have this Raft group.
+async fn has_derby(address: &str) -> bool {
+    let raft_port =
+        address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?.checked_sub(1000)?)));
+    let Some((host, port)) = raft_port else { return false };
+    matches!(RaftClient::default().leader(&format!("{host}:{port}"), "nacos_config", CALL_MAX).await, Ok(Some(_)))
+}

@@ -1,0 +1,155 @@
+//! A cluster of Nacos 2.x after its last official node has left. The harness has the tests beside real nodes.
+
+use serde_json::Value;
+use tandem_test_support::mariadb::MariaDb;
+
+use super::moving::on_mysql;
+use super::node::{Node, list_members, standalone, start_cluster, text};
+
+const INSTANCE: &str = "/v1/ns/instance";
+const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
+
+fn cluster(server: &MariaDb) -> [Node; 3] {
+    let flags = [on_mysql(server, "nacos2"), vec![STATED.to_owned()]].concat();
+    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
+    start_cluster(&mut nodes);
+    nodes.iter_mut().for_each(|node| drop(node.flags.pop()));
+    nodes
+}
+
+/// Port and weight of each listed instance, with `!` if it is unhealthy.
+#[track_caller]
+fn until_listed(nodes: &[Node], service: &str, wanted: &str) {
+    let listed = |node: &Node| {
+        let list: Value = serde_json::from_str(&node.get(&format!("{INSTANCE}/list?serviceName={service}")).1).ok()?;
+        let host =
+            |it: &Value| format!("{}*{}{}", it["port"], it["weight"], if it["healthy"] == true { "" } else { "!" });
+        let mut hosts: Vec<_> = list["hosts"].as_array()?.iter().map(host).collect();
+        hosts.sort();
+        Some(hosts.join(" "))
+    };
+    for node in nodes {
+        node.until(&format!("{service} has {wanted}"), |node| listed(node).as_deref() == Some(wanted));
+    }
+}
+
+fn fill(node: &Node, port: u16) {
+    let at = format!("serviceName=a/b&ip=127.0.0.1&port={port}&ephemeral=false");
+    node.write(&format!("POST {INSTANCE}"), &at);
+    node.write(&format!("PUT {INSTANCE}"), &format!("{at}&weight=3"));
+    node.write("PUT /v1/ns/service", &format!("serviceName=a/b&protectThreshold=-1&metadata=last={port}"));
+    node.write("PUT /v1/ns/operator/switches", &format!("entry=clientBeatInterval&value=500{port}"));
+    node.publish("app", &port.to_string());
+}
+
+#[track_caller]
+fn until_filled(nodes: &[Node]) {
+    for node in nodes {
+        node.until_serves("app", "2");
+        node.until("it has the settings", |node| {
+            node.get("/v1/ns/service?serviceName=a/b").1.contains(r#""last":"2""#)
+        });
+        node.until("it has the switch", |node| node.get("/v1/ns/operator/switches").1.contains("5002"));
+        let has_weight =
+            |port| node.get(&format!("{INSTANCE}?serviceName=a/b&ip=127.0.0.1&port={port}")).1.contains("3.0");
+        node.until("it has the instances", |_| [1, 2].into_iter().all(has_weight));
+    }
+}
+
+#[test]
+fn data_outlasts_kills_reaches_an_empty_node_and_restores() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut nodes = cluster(&server);
+    for port in [1, 2] {
+        fill(&nodes[usize::from(port)], port);
+        for node in &nodes {
+            let command = format!(r#"{{"command":"doSnapshot","value":"127.0.0.1:{}"}}"#, node.port - 1000);
+            let (_, said) = node.call("POST /v1/core/ops/raft", "Content-Type: application/json", command.as_bytes());
+            assert!(said.starts_with(br#"{"code":200"#), "{}", String::from_utf8_lossy(&said));
+        }
+    }
+    // Without the setting, a node remembers its cluster.
+    start_cluster(&mut nodes);
+    until_filled(&nodes);
+
+    nodes[0].kill();
+    std::fs::remove_dir_all(nodes[0].data()).unwrap();
+    let said = nodes[0].run(&["check", "--ip", "127.0.0.1", "--port", &nodes[0].port.to_string()]);
+    assert!(said.contains("a cluster of Nacos 2.3.2") && said.contains("this node can join"), "{said}");
+    assert!(!nodes[0].data().exists());
+    nodes[0].start().until_ready();
+    until_filled(&nodes[..1]);
+
+    let mut restored = Node::with(&["-Dtandem.compat=2.3"]);
+    let file = restored.home.path().join("backup");
+    nodes[0].run(&["backup", text(&file), &format!("-Dserver.port={}", nodes[0].port)]);
+    nodes[0].kill();
+    for command in [&["inspect"][..], &["recover"], &["restore", text(&file)]] {
+        let (code, said) = nodes[0].tool(command);
+        assert!(code == 2 && said.contains("member of a cluster of Nacos 2.3.2"), "{command:?}: {said}");
+    }
+    restored.run(&["restore", text(&file)]);
+    restored.start().until_ready();
+    until_filled(&[restored]);
+}
+
+#[test]
+fn the_owner_of_an_address_judges_its_heartbeats_also_after_the_former_owner_died() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut nodes = cluster(&server);
+    let register = |node: &Node, ports: std::ops::Range<u16>, [unhealthy_ms, removed_ms]: [u32; 2]| {
+        let times = format!("preserved.heart.beat.timeout={unhealthy_ms},preserved.ip.delete.timeout={removed_ms}");
+        for port in ports {
+            let at = format!("serviceName=web&ip=127.0.0.1&port={port}");
+            node.write(
+                &format!("POST {INSTANCE}"),
+                &format!("{at}&metadata=preserved.heart.beat.interval=500,{times}"),
+            );
+        }
+    };
+    // Three addresses in a row have three owners.
+    register(&nodes[0], 1..4, [1_000, 600_000]);
+    register(&nodes[1], 4..7, [1_000, 8_000]);
+    register(&nodes[2], 7..10, [600_000, 600_000]);
+    until_listed(&nodes, "web", "1*1.0! 2*1.0! 3*1.0! 4*1.0! 5*1.0! 6*1.0! 7*1.0 8*1.0 9*1.0");
+    nodes[2].kill();
+    until_listed(&nodes[..2], "web", "1*1.0! 2*1.0! 3*1.0! 7*1.0 8*1.0 9*1.0");
+    for port in 1..4 {
+        nodes[0].write(&format!("DELETE {INSTANCE}"), &format!("serviceName=web&ip=127.0.0.1&port={port}"));
+    }
+    nodes[2].start().until_ready();
+    until_listed(&nodes, "web", "7*1.0 8*1.0 9*1.0");
+}
+
+#[test]
+fn a_node_that_cannot_be_a_member_says_why() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut nodes = cluster(&server);
+    let mut with_data = standalone();
+    with_data.write(&format!("POST {INSTANCE}"), "serviceName=own&ip=127.0.0.1&port=1&ephemeral=false");
+    with_data.kill();
+    nodes[0].kill();
+    let (flags, port) = (nodes[0].flags.clone(), nodes[0].port);
+    let [_, second, third] = nodes;
+    let mut nodes = [Node::new(), second, third];
+    for (node, more, why) in [
+        (Node::new(), None, "needs the database server of that cluster"),
+        (with_data, Some(""), "has the persistent data of another cluster"),
+        (Node::new(), Some("-Dtandem.compat=1.4"), "2.0 or later in a cluster of Nacos 2.x"),
+    ] {
+        nodes[0] = node;
+        nodes[0].port = port;
+        nodes[0].flags = more
+            .map(|flag| flags.iter().cloned().chain(flag.split_terminator(' ').map(str::to_owned)).collect())
+            .unwrap_or_default();
+        list_members(&nodes);
+        let said = nodes[0].refusal().unwrap();
+        assert!(said.contains(why), "{said}");
+        assert!(!nodes[0].data().join("protocol/tandem").exists());
+    }
+
+    nodes[1].kill();
+    std::fs::remove_file(nodes[1].home.path().join("conf/cluster.conf")).unwrap();
+    let said = nodes[1].refusal().unwrap();
+    assert!(said.contains("cannot run standalone"), "{said}");
+}
