@@ -24,7 +24,7 @@ const AUTHENTICATION: [(&str, &str); 7] = [
     (AUTHENTICATION_PROPERTY, "true"),
     ("nacos.core.auth.admin.enabled", "true"),
     ("nacos.core.auth.enable.userAgentAuthWhite", "false"),
-    ("nacos.core.auth.server.identity.key", "tandem-member"),
+    ("nacos.core.auth.server.identity.key", "test-identity"),
     ("nacos.core.auth.server.identity.value", "of-a-test-cluster"),
     ("nacos.core.auth.default.token.secret.key", TOKEN_KEY),
     ("nacos.core.auth.plugin.nacos.token.secret.key", TOKEN_KEY),
@@ -79,7 +79,16 @@ impl LaunchOptions {
     /// Starts servers with authentication, and has clients log in as their administrator. Properties that are set stay.
     pub fn authenticate(&mut self) {
         self.access.authenticates = true;
-        for (key, value) in AUTHENTICATION {
+        self.add_defaults(&AUTHENTICATION);
+    }
+
+    /// Gives all nodes one identity and one signing key.
+    pub(super) fn share_identity(&mut self) {
+        self.add_defaults(&AUTHENTICATION[3..]);
+    }
+
+    fn add_defaults(&mut self, properties: &[(&str, &str)]) {
+        for &(key, value) in properties {
             self.properties.entry(key.to_owned()).or_insert_with(|| value.to_owned());
         }
     }

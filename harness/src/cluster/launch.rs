@@ -23,7 +23,7 @@ use super::runtime::Runtime;
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat, lines};
 use super::spec::{Kind, TargetSpec};
 use super::tandem::Tandem;
-use super::{Cluster, Node, NodeKind, is_of_jraft, remote};
+use super::{Cluster, Node, NodeKind, is_of_jraft, nacos2, remote};
 use crate::cluster::guard::Guard;
 use crate::cluster::nemesis::{self, Clocks};
 use crate::cluster::network::{Endpoint, Fabric};
@@ -55,13 +55,19 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
         }
         return Ok(cluster);
     }
-    let options = &options.for_target(spec);
-    let is_local = options.with_mariadb || options.record || matches!(options.network, Network::Own { .. });
+    let (mut options, is_nacos_2) = (options.for_target(spec), nacos2::is_meant(spec, options));
+    if is_nacos_2 {
+        // The tables come from the jars.
+        options.reference = ReferenceChoice::Maven;
+    }
+    let options = &options;
+    let is_local =
+        options.with_mariadb || is_nacos_2 || options.record || matches!(options.network, Network::Own { .. });
     ensure!(
         !is_local || options.kubernetes.is_none(),
         "on Kubernetes the harness starts no database, records no messages and gives no network of its own"
     );
-    if options.with_mariadb {
+    if options.with_mariadb && !is_nacos_2 {
         let mut options = LaunchOptions { with_mariadb: false, ..options.clone() };
         let database = Box::pin(MariaDb::start_for(&mut options)).await?;
         let mut cluster = Box::pin(launch(spec, &options)).await?;
@@ -71,6 +77,10 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     let guard = Arc::new(Guard::start(options.guard_program.as_deref())?);
     let launchers = find_launchers(spec, options, &guard).await?;
     let mut cluster = prepare(spec, options, guard)?;
+    if is_nacos_2 {
+        Box::pin(nacos2::share(&mut cluster, &launchers, options)).await?;
+    }
+    let options = &cluster.with_shared(options);
     let started = start(&mut cluster, spec, &launchers, options).await;
     if let Err(error) = started {
         if let Some(dest) = &options.keep_logs {
@@ -265,7 +275,7 @@ async fn start(
     options.progress.status(&format!("starting {spec}"));
     let begun = Instant::now();
     let places: Vec<_> = seats.iter().zip(launchers).collect();
-    let lonely = without_majority(&places);
+    let lonely = if cluster.shared.is_some() { Vec::new() } else { without_majority(&places) };
     let (first, others): (Vec<_>, Vec<_>) = places.into_iter().partition(|(seat, _)| lonely.contains(&seat.index));
     if !first.is_empty() {
         ensure!(

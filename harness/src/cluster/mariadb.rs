@@ -1,6 +1,6 @@
 //! A MariaDB for clusters that keep their configurations in a MySQL server.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -28,7 +28,7 @@ const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE ut
 /// A running MariaDB on a free port. It ends when dropped.
 #[derive(Debug)]
 pub struct MariaDb {
-    port: u16,
+    address: SocketAddr,
     // Dropped in this order: the process before its files.
     process: Running,
     _dir: TempDir,
@@ -50,16 +50,27 @@ impl MariaDb {
     /// # Errors
     /// When it is not installed or does not start.
     pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
-        let at_start = options.clone();
-        let database = tokio::task::spawn_blocking(move || Self::start(&at_start)).await??;
-        options.properties.extend(database.properties());
+        let database = Self::start_with(String::new(), None, options).await?;
         // Official nodes need existing tables. Tandem creates them.
         launch(&"tandem".parse()?, options).await?.shutdown().await?;
         Ok(database)
     }
 
+    /// As [`Self::start_for`], with the tables that these statements create. `host` is the address of the harness in a
+    /// network of its own.
+    pub(super) async fn start_with(
+        schema: String,
+        host: Option<Ipv4Addr>,
+        options: &mut LaunchOptions,
+    ) -> Result<Self> {
+        let (at_start, host) = (options.clone(), host.unwrap_or(Ipv4Addr::LOCALHOST));
+        let database = tokio::task::spawn_blocking(move || Self::start(&schema, host, &at_start)).await??;
+        options.properties.extend(database.properties());
+        Ok(database)
+    }
+
     /// Starts the server and waits until it accepts connections. Blocks.
-    fn start(options: &LaunchOptions) -> Result<Self> {
+    fn start(schema: &str, host: Ipv4Addr, options: &LaunchOptions) -> Result<Self> {
         let (install, daemon) = (program("mariadb-install-db")?, program("mariadbd")?);
         let guard = Guard::start(options.guard_program.as_deref())?;
         let dir = tempfile::Builder::new().prefix("tandem-mariadb-").tempdir().context("cannot create a directory")?;
@@ -77,12 +88,15 @@ impl MariaDb {
             .output()
             .context("cannot run mariadb-install-db")?;
         ensure!(installed.status.success(), "mariadb-install-db: {}", String::from_utf8_lossy(&installed.stderr));
-        std::fs::write(dir.path().join("setup.sql"), SETUP).context("cannot write the database's set-up")?;
+        // The server ends a statement at a semicolon in a comment too, and the official licence header has one.
+        let schema = &schema[schema.find("CREATE TABLE").unwrap_or(0)..];
+        std::fs::write(dir.path().join("setup.sql"), format!("{SETUP}USE nacos;\n{schema}\n"))
+            .context("cannot write the database's set-up")?;
         let port = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).context("no free port")?.port();
         let mut command = Command::new(daemon);
         command
             .env("TMPDIR", &temporary)
-            .args(["--no-defaults", "--bind-address=127.0.0.1", "--skip-name-resolve", &user])
+            .args(["--no-defaults", &format!("--bind-address={host}"), "--skip-name-resolve", &user])
             .args([format!("--port={port}"), format!("--datadir={}", path("data"))])
             .args([format!("--socket={}", path("socket")), format!("--init-file={}", path("setup.sql"))])
             .stdin(Stdio::null())
@@ -90,22 +104,22 @@ impl MariaDb {
             .stderr(Stdio::null());
         let mut process = Running::spawn(command, &guard)?;
         let begun = Instant::now();
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
+        while TcpStream::connect((host, port)).is_err() {
             if let Some(status) = process.ended() {
                 bail!("MariaDB ended with {status}");
             }
             ensure!(begun.elapsed() < START_LIMIT, "MariaDB did not start within {} s", START_LIMIT.as_secs());
             std::thread::sleep(Duration::from_millis(100));
         }
-        Ok(Self { port, process, _dir: dir, _guard: guard })
+        Ok(Self { address: (host, port).into(), process, _dir: dir, _guard: guard })
     }
 
     /// Properties of nodes that use this server.
     fn properties(&self) -> impl Iterator<Item = (String, String)> {
         let url = format!(
-            "jdbc:mysql://127.0.0.1:{}/nacos?characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&\
+            "jdbc:mysql://{}/nacos?characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&\
              autoReconnect=true&useUnicode=true&useSSL=false&serverTimezone=UTC",
-            self.port
+            self.address
         );
         let all = [
             (PLATFORM, "mysql"),

@@ -8,6 +8,7 @@
 //!   harness' data at a cluster that lives on; [`secrets`]: keeps passwords of a command line out of all output
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
+//! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share
 //! - `runtime`: where a node runs, implemented by `local`, `docker` and [`kubernetes`]
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
@@ -38,6 +39,7 @@ mod local;
 mod log_mark;
 pub mod mariadb;
 pub(crate) mod nacos;
+mod nacos2;
 pub mod nemesis;
 pub mod network;
 pub mod options;
@@ -115,6 +117,8 @@ pub struct Cluster {
     access: Arc<Access>,
     /// The database of the nodes, which ends after them.
     database: Option<mariadb::MariaDb>,
+    /// The properties of all nodes, if Tandem nodes can be members of this cluster of Nacos 2.x or 3.x.
+    shared: Option<std::collections::BTreeMap<String, String>>,
 }
 
 /// A member of a running cluster.
@@ -234,6 +238,7 @@ impl Cluster {
             fabric: None,
             upgrade: None,
             database: None,
+            shared: None,
         })
     }
 

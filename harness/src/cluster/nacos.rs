@@ -125,6 +125,21 @@ impl Nacos {
         format!("JDK {} + {source}{heap}{quick}", self.java.version)
     }
 
+    /// The statements that create the tables of 2.x or 3.x in MySQL.
+    pub(super) fn schema(&self) -> anyhow::Result<String> {
+        let read = || match &self.source {
+            Source::Distribution(home) => Ok(std::fs::read_to_string(home.join("conf/mysql-schema.sql"))?),
+            Source::Maven { dir, .. } => {
+                let name = format!("nacos-config-{}", self.version);
+                let mut jars = std::fs::read_dir(dir.join("lib"))?.flatten();
+                let jar = jars.find(|it| it.file_name().to_string_lossy().starts_with(&name)).context("no jar")?;
+                let mut jar = zip::ZipArchive::new(std::fs::File::open(jar.path())?)?;
+                anyhow::Ok(std::io::read_to_string(jar.by_name("META-INF/mysql-schema.sql")?)?)
+            }
+        };
+        read().with_context(|| format!("the tables of Nacos {} cannot be read", self.version))
+    }
+
     /// Exact name of the artifact.
     pub(crate) fn artifact(&self) -> String {
         match &self.source {

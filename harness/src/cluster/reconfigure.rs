@@ -45,6 +45,7 @@ impl Cluster {
     /// # Errors
     /// When the other nodes are not ours, have networks of their own, or no such server can be started.
     pub async fn add_node(&mut self, kind: &Kind, options: &LaunchOptions) -> anyhow::Result<()> {
+        let options = &self.with_shared(options);
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         self.can(0, Capability::EditMembers).map_err(|why| anyhow!(why))?;
         ensure!(self.fabric.is_none(), "a node cannot be added where each has a network of its own");
@@ -74,6 +75,7 @@ impl Cluster {
     /// # Errors
     /// When the node is not ours, or no such server can be started.
     pub async fn replace_node(&mut self, i: usize, kind: &Kind, options: &LaunchOptions) -> anyhow::Result<()> {
+        let options = &self.with_shared(options);
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         self.can(i, Capability::Replace).map_err(|why| anyhow!(why))?;
         // Find the new server first, so that the old node survives if there is none.
@@ -134,7 +136,7 @@ impl Cluster {
     fn without_majority(&self, i: usize, launcher: &Launcher) -> Option<BTreeSet<String>> {
         let others = self.nodes.iter().enumerate().filter(|(at, node)| *at == i || has_jraft(node));
         let group: BTreeSet<String> = others.map(|(_, node)| node.address.clone()).collect();
-        (launcher.has_own_consensus() && group.len() * 2 <= self.nodes.len()).then_some(group)
+        (self.shared.is_none() && launcher.has_own_consensus() && group.len() * 2 <= self.nodes.len()).then_some(group)
     }
 
     /// The data of a node as at its start.

@@ -20,6 +20,7 @@ mod fault;
 mod generated;
 mod give_back;
 mod layers;
+mod mixed_2;
 mod moving_in;
 mod nemesis;
 mod official_clients;

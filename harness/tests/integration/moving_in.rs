@@ -359,7 +359,7 @@ async fn migrate_copies_back_to_derby() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes; .ci/nightly runs it"]
-async fn a_node_does_not_start_beside_a_later_nacos() {
+async fn a_node_without_a_database_server_does_not_start_beside_a_later_nacos() {
     let _permit = crate::reference().await.unwrap();
     let tandem = Server::start("tandem", &[]).await;
     for version in ["2.3.2", "3.1.0"] {
@@ -374,7 +374,7 @@ async fn a_node_does_not_start_beside_a_later_nacos() {
             let output = tokio::time::timeout(Duration::from_secs(30), ended).await.expect(version).unwrap();
             let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
             assert!(
-                output.status.code() == Some(2) && said.contains("Tandem joins only clusters of"),
+                output.status.code() == Some(2) && said.contains("needs the database server of that cluster"),
                 "{version}: {said}"
             );
         };
