@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use tandem_cluster::lookup;
 use tandem_common::compat::Version;
 use tandem_common::settings::sources::Sources;
 use tandem_database::Database;
 use tandem_nacos2::survey::Cluster;
 use tandem_nacos2::{Groups, Membership, Parts};
+use tandem_persistent::backup::Source;
 
 use super::Node;
 
@@ -45,6 +47,16 @@ impl Node {
     /// Why this node applies no changes of persistent data.
     pub(crate) fn storage_trouble(&self) -> Option<String> {
         self.persistent.get().and_then(|member| member.trouble()).or_else(|| self.groups()?.trouble())
+    }
+
+    /// The persistent data of this node, from whichever groups it has.
+    pub(crate) async fn backup_source(&self) -> anyhow::Result<Source> {
+        let (database, address) = (self.database()?, self.settings.address());
+        let Some(groups) = self.groups() else {
+            return Source::of_node(self.persistent.get().context("this node still starts")?, database, address).await;
+        };
+        anyhow::ensure!(groups.is_current().await, "no leader has confirmed that this node has all persistent data");
+        tandem_common::tasks::wait(|| Source::of_registry(&self.registry, &self.switches.get(), database, address))
     }
 
     /// Starts the parts in place of Distro, the reports and the Raft group of Nacos 1.4.

@@ -4,10 +4,8 @@
 
 use std::sync::Arc;
 
-use anyhow::Context as _;
 use tandem_auth::resource::{self, Action};
 use tandem_common::telemetry::audit;
-use tandem_persistent::backup::Source;
 
 use crate::http::guard::Resource;
 use crate::http::request::Request;
@@ -31,7 +29,7 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
         }
         let unavailable = |why: String| ApiError { status: 503, causes: vec![why] };
         let turn = node.large_transfer()?;
-        let source = source(node).await.map_err(|error| unavailable(format!("{error:#}")))?;
+        let source = node.backup_source().await.map_err(|error| unavailable(format!("{error:#}")))?;
         tracing::info!(to = %request.peer, user = request.user.as_ref().map(|it| &it.name), "a backup is sent");
         audit::done("backup", node.settings.address());
         let download = Download::of(None, move |out| {
@@ -47,13 +45,4 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
             ..Response::default()
         })
     })
-}
-
-async fn source(node: &Node) -> anyhow::Result<Source> {
-    let (database, address) = (node.database()?, node.settings.address());
-    let Some(groups) = node.groups() else {
-        return Source::of_node(node.persistent.get().context("this node still starts")?, database, address).await;
-    };
-    anyhow::ensure!(groups.is_current().await, "no leader has confirmed that this node has all persistent data");
-    tandem_common::tasks::wait(|| Source::of_registry(&node.registry, &node.switches.get(), database, address))
 }
