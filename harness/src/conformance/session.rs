@@ -233,6 +233,8 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
         without_push_delay(sequence, &mut options);
         options.stand_in_for(version);
         options.open_to_operators();
+        // Cases register instances for 15 minutes, and later ones read them. Real Nacos would drop them after three (L21).
+        options.properties.entry("nacos.naming.client.expired.time".to_owned()).or_insert_with(|| "3600000".to_owned());
     }
     if sequence == GRPC {
         // Official servers speak TLS on this port once they have a certificate.

@@ -39,6 +39,12 @@ pub(super) fn look() -> Call {
     query("", false)
 }
 
+/// Health checks of all clients, as official ones send them. Real Nacos asks a client that was silent for 20 s whether it
+/// lives, and sometimes drops it in spite of the response.
+pub(super) fn keep_alive() -> Call {
+    CLIENTS.into_iter().chain(["subscriber"]).flat_map(|client| ask(client, "HealthCheckRequest", &json!({}))).collect()
+}
+
 /// Shows the list that the subscriber ends with.
 pub(super) fn last_push() -> Call {
     vec![Step::Client("subscriber".to_owned()), Step::Told("NotifySubscriberRequest".to_owned())]

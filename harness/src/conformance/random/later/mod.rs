@@ -37,6 +37,9 @@ const SETTLE: f64 = 0.4;
 /// [`SETTLE`] for a sequence that has differed, which rules out timing as the cause.
 const CAREFUL: f64 = 0.9;
 
+/// Calls between two health checks.
+const CHECKED_EVERY: usize = 8;
+
 /// Differences that are shrunk in one run.
 const SHRUNK_MAX: usize = 4;
 
@@ -106,7 +109,10 @@ impl Run {
     /// Plays a sequence at both servers, with a name of its own.
     async fn play(&self, calls: &[Call], settle: f64) -> Result<Played> {
         let name = format!("r{}p{}", self.stamp, self.plays.fetch_add(1, Ordering::Relaxed));
-        let steps = calls.iter().flat_map(|call| [call.clone(), vec![Step::Pause(settle)], calls::look()]);
+        let steps = (1..).zip(calls).flat_map(|(number, call)| {
+            let checks = if number % CHECKED_EVERY == 0 { calls::keep_alive() } else { Vec::new() };
+            [call.clone(), vec![Step::Pause(settle)], calls::look(), checks]
+        });
         let named = |step| match step {
             Step::Ask(text) => Step::Ask(text.replace(NAME, &name)),
             Step::Send(text) => Step::Send(text.replace(NAME, &name)),
