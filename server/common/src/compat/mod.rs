@@ -83,7 +83,7 @@ impl Version {
         format!("{KEY}={}.{}", self.0[0], self.0[1])
     }
 
-    /// What to tell an operator without the setting, whose settings or tables are of this version.
+    /// The advice for a node without the setting, whose settings or tables are of this version.
     pub fn advice(self, what: &str) -> String {
         format!(
             "the {what} are those of a later Nacos, but this node responds as Nacos 1.4: add {}, with the version that \

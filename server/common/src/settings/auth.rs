@@ -43,6 +43,8 @@ impl Access {
     /// The headers that mark a request as that of a member.
     pub fn identities(&self) -> Vec<(String, String)> {
         let own = (self.auth.is_enabled || self.auth.is_admin_enabled).then(|| self.auth.member_header());
+        // A request has one value per header, and official members know only the operator's.
+        let own = own.filter(|_| self.identity.as_ref().is_none_or(|(key, _)| !key.eq_ignore_ascii_case(MEMBER)));
         self.identity.clone().into_iter().chain(own).collect()
     }
 }
@@ -282,6 +284,13 @@ mod tests {
             layers.set(key, *value, Origin::Default);
         }
         read(&layers)
+    }
+
+    #[test]
+    fn an_identity_with_the_name_of_the_own_header_is_sent_as_given() {
+        let identity = ("Tandem-Member".to_owned(), "given".to_owned());
+        let auth = AuthSettings { is_enabled: true, ..read_with(&[]).unwrap() };
+        assert_eq!(Access { auth, identity: Some(identity.clone()) }.identities(), [identity]);
     }
 
     #[test]
