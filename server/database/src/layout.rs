@@ -9,7 +9,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use tandem_common::compat::Version;
+use tandem_common::compat::{Behaviour, Version};
 
 /// The column with the key of an encrypted content.
 pub const DATA_KEY: &str = "encrypted_data_key";
@@ -81,6 +81,15 @@ impl Layout {
             DefaultTenant::Empty => (self.has_gray_table || self.has_key("config_info")).then_some(Version::V2),
             DefaultTenant::Both | DefaultTenant::Public => Some(Version::V3),
         }
+    }
+
+    /// The same beside members of this version. Nacos 3 reads the default namespace under [`PUBLIC`], also while no row
+    /// shows that.
+    pub(crate) fn beside(mut self, members: Option<Version>) -> Self {
+        if members.is_some_and(|version| version.has(Behaviour::PublicTenant)) {
+            self.default_tenant = DefaultTenant::Both;
+        }
+        self
     }
 
     /// The same with the setting `nacos.config.namespace.compatible.mode`.

@@ -55,6 +55,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use tandem_common::compat::Version;
 use tandem_common::settings::Settings;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::tasks::Tasks;
@@ -140,7 +141,19 @@ impl Database {
     /// # Errors
     /// One sentence, when it cannot be used.
     pub fn open<'a>(settings: &'a Settings, tasks: &'a Tasks) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
-        Box::pin(async {
+        Database::open_beside(settings, tasks, None)
+    }
+
+    /// As [`Database::open`], for a node whose fellow members are of this version of Nacos.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn open_beside<'a>(
+        settings: &'a Settings,
+        tasks: &'a Tasks,
+        members: Option<Version>,
+    ) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
+        Box::pin(async move {
             let (pool, layout) = match &settings.storage {
                 StorageSettings::Embedded => {
                     (Pool::Embedded(Embedded::open(settings.database_folder())?), Layout::EMBEDDED)
@@ -149,7 +162,7 @@ impl Database {
                     let (servers, layout) = Servers::connect(storage).await?;
                     let servers = Arc::new(servers);
                     tasks.keep("choice of the database", Arc::clone(&servers).keep_choosing());
-                    (Pool::Shared(servers), layout.with_compatibility(settings.is_namespace_compatible))
+                    (Pool::Shared(servers), layout.beside(members).with_compatibility(settings.is_namespace_compatible))
                 }
             };
             Ok(Arc::new(Database { pool, layout, journal: OnceLock::new(), changes: Changes::default() }))

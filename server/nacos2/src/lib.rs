@@ -39,6 +39,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::distro::Distro;
 pub use self::groups::Groups;
+pub use self::groups::stored::Stored;
 use self::link::{Links, PORT_OFFSET};
 
 /// The parts of a node that a member works with.
@@ -72,8 +73,8 @@ impl Membership {
     ///
     /// # Errors
     /// One sentence about the Raft port or the disk.
-    pub fn open(version: Version, settings: &Settings, parts: Parts, tasks: &Tasks) -> anyhow::Result<Arc<Self>> {
-        let groups = tasks::wait(|| Groups::start(settings, &parts, &survey::folder(&settings.home), tasks))?;
+    pub async fn open(version: Version, settings: &Settings, parts: Parts, tasks: &Tasks) -> anyhow::Result<Arc<Self>> {
+        let groups = Groups::open(settings, &parts, &survey::folder(&settings.home), tasks).await?;
         let links = Arc::new(Links::new(version, settings.identity.clone()));
         let distro = Distro::new(parts.clone(), Arc::clone(&links), settings.naming.expire_instance);
         Ok(Arc::new(Membership { parts, links, distro, groups }))
@@ -102,7 +103,8 @@ impl Membership {
                 this.call_members(),
                 distro.run(),
                 groups.remove_empty_services(),
-                groups.remind_returning_members()
+                groups.remind_returning_members(),
+                groups.rescue_overrides()
             );
         });
         let (groups, ready) = (Arc::clone(&self.groups), Arc::clone(status));
@@ -157,6 +159,6 @@ impl Membership {
 
     /// Sends the last changes. Call it after the last client was served.
     pub async fn hand_over(&self) {
-        self.distro.hand_over().await;
+        tokio::join!(self.distro.hand_over(), self.groups.remind_successor());
     }
 }

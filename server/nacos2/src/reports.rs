@@ -10,6 +10,7 @@ use tandem_cluster::members::Members;
 use tandem_common::clock::now_ms;
 use tandem_common::java::jackson;
 use tandem_common::telemetry::logs::Seldom;
+use tokio::time::{Instant, sleep_until};
 
 use crate::link::{CALL_MAX, CallError, Links};
 use crate::port::Rejection;
@@ -50,8 +51,9 @@ pub(crate) async fn send(members: &Members, links: &Links, address: &str) {
     loop {
         let call = async || links.call::<Report>(address, REQUEST, &own(members), CALL_MAX).await;
         // After the end of a process, its connection breaks first. A new one shows at once that nothing listens.
+        let begun = Instant::now();
         let called = match call().await {
-            Err(CallError::Failed(_)) => call().await,
+            Err(CallError::Failed(_)) if begun.elapsed() < CALL_MAX => call().await,
             called => called,
         };
         match called.map(|report| report.member().filter(|member| member.address == address)) {
@@ -66,6 +68,6 @@ pub(crate) async fn send(members: &Members, links: &Links, address: &str) {
                 members.judge(address, Outcome::Failed);
             }
         }
-        tokio::time::sleep(PERIOD).await;
+        sleep_until(begun + PERIOD).await;
     }
 }

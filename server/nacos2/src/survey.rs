@@ -27,6 +27,10 @@ use crate::link::{CALL_MAX, CallError, Links, port_of};
 
 /// The field in the state of a Tandem node with the version of such a cluster.
 pub const MEMBER_OF: &str = "tandem_member_of";
+/// The place of [`folder`] in the data folder.
+pub const BELOW_DATA: &str = "protocol/tandem";
+/// The routes with the version of a server: that of 3.x, and that of all earlier versions.
+pub const STATE_PATHS: [&str; 2] = ["/v3/admin/core/state", "/v1/console/server/state"];
 pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this node: give both the same \
                                          nacos.core.auth.server.identity.key and .value";
 const MIGRATE: &str = "Give Tandem a member list of its own, and move with `tandem-server migrate` \
@@ -59,7 +63,7 @@ pub struct Seen {
 
 /// The folder with the groups, and with the version of their cluster.
 pub fn folder(home: &Path) -> PathBuf {
-    home.join("data/protocol/tandem")
+    home.join("data").join(BELOW_DATA)
 }
 
 /// The version of the cluster that this home belongs to, if that is one of 2.x or 3.x.
@@ -67,10 +71,22 @@ pub fn folder(home: &Path) -> PathBuf {
 /// # Errors
 /// If its file is damaged.
 pub fn remembered(home: &Path) -> anyhow::Result<Option<Version>> {
-    let path = folder(home).join("version");
+    version_in(&folder(home))
+}
+
+pub(crate) fn version_in(folder: &Path) -> anyhow::Result<Option<Version>> {
+    let path = folder.join("version");
     let read = || Version::parse(std::fs::read_to_string(&path).ok()?.trim());
     let why = || format!("{} cannot be read: write the version of the cluster into it, such as 2.3.2", path.display());
     path.exists().then(|| read().with_context(why)).transpose()
+}
+
+pub(crate) fn note_version(folder: &Path, version: Version) -> std::io::Result<()> {
+    tandem_raft::private::folder(folder)?;
+    let unfinished = folder.join("version.unfinished");
+    std::fs::write(&unfinished, format!("{version}\n"))?;
+    std::fs::File::open(&unfinished)?.sync_all()?;
+    std::fs::rename(unfinished, folder.join("version"))
 }
 
 async fn get(settings: &Settings, address: &str, path: &str, headers: HeaderMap) -> Option<(u16, Value)> {
@@ -81,8 +97,7 @@ async fn get(settings: &Settings, address: &str, path: &str, headers: HeaderMap)
 }
 
 async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
-    let [of_3, of_2] =
-        ["/v3/admin/core/state", "/v1/console/server/state"].map(|it| get(settings, address, it, HeaderMap::new()));
+    let [of_3, of_2] = STATE_PATHS.map(|it| get(settings, address, it, HeaderMap::new()));
     let states: [_; 2] = join(of_3, of_2).await.into();
     states.into_iter().flatten().find_map(|(_, state)| {
         let state = state.get("data").unwrap_or(&state);
@@ -188,7 +203,7 @@ impl Cluster {
             .is_some_and(|it| it.0 == 403)
     }
 
-    /// What an operator should know before this node joins.
+    /// Remarks for the operator before this node joins.
     pub fn caveats(&self) -> Vec<String> {
         let version = self.version;
         let untested =
@@ -207,14 +222,8 @@ impl Cluster {
     /// # Errors
     /// If the folder cannot be written.
     pub fn remember(&self, home: &Path) -> anyhow::Result<()> {
-        let (folder, text) = (folder(home), format!("{}\n", self.version));
-        let write = || {
-            tandem_raft::private::folder(&folder)?;
-            let unfinished = folder.join("version.unfinished");
-            std::fs::write(&unfinished, text)?;
-            std::fs::File::open(&unfinished)?.sync_all()?;
-            std::fs::rename(unfinished, folder.join("version"))
-        };
+        let folder = folder(home);
+        let write = || Folder::at(folder.clone()).take_seed("seed").and_then(|_| note_version(&folder, self.version));
         write().with_context(|| format!("cannot write to {}", folder.display()))
     }
 }

@@ -8,7 +8,8 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use http::StatusCode;
 use tandem_common::settings::Settings;
-use tandem_nacos2::survey;
+use tandem_database::tables::Tables;
+use tandem_nacos2::{Stored, survey};
 use tandem_persistent::backup::{self, Source};
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
@@ -57,11 +58,10 @@ impl Backup {
             Progress::new(paced::Writer::new(unfinished.as_file()), "writing", None),
         );
 
-        let folder = Folder::of_home(&settings.home);
+        let (folder, groups) = (Folder::of_home(&settings.home), survey::folder(&settings.home));
         let running = match from {
             Some(url) => Some(url),
-            // Only a running member of Nacos 2.x knows that its data are current.
-            None if survey::remembered(&settings.home)?.is_some() => Some(local_url(&settings)),
+            None if groups.exists() => Stored::is_in_use(&groups).then(|| local_url(&settings)),
             None if !folder.exists() => bail!(
                 "{} has no data of Tandem: name a node's folder with --home DIR, or a running node with --from URL",
                 settings.home.display()
@@ -90,13 +90,24 @@ impl Backup {
 }
 
 fn of_folder(folder: &Folder, settings: &Settings, scratch: &Path) -> anyhow::Result<Source> {
+    let groups = survey::folder(&settings.home);
+    if let Some(stored) = Stored::read(&groups)? {
+        stored.groups().try_for_each(|(_, salvage, _)| ensure_whole(salvage))?;
+        let ((registry, switches), tables) = (stored.shown(), Tables::of_servers(&settings.storage)?);
+        return Source::of_registry(registry, &switches, tables, groups.display().to_string());
+    }
     let salvage = Salvage::of(folder)?;
+    ensure_whole(&salvage)?;
+    Source::of_folder(&salvage, &settings.storage, scratch)
+}
+
+fn ensure_whole(salvage: &Salvage) -> anyhow::Result<()> {
     if let Some(loss) = salvage.loss() {
         let damage = salvage.damage.join("; ");
         bail!("{damage}; {loss}: back up another member, or accept that with `tandem-server recover --force` first");
     }
     salvage.damage.iter().for_each(|what| eprintln!("damaged, without a loss: {what}"));
-    Source::of_folder(&salvage, &settings.storage, scratch)
+    Ok(())
 }
 
 async fn download(node: &Remote, out: &mut dyn Write) -> anyhow::Result<()> {

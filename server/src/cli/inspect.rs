@@ -6,12 +6,14 @@ use std::process::ExitCode;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use tandem_common::settings::storage::StorageSettings;
+use tandem_database::tables::Tables;
+use tandem_nacos2::{Stored, survey};
 use tandem_persistent::backup::file::Header;
 use tandem_persistent::backup::{self, Source};
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
-use tandem_raft::PeerId;
 use tandem_raft::format::UNNUMBERED;
+use tandem_raft::{Configuration, PeerId};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
@@ -59,23 +61,46 @@ fn file(path: &Path) -> anyhow::Result<Vec<String>> {
 
 /// Prints what a folder holds. Returns its damage.
 fn folder(path: &Path) -> anyhow::Result<Vec<String>> {
-    super::ensure_own_data(path)?;
+    for place in [survey::folder(path), path.join(survey::BELOW_DATA), path.to_owned()] {
+        if let Some(stored) = Stored::read(&place)? {
+            return groups(&place, &stored);
+        }
+    }
     let folder = Folder::find(path).with_context(|| format!("{} has no data of Tandem", path.display()))?;
     ensure!(!folder.is_in_use(), "a node runs in {}: stop it, or inspect a backup of it", path.display());
     let salvage = Salvage::of(&folder)?;
-    let voters: Vec<_> = salvage.outline()?.voters.voters().map(PeerId::to_string).collect();
     let format = if salvage.format() > UNNUMBERED { salvage.format().to_string() } else { "1 or 2".to_owned() };
     println!("{}: data of format {format}", folder.path().display());
-    println!("Last change: number {}, with a snapshot at number {}", salvage.last, salvage.snapshot());
-    println!("Members, by Raft port: {}", voters.join(", ").escape_debug());
+    let mut damage = group(&salvage, &salvage.outline()?.voters);
     salvage.cluster()?.into_iter().for_each(|id| println!("Cluster: {id}"));
-    let mut damage: Vec<_> = salvage.damage.iter().cloned().chain(salvage.loss()).collect();
     let source = Source::of_folder(&salvage, &StorageSettings::Embedded, &std::env::temp_dir());
     match source.context("the database cannot be put together; set TMPDIR to a folder with room for it")?.contents() {
         Ok(contents) => print!("{contents}"),
         Err(error) => damage.push(format!("{error:#}")),
     }
     Ok(damage)
+}
+
+/// As [`folder`], for a member of a cluster of Nacos 2.x or 3.x.
+fn groups(path: &Path, stored: &Stored) -> anyhow::Result<Vec<String>> {
+    println!("{}: data of a cluster of Nacos {}", path.display(), stored.version());
+    let mut damage = Vec::new();
+    for (name, salvage, voters) in stored.groups() {
+        println!("Group {name}, of format {}", salvage.format());
+        damage.extend(group(salvage, voters).iter().map(|what| format!("{name}: {what}")));
+    }
+    let (registry, switches) = stored.shown();
+    let tables = Tables::of_file(Path::new(":memory:"))?;
+    print!("{}", Source::of_registry(registry, &switches, tables, String::new())?.contents()?);
+    Ok(damage)
+}
+
+/// Prints the state of a Raft group. Returns its damage.
+fn group(salvage: &Salvage, voters: &Configuration) -> Vec<String> {
+    let voters: Vec<_> = voters.voters().map(PeerId::to_string).collect();
+    println!("Last change: number {}, with a snapshot at number {}", salvage.last, salvage.snapshot());
+    println!("Members, by Raft port: {}", voters.join(", ").escape_debug());
+    salvage.damage.iter().cloned().chain(salvage.loss()).collect()
 }
 
 /// The lines that say where a backup comes from.

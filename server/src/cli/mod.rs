@@ -18,12 +18,13 @@ mod restore;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
+use tandem_common::compat::Version;
 use tandem_common::settings::flags::Flags;
+use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
 use tandem_nacos2::survey;
@@ -128,17 +129,20 @@ impl Place {
         Ok(settings)
     }
 
-    fn load(self, environment: Environment) -> anyhow::Result<Settings> {
+    /// The version of the cluster of Nacos 2.x or 3.x that the settings name, if any.
+    fn member_of(&self, environment: Environment) -> anyhow::Result<Option<Version>> {
+        Ok(Sources::read(&self.flags(), environment)?.compat()?.member_of())
+    }
+
+    fn flags(&self) -> Flags {
         // Neither the address of the node nor its members matter here. Its mode does, for the storage.
         let this_host = Some("127.0.0.1".to_owned());
-        let flags = Flags {
-            home: self.home,
-            define: self.define,
-            ip: this_host.clone(),
-            members: this_host,
-            ..Flags::default()
-        };
-        let settings = Settings::load(&flags, environment)?;
+        let (home, define) = (self.home.clone(), self.define.clone());
+        Flags { home, define, ip: this_host.clone(), members: this_host, ..Flags::default() }
+    }
+
+    fn load(self, environment: Environment) -> anyhow::Result<Settings> {
+        let settings = Settings::load(&self.flags(), environment)?;
         start_log(&settings);
         Ok(settings)
     }
@@ -148,19 +152,10 @@ fn start_log(settings: &Settings) {
     logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
 }
 
-/// Refuses the home of a node whose persistent data belong to a cluster of Nacos 2.x or 3.x.
-fn ensure_own_data(home: &Path) -> anyhow::Result<()> {
-    let Some(version) = survey::remembered(home)? else { return Ok(()) };
-    anyhow::bail!(
-        "{} is a member of a cluster of Nacos {version}, and this command does not work on its data: a member that \
-         starts without its data folder gets all from the others, and a backup restores into a new home (docs/backup.md)",
-        home.display()
-    )
-}
-
 /// The URL of the node that runs in the home of these settings.
 fn local_url(settings: &Settings) -> String {
-    let port = Folder::of_home(&settings.home).port().unwrap_or(settings.port);
+    let folders = [Folder::at(survey::folder(&settings.home)), Folder::of_home(&settings.home)];
+    let port = folders.iter().find_map(Folder::port).unwrap_or(settings.port);
     format!("http://{}{}", SocketAddr::new(cli_probe::host(settings.listen), port), settings.context_path)
 }
 

@@ -56,12 +56,14 @@ impl Node {
             return Source::of_node(self.persistent.get().context("this node still starts")?, database, address).await;
         };
         anyhow::ensure!(groups.is_current().await, "no leader has confirmed that this node has all persistent data");
-        tandem_common::tasks::wait(|| Source::of_registry(&self.registry, &self.switches.get(), database, address))
+        tandem_common::tasks::wait(|| {
+            Source::of_registry(&self.registry, &self.switches.get(), database.view()?, address)
+        })
     }
 
     /// Starts the parts in place of Distro, the reports and the Raft group of Nacos 1.4.
     pub(super) async fn start_as_member(&self, version: Version) -> anyhow::Result<()> {
-        let database = Database::open(&self.settings, &self.tasks).await?;
+        let database = Database::open_beside(&self.settings, &self.tasks, Some(version)).await?;
         anyhow::ensure!(self.database.set(Arc::clone(&database)).is_ok(), "this node was started twice");
         let parts = Parts {
             members: Arc::clone(&self.members),
@@ -71,7 +73,7 @@ impl Node {
             switches: Arc::clone(&self.switches),
             configs: Arc::clone(&self.configs),
         };
-        let opened = Membership::open(version, &self.settings, parts, &self.tasks)?;
+        let opened = Membership::open(version, &self.settings, parts, &self.tasks).await?;
         let membership = self.membership.get_or_init(|| opened);
         self.naming.write_through(Arc::clone(membership.groups()));
         self.start_services(database).await?;

@@ -128,7 +128,7 @@ fn a_node_in_the_place_of_nacos_3_is_no_more_open() {
     };
     assert_eq!(statuses(&node), [200, 200, 403, 410, 410, 501]);
     assert!(node.get("/v2/ns/service/list").1.contains("nacos.core.api.compatibility.admin.enabled=true"));
-    // Who gets past the retirement still has to log in.
+    // A route that is not retired still needs a login.
     assert_eq!(node.call("GET /v2/cs/config?dataId=app&group=G", "User-Agent: tandem-server", b"").0, 403);
 
     node.save("conf/application.properties", file + "nacos.core.api.compatibility.admin.enabled=true\n");

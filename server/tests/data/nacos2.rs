@@ -82,15 +82,75 @@ fn data_outlasts_kills_reaches_an_empty_node_and_restores() {
 
     let mut restored = Node::with(&["-Dtandem.compat=2.3"]);
     let file = restored.home.path().join("backup");
-    nodes[0].run(&["backup", text(&file), &format!("-Dserver.port={}", nodes[0].port)]);
-    nodes[0].kill();
-    for command in [&["inspect"][..], &["recover"], &["restore", text(&file)]] {
-        let (code, said) = nodes[0].tool(command);
-        assert!(code == 2 && said.contains("member of a cluster of Nacos 2.3.2"), "{command:?}: {said}");
-    }
+    nodes[0].run(&["backup", text(&file)]);
     restored.run(&["restore", text(&file)]);
     restored.start().until_ready();
     until_filled(&[restored]);
+}
+
+/// Empties all members but the first, and starts them after it.
+fn start_from_first(nodes: &mut [Node; 3]) {
+    nodes[1..].iter().for_each(|node| std::fs::remove_dir_all(node.data()).unwrap());
+    nodes.iter_mut().for_each(|node| _ = node.start().until_ready());
+    until_filled(nodes);
+}
+
+#[test]
+fn a_stopped_member_is_inspected_repaired_recovered_and_restored() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut nodes = cluster(&server);
+    [1, 2].into_iter().for_each(|port| fill(&nodes[0], port));
+    until_filled(&nodes);
+    let file = nodes[0].home.path().join("backup");
+    for command in [&["inspect"][..], &["recover"]] {
+        let (code, said) = nodes[0].tool(command);
+        assert!(code == 2 && said.contains("a node runs in"), "{command:?}: {said}");
+    }
+    nodes[0].kill();
+    let said = nodes[0].run(&["inspect"]);
+    assert!(said.contains("Group naming_instance_metadata") && said.contains(" 2 persistent instances"), "{said}");
+    assert!(nodes[0].run(&["backup", text(&file)]).contains(" 1 configurations"));
+
+    let logs = std::fs::read_dir(nodes[0].data().join("protocol/tandem/naming_persistent_service_v2/log")).unwrap();
+    let log = logs.map(|it| it.unwrap().path()).max_by_key(|it| it.metadata().unwrap().len()).unwrap();
+    let mut bytes = std::fs::read(&log).unwrap();
+    let at = bytes.windows(11).position(|it| it == b"127.0.0.1:1").unwrap();
+    bytes[at] ^= 1;
+    std::fs::write(&log, bytes).unwrap();
+    let (code, said) = nodes[0].tool(&["inspect"]);
+    assert!(code == 1 && said.contains("Damaged: naming_persistent_service_v2"), "{said}");
+    let (code, said) = nodes[0].tool(&["recover"]);
+    assert!(code == 2 && said.contains("--force"), "{said}");
+    nodes[0].start().until_ready();
+    until_filled(&nodes[..1]);
+
+    nodes.iter_mut().for_each(|node| _ = node.kill());
+    nodes[0].run(&["recover"]);
+    start_from_first(&mut nodes);
+
+    nodes[1].write(&format!("DELETE {INSTANCE}"), "serviceName=a/b&ip=127.0.0.1&port=1&ephemeral=false");
+    nodes[1].publish("app", "later");
+    nodes.iter_mut().for_each(|node| _ = node.kill());
+    let (code, said) = nodes[0].tool(&["restore", text(&file)]);
+    assert!(code == 2 && said.contains("--force"), "{said}");
+    nodes[0].run(&["restore", text(&file), "--force"]);
+    start_from_first(&mut nodes);
+}
+
+#[test]
+fn a_restore_names_the_instance_that_such_a_cluster_cannot_hold() {
+    let Some(server) = MariaDb::start() else { return };
+    let source = standalone();
+    for name in ["A", "B"] {
+        let at = format!("serviceName=twice&ip=127.0.0.1&port=1&ephemeral=false&clusterName={name}");
+        source.write(&format!("POST {INSTANCE}"), &at);
+    }
+    let file = source.home.path().join("backup");
+    source.run(&["backup", text(&file)]);
+    let member = Node { flags: [on_mysql(&server, "nacos2"), vec![STATED.to_owned()]].concat(), ..Node::new() };
+    let (code, said) = member.tool(&["restore", text(&file)]);
+    assert!(code == 2 && said.contains("twice") && said.contains("in two clusters"), "{said}");
+    assert!(!member.data().join("protocol/tandem").exists());
 }
 
 #[test]

@@ -62,7 +62,7 @@ impl Unverified {
     }
 }
 
-/// Whoever can open the socket speaks with the client certificate of this node.
+/// Any process that can open the socket uses the client certificate of this node.
 fn private_folder() -> io::Result<tempfile::TempDir> {
     tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir()
 }

@@ -18,6 +18,8 @@ const CALLS_MAX: usize = 32;
 const VERIFY_PERIOD: Duration = Duration::from_secs(5);
 /// Pause after a failure.
 const RETRY: Duration = Duration::from_millis(500);
+/// After a partition, members return one by one within this time.
+const RING_SETTLES: Duration = Duration::from_secs(6);
 const SNAPSHOT_MAX: Duration = Duration::from_secs(20);
 
 impl Distro {
@@ -36,7 +38,7 @@ impl Distro {
     }
 
     async fn send_changes(&self, peer: &str) {
-        let mut has_changed = self.has_changed.subscribe();
+        let (mut has_changed, mut down_at) = (self.has_changed.subscribe(), Instant::now());
         loop {
             has_changed.mark_unchanged();
             let due = self.table.lock().due.get(peer).cloned().unwrap_or_default();
@@ -45,17 +47,29 @@ impl Distro {
                 let _ = has_changed.changed().await;
                 continue;
             }
-            let sent = stream::iter(due).map(|(id, since)| self.send_change(peer, id, since));
-            if !self.parts.members.is_up(peer) || !sent.buffer_unordered(CALLS_MAX).fold(true, all).await {
+            if !self.parts.members.is_up(peer) {
+                down_at = Instant::now();
+                sleep(RETRY).await;
+                continue;
+            }
+            let members = &self.parts.members;
+            let is_settled =
+                down_at.elapsed() > RING_SETTLES || members.peers().iter().all(|it| members.is_up(&it.address));
+            let sent = stream::iter(due).map(|(id, since)| self.send_change(peer, id, since, is_settled));
+            if !sent.buffer_unordered(CALLS_MAX).fold(true, all).await {
                 sleep(RETRY).await;
             }
         }
     }
 
-    /// Returns whether the change is done with.
-    async fn send_change(&self, peer: &str, id: SmolStr, since: Instant) -> bool {
+    /// Returns whether the change is done with. `is_settled` says that no member is about to return to the ring.
+    async fn send_change(&self, peer: &str, id: SmolStr, since: Instant, is_settled: bool) -> bool {
         // A node that was cut off has taken all HTTP clients for its own, and has missed their heartbeats.
-        let is_outdated = since.elapsed() > CALL_MAX && http::address(&id).is_some() && !self.owns(&id);
+        let is_doubtful = since.elapsed() > CALL_MAX && http::address(&id).is_some();
+        if is_doubtful && !is_settled {
+            return false;
+        }
+        let is_outdated = is_doubtful && !self.owns(&id);
         let request = match self.table.lock().clients.get(&id) {
             Some(client) => Request::new(Operation::Change, &id, client.data.get().as_bytes()),
             None => Request::new(Operation::Delete, &id, &[]),

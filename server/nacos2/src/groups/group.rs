@@ -12,7 +12,8 @@ use tandem_cluster::members::Members;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
 use tandem_naming::error::NamingError;
-use tandem_persistent::member::peer_of_member;
+use tandem_persistent::disk::folder::Folder;
+use tandem_persistent::member::{carry_over, named_leader, peer_of_member};
 use tandem_persistent::messages::{self, Forwarded, Response, WriteRequest};
 use tandem_raft::core::message::{self, LogId, MembershipChange, Request, Role, VoteRequest};
 use tandem_raft::core::options::Options;
@@ -43,7 +44,7 @@ const ASK_MAX: Duration = Duration::from_millis(500);
 /// How the response of a member that does not lead begins.
 const NO_LEADER: &str = "Could not find leader";
 
-/// What all groups of a node share.
+/// The parts that all groups of a node share.
 pub(super) struct Common {
     pub(super) me: PeerId,
     pub(super) members: Arc<Members>,
@@ -69,10 +70,11 @@ pub(super) struct Group {
 impl Group {
     /// Loads log and snapshot from a folder of the group's name. Blocks.
     pub(super) fn start<R: Records>(common: &Arc<Common>, within: &Path) -> anyhow::Result<Self> {
-        let folder = within.join(R::GROUP);
+        let folder = Folder::at(within.join(R::GROUP));
         let start = || {
-            private::folder(&folder)?;
-            let archive = Archive::open(folder.join("snapshot"))?;
+            private::folder(folder.path())?;
+            let (log, archive) = (Journal::open(&folder.log())?, Archive::open(folder.snapshots())?);
+            carry_over(&log, &common.me)?;
             let options = GroupOptions {
                 group: R::GROUP.to_owned(),
                 me: common.me.clone(),
@@ -81,7 +83,7 @@ impl Group {
                 snapshot_interval: Some(common.settings.raft.snapshot_interval).filter(|it| !it.is_zero()),
             };
             let parts = Parts {
-                store: Arc::new(Journal::open(&folder.join("log"))?),
+                store: Arc::new(log),
                 snapshots: Arc::new(archive.clone()),
                 machine: Box::new(Machine { records: R::default(), shown: common.shown.clone(), archive }),
                 network: Arc::new(Peers::new(Arc::clone(&common.client))),
@@ -89,9 +91,7 @@ impl Group {
             };
             anyhow::Ok(RaftGroup::start(options, parts)?)
         };
-        let raft = start().with_context(|| {
-            format!("{} cannot be used; if it is damaged and the other members run, move it away", folder.display())
-        })?;
+        let raft = start().with_context(|| format!("{} cannot be used", folder.path().display()))?;
         Ok(Group { raft: Arc::new(raft), common: Arc::clone(common), check: |request| R::parse(request).map(drop) })
     }
 
@@ -109,7 +109,7 @@ impl Group {
         timeout_at(Instant::now() + REQUEST_MAX, read).await.map_err(|_| self.without_leader())
     }
 
-    /// Commits a write. One whose outcome is unknown is not repeated: it could undo a later write of somebody else.
+    /// Commits a write. A write with an unknown outcome is not repeated, because that could undo a later write.
     pub(super) async fn write(&self, request: WriteRequest) -> Result<(), NamingError> {
         let Common { me, client, settings, .. } = &*self.common;
         let end = Instant::now() + REQUEST_MAX;
@@ -204,10 +204,7 @@ impl Group {
 
     async fn ask_in(&self, listed: &[PeerId]) {
         let (Common { me, client, .. }, group) = (&*self.common, self.raft.name());
-        let others = listed.iter().filter(|peer| *peer != me);
-        let named = join_all(others.map(|peer| client.leader(peer.endpoint(), group, ASK_MAX))).await;
-        let mut named = named.into_iter().filter_map(|leader| PeerId::parse(&leader.ok()??));
-        if let Some(leader) = named.find(|leader| leader != me && listed.contains(leader)) {
+        if let Some(leader) = named_leader(group, client, me, listed).await {
             let added = add_peer(client, group, &leader, me).await;
             tracing::debug!(group, %leader, ?added, "asked to be added");
         }

@@ -18,17 +18,19 @@ use tandem_raft::{Index, SnapshotMeta, private};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
+use super::rescue::Rescue;
 use crate::hessian::{self, Value};
 
 /// The first bytes of an entry: a write, or a read that no follower applies.
 const WRITE: [u8; 2] = [0x38, 0x02];
 const READ: [u8; 2] = [0x38, 0x01];
 
-/// What the groups show their records in.
+/// The parts of the node that show the records of the groups.
 #[derive(Clone, Default)]
 pub(crate) struct Shown {
     pub(crate) registry: Arc<Registry>,
     pub(crate) switches: Arc<Switches>,
+    pub(crate) rescue: Arc<Rescue>,
 }
 
 /// The data of one group. The groups have no common order, so what they show must not depend on one.
@@ -106,10 +108,17 @@ impl<R: Records> StateMachine for Machine<R> {
 
     fn load(&mut self) -> Result<Option<SnapshotMeta>, StoreError> {
         let Some((meta, folder)) = self.archive.load()? else { return Ok(None) };
+        self.load_from(&folder).map(|()| Some(meta))
+    }
+}
+
+impl<R: Records> Machine<R> {
+    /// Loads the snapshot in this folder.
+    pub(super) fn load_from(&mut self, folder: &Path) -> Result<(), StoreError> {
         let path = folder.join(R::ARCHIVE);
         let files = File::open(&path).and_then(|file| archive::unpack(BufReader::new(file)));
         let loaded = files.map_err(Into::into).and_then(|files| self.records.load(&files, &self.shown));
-        loaded.map(|()| Some(meta)).map_err(|error| StoreError::Damaged(format!("{error:#}")).at(&path))
+        loaded.map_err(|error| StoreError::Damaged(format!("{error:#}")).at(&path))
     }
 }
 

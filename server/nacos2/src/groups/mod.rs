@@ -5,7 +5,8 @@
 //! - `group`: this node in one group; `machine`: its entries and snapshots
 //! - `persistent`, `services`, `overrides`, `switches`: the records of each group; `beans`: objects that they share
 //! - `writes`: turns the writes of this node into entries
-//! - `upkeep`: the writes that no client asks for
+//! - `upkeep`: the writes that no client asks for; `rescue`: those that undo a mistake of official members
+//! - `stored`: the groups of a stopped node
 //! - here: the port
 
 mod beans;
@@ -13,7 +14,9 @@ mod group;
 pub(crate) mod machine;
 pub(crate) mod overrides;
 pub(crate) mod persistent;
+mod rescue;
 pub(crate) mod services;
+pub(crate) mod stored;
 mod switches;
 #[cfg(test)]
 mod tests;
@@ -32,9 +35,10 @@ use prost::Message as _;
 use serde_json::json;
 use tandem_cluster::callers::Callers;
 use tandem_common::settings::Settings;
-use tandem_common::tasks::Tasks;
+use tandem_common::tasks::{self, Tasks};
 use tandem_common::{clock, listener};
-use tandem_persistent::member::peer_of_member;
+use tandem_persistent::disk::folder::Folder;
+use tandem_persistent::member::{peer_of_member, reload_if_damaged};
 use tandem_persistent::messages::{self, Response, WriteRequest};
 use tandem_raft::PeerId;
 use tandem_raft::driver::Condition;
@@ -42,9 +46,15 @@ use tandem_raft::transport::cli_client;
 use tandem_raft::transport::server::{Admission, Application, ApplicationCall, CONNECTIONS_MAX, RaftServer};
 
 use self::group::{Common, Group, RAFT_META_DATA};
-use self::machine::Shown;
+use self::machine::{Records as _, Shown};
 use crate::Parts;
 
+const NAMES: [&str; 4] = [
+    persistent::Persistent::GROUP,
+    services::Services::GROUP,
+    overrides::Overrides::GROUP,
+    switches::SwitchRecord::GROUP,
+];
 const PORT_OFFSET: u16 = 1000;
 /// How long calls may take to finish when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(2);
@@ -69,13 +79,36 @@ impl std::fmt::Debug for Groups {
 }
 
 impl Groups {
-    /// Loads the groups from their folders below this one, and opens the Raft port. Blocks.
-    pub(crate) fn start(settings: &Settings, parts: &Parts, folder: &Path, tasks: &Tasks) -> anyhow::Result<Arc<Self>> {
+    /// Starts the groups in the folders below this one. A damaged group waits until it can get its data from a leader.
+    pub(crate) async fn open(
+        settings: &Settings,
+        parts: &Parts,
+        folder: &Path,
+        tasks: &Tasks,
+    ) -> anyhow::Result<Arc<Self>> {
         let me = parts.members.own().as_ref().and_then(peer_of_member).context("server.port must be above 1000")?;
+        for name in NAMES {
+            reload_if_damaged(name, &Folder::at(folder.join(name)), &me, &parts.members, settings).await?;
+        }
+        tasks::wait(|| Groups::start(me, settings, parts, folder, tasks))
+    }
+
+    /// Loads the groups, and opens the Raft port. Blocks.
+    fn start(
+        me: PeerId,
+        settings: &Settings,
+        parts: &Parts,
+        folder: &Path,
+        tasks: &Tasks,
+    ) -> anyhow::Result<Arc<Self>> {
         let port = settings.port.saturating_sub(PORT_OFFSET);
         let listener = listener::listen(settings.listen, port)
             .with_context(|| format!("cannot listen on port {port}, for Raft (server.port less 1000)"))?;
-        let shown = Shown { registry: Arc::clone(&parts.registry), switches: Arc::clone(&parts.switches) };
+        let shown = Shown {
+            registry: Arc::clone(&parts.registry),
+            switches: Arc::clone(&parts.switches),
+            rescue: Arc::default(),
+        };
         let (members, settings) = (Arc::clone(&parts.members), settings.clone());
         let common = Arc::new(Common { me, members, client: Arc::default(), readers: Arc::default(), shown, settings });
         let this = Arc::new(Groups {
@@ -87,6 +120,7 @@ impl Groups {
             tasks: tasks.clone(),
             common,
         });
+        Folder::at(folder.to_owned()).note_port(this.common.settings.port)?;
         let (rafts, calls) = (this.all().map(|group| Arc::clone(&group.raft)), Arc::new(Calls(Arc::clone(&this))));
         let server = Arc::new(RaftServer::new(rafts, Arc::clone(&this.common.readers), calls, Arc::clone(&this) as _));
         let (groups, stopping) = (Arc::clone(&this), tasks.stopping());

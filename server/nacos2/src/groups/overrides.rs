@@ -26,6 +26,16 @@ impl Overrides {
         let operation = if changes.is_some() { Operation::Change } else { Operation::Delete };
         operation.write::<Self>(&beans::operation(&Names::of(id), Some(&tag), changes.map_or(Value::Null, write)))
     }
+
+    fn set(&mut self, key: Key, changes: Option<Override>, shown: &Shown) {
+        if let Some(address) = address(&key.1).filter(|_| self.0.get(&key) != changes.as_ref()) {
+            shown.registry.set_override(&key.0.id(), &address, changes.clone());
+        }
+        match changes {
+            Some(changes) => self.0.insert(key, changes),
+            None => self.0.remove(&key),
+        };
+    }
 }
 
 fn address(tag: &str) -> Option<InstanceKey> {
@@ -60,13 +70,10 @@ impl Records for Overrides {
     }
 
     fn apply(&mut self, (key, changes): Self::Write, shown: &Shown) {
-        if let Some(address) = address(&key.1).filter(|_| self.0.get(&key) != changes.as_ref()) {
-            shown.registry.set_override(&key.0.id(), &address, changes.clone());
+        let removed = address(&key.1).filter(|_| changes.is_none() && self.0.contains_key(&key));
+        if !removed.is_some_and(|address| shown.rescue.keeps(&shown.registry, key.0.id(), address)) {
+            self.set(key, changes, shown);
         }
-        match changes {
-            Some(changes) => self.0.insert(key, changes),
-            None => self.0.remove(&key),
-        };
     }
 
     fn save(&self, shown: &Shown) -> Option<(String, Vec<u8>)> {
@@ -84,10 +91,10 @@ impl Records for Overrides {
             for (tag, record) in by_tag.pairs() {
                 let key = (beans::names(service)?, tag.text().context("no address")?.into());
                 gone.remove(&key);
-                self.apply((key, Some(read(record)?)), shown);
+                self.set(key, Some(read(record)?), shown);
             }
         }
-        gone.into_iter().for_each(|key| self.apply((key, None), shown));
+        gone.into_iter().for_each(|key| self.set(key, None, shown));
         Ok(())
     }
 }

@@ -5,20 +5,24 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt as _, stream};
 use tandem_cluster::member::{Member, MemberState};
 use tandem_naming::health_check::ByAddress;
 use tandem_naming::model::{InstanceKey, Override, ServiceId, ServiceState};
 use tandem_naming::write::consistency::Overriding as _;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Groups;
 use super::machine::Operation;
 use super::overrides::Overrides;
 use super::services::Services;
+use super::writes::ENTRIES_MAX;
 
 /// How long a service stays without instances. Official members remove it after one to two minutes, and its settings
 /// a minute later.
 const EMPTY_MAX: Duration = Duration::from_secs(180);
+/// How long a node that stops may write reminders.
+const FAREWELL_MAX: Duration = Duration::from_secs(8);
 
 impl ByAddress for Groups {
     fn is_owner(&self, key: &InstanceKey) -> bool {
@@ -61,30 +65,45 @@ impl Groups {
         }
     }
 
-    /// An official member that loads the overrides after the instances lists the instances without them, until the service
-    /// changes (compat/spec/members-2.md §5). When one returns, the first Tandem node therefore changes each such service,
-    /// at an address that no instance has. Runs until dropped.
+    /// Reminds an official member that has returned, if this is the first Tandem node. Runs until dropped.
     pub(crate) async fn remind_returning_members(&self) {
-        let members = &self.common.members;
-        let up = |is: fn(&Member) -> bool| {
-            let all = members.all().into_iter().filter(move |it| it.state == MemberState::Up && is(it));
-            all.map(|member| member.address)
-        };
-        let official = || up(|it| it.has_reported() && !it.is_tandem()).collect::<HashSet<_>>();
-        let (mut changes, mut known) = (members.subscribe(), official());
+        let official = || self.up(|it| it.has_reported() && !it.is_tandem()).collect::<HashSet<_>>();
+        let (mut changes, mut known) = (self.common.members.subscribe(), official());
         while changes.changed().await.is_ok() {
             let before = std::mem::replace(&mut known, official());
-            if known.is_subset(&before) || up(Member::is_tandem).next().as_deref() != Some(members.self_address()) {
-                continue;
-            }
-            let nowhere = InstanceKey { ip: "0.0.0.0".into(), port: 0, cluster: "tandem".into() };
-            for id in self.registry().all_overrides().keys() {
-                for changes in [Some(&Override::default()), None] {
-                    while self.overrides.write(Overrides::request(id, &nowhere, changes)).await.is_err() {
-                        sleep(Duration::from_secs(1)).await;
-                    }
-                }
+            let is_first = self.up(Member::is_tandem).next().as_deref() == Some(self.common.members.self_address());
+            if is_first && !known.is_subset(&before) {
+                self.remind().await;
             }
         }
+    }
+
+    /// Leaves the reminders in the log if this is the last Tandem node. Its successor applies them after any snapshot
+    /// that exists now.
+    pub(crate) async fn remind_successor(&self) {
+        if self.up(Member::is_tandem).count() == 1 && self.have_leaders() {
+            let _ = timeout(FAREWELL_MAX, self.remind()).await;
+        }
+    }
+
+    /// An official member that loads the overrides after the instances lists the instances without them, until the service
+    /// changes (compat/spec/members-2.md §5). A reminder is such a change, at an address that no instance has.
+    async fn remind(&self) {
+        let nowhere = &InstanceKey { ip: "0.0.0.0".into(), port: 0, cluster: "tandem".into() };
+        let remind = |id: ServiceId| async move {
+            for changes in [Some(&Override::default()), None] {
+                while self.overrides.write(Overrides::request(&id, nowhere, changes)).await.is_err() {
+                    sleep(Duration::from_secs(1)).await;
+                }
+            }
+        };
+        let services: Vec<ServiceId> = self.registry().all_overrides().into_keys().collect();
+        stream::iter(services).for_each_concurrent(ENTRIES_MAX, remind).await;
+    }
+
+    /// The addresses of the members of a kind that are up.
+    fn up(&self, is: fn(&Member) -> bool) -> impl Iterator<Item = String> {
+        let all = self.common.members.all().into_iter().filter(move |it| it.state == MemberState::Up && is(it));
+        all.map(|member| member.address)
     }
 }

@@ -19,7 +19,7 @@ use super::persistent::Persistent;
 use super::services::Services;
 
 /// Entries of one request that are under way at a time.
-const ENTRIES_MAX: usize = 32;
+pub(super) const ENTRIES_MAX: usize = 32;
 
 impl Group {
     async fn write_all(&self, requests: Vec<WriteRequest>) -> Result<(), NamingError> {

@@ -90,15 +90,15 @@ impl Source {
         Ok(source)
     }
 
-    /// The data of a node that keeps naming in other groups, from what it shows.
+    /// The data of a node that keeps naming in other groups, from what it shows. `source` names the node.
     ///
     /// # Errors
-    /// If its database does not answer.
+    /// If the switches cannot be written as JSON.
     pub fn of_registry(
         registry: &Registry,
         switches: &SwitchDomain,
-        database: &Database,
-        address: String,
+        tables: Tables,
+        source: String,
     ) -> anyhow::Result<Self> {
         let mut naming = KeyValues::new();
         let mut put = |key: String, value: &[u8]| naming.insert(key.clone().into(), record::wrap(&key, value).into());
@@ -113,7 +113,7 @@ impl Source {
         for (id, all) in registry.all_overrides() {
             naming.insert(overrides::key(&id).into(), overrides::write(&all).into());
         }
-        Ok(Source::new(address, naming, database.view()?))
+        Ok(Source::new(source, naming, tables))
     }
 
     /// The data of a stopped node. An embedded database is put together below `scratch`.
@@ -182,6 +182,30 @@ impl Source {
 pub fn verify(input: &mut dyn BufRead) -> anyhow::Result<(Header, Contents)> {
     let mut contents = Contents::default();
     file::read(input, &mut |piece| contents.count(piece)).map(|header| (header, contents))
+}
+
+/// The naming data in a backup.
+///
+/// # Errors
+/// As [`verify`].
+pub fn naming(input: &mut dyn BufRead) -> anyhow::Result<KeyValues> {
+    split(input, &mut |_| Ok(()))
+}
+
+/// Returns the naming data of a backup, and gives its other tables to `take`.
+fn split(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<KeyValues> {
+    let (mut naming, mut is_naming) = (KeyValues::new(), false);
+    file::read(input, &mut |piece| {
+        if let Piece::Table(name, _) = piece {
+            is_naming = name == NAMING;
+        }
+        match piece {
+            Piece::Table(..) if is_naming => Ok(()),
+            Piece::Row(values) if is_naming => naming_pair(values).map(|pair| naming.extend([pair])),
+            other => take(other),
+        }
+    })?;
+    Ok(naming)
 }
 
 fn naming_pair(values: &[Value]) -> anyhow::Result<(Bytes, Bytes)> {

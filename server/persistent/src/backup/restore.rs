@@ -9,8 +9,7 @@ use tandem_database::refill::Refill;
 use tandem_database::tables::Tables;
 use tandem_raft::format::FORMAT;
 
-use super::file::{self, Piece};
-use super::{NAMING, naming_pair};
+use super::file::Piece;
 use crate::disk::folder::{Folder, Seed};
 use crate::disk::salvage::Salvage;
 use crate::state::KeyValues;
@@ -35,24 +34,11 @@ pub fn restore(
     }
     let mut is_server_changed = false;
     let seeded = folder.seed("restore", |database| {
-        let mut tables = match storage {
+        let tables = match storage {
             StorageSettings::Embedded => Tables::of_file(database)?,
             _ => Tables::of_servers(storage)?,
         };
-        if !replaces && let Some(table) = tables.first_with_data()? {
-            let kind = storage.kind();
-            bail!("the {kind} database has data in {table}: choose another one, or add --force to delete its data");
-        }
-        let (mut refill, mut naming, mut is_naming) = (Refill::begin(tables)?, KeyValues::new(), false);
-        file::read(backup, &mut |piece| match piece {
-            Piece::Table(name, columns) => {
-                is_naming = name == NAMING;
-                if is_naming { Ok(()) } else { refill.table(name, columns) }
-            }
-            Piece::Row(values) if is_naming => naming_pair(values).map(|pair| naming.extend([pair])),
-            Piece::Row(values) => refill.row(values.to_vec()),
-        })?;
-        refill.commit()?;
+        let naming = refill(backup, tables, storage, replaces)?;
         is_server_changed = *storage != StorageSettings::Embedded;
         Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 })
     });
@@ -62,4 +48,27 @@ pub fn restore(
         }
         false => error,
     })
+}
+
+/// Replaces the rows of a database by those of a backup, in one transaction. Returns the naming data of the backup.
+///
+/// # Errors
+/// If there is data and `replaces` is false, the backup is damaged, or a row does not fit.
+pub fn refill(
+    backup: &mut dyn BufRead,
+    mut tables: Tables,
+    storage: &StorageSettings,
+    replaces: bool,
+) -> anyhow::Result<KeyValues> {
+    if !replaces && let Some(table) = tables.first_with_data()? {
+        let kind = storage.kind();
+        bail!("the {kind} database has data in {table}: choose another one, or add --force to delete its data");
+    }
+    let mut refill = Refill::begin(tables)?;
+    let naming = super::split(backup, &mut |piece| match piece {
+        Piece::Table(name, columns) => refill.table(name, columns),
+        Piece::Row(values) => refill.row(values.to_vec()),
+    })?;
+    refill.commit()?;
+    Ok(naming)
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use tandem_common::clock::now_ms;
 use tandem_raft::core::HardState;
-use tandem_raft::core::store::{Change, Store as _};
+use tandem_raft::core::store::{Change, Store as _, StoreError};
 use tandem_raft::format::Format;
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
@@ -31,7 +31,7 @@ const RELOADS_KEPT: usize = 2;
 /// A seed's term is this far ahead of its data, so that no member of the former cluster has entries of that term.
 const TERMS_SKIPPED: Term = 1_000;
 
-/// The folder of one node.
+/// The folder of one Raft group at one node, or a folder of such folders.
 #[derive(Debug, Clone)]
 pub struct Folder(PathBuf);
 
@@ -49,6 +49,11 @@ impl Folder {
     /// The folder of the node with this home directory.
     pub fn of_home(home: &Path) -> Self {
         Folder(home.join("data/protocol/raft").join(GROUP).join("tandem"))
+    }
+
+    /// The folder at this path.
+    pub fn at(path: PathBuf) -> Self {
+        Folder(path)
     }
 
     /// The folder that a path means: a home directory, its `data`, or the folder itself. `None` if there is none.
@@ -72,11 +77,13 @@ impl Folder {
         Journal::is_in_use(&self.log())
     }
 
-    pub(crate) fn log(&self) -> PathBuf {
+    /// The folder of the journal.
+    pub fn log(&self) -> PathBuf {
         self.0.join("log")
     }
 
-    pub(crate) fn snapshots(&self) -> PathBuf {
+    /// The folder of the snapshots.
+    pub fn snapshots(&self) -> PathBuf {
         self.0.join("snapshot")
     }
 
@@ -85,7 +92,11 @@ impl Folder {
         fs::read_to_string(self.0.join(PORT)).ok()?.parse().ok()
     }
 
-    pub(crate) fn note_port(&self, port: u16) -> io::Result<()> {
+    /// Writes what [`Folder::port`] reads.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn note_port(&self, port: u16) -> io::Result<()> {
         fs::write(self.0.join(PORT), port.to_string())
     }
 
@@ -113,29 +124,59 @@ impl Folder {
         reason: &str,
         fill: impl FnOnce(&Path) -> anyhow::Result<Seed>,
     ) -> anyhow::Result<Option<PathBuf>> {
+        self.replace(reason, |new| new.fill(&ClusterId::seeded_by(reason), fill))
+    }
+
+    /// Replaces this folder by one that `fill` writes. Returns where the former folder is now.
+    ///
+    /// # Errors
+    /// Those of `fill`, after which nothing has changed, and those of the disk.
+    pub fn replace(
+        &self,
+        reason: &str,
+        fill: impl FnOnce(&Folder) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Option<PathBuf>> {
         ensure!(!self.is_in_use(), "a node runs in {}: stop it first", self.0.display());
         let new = Folder(self.0.with_extension("unfinished"));
         let _ = fs::remove_dir_all(&new.0);
-        new.fill(&ClusterId::seeded_by(reason), fill).inspect_err(|_| drop(fs::remove_dir_all(&new.0)))?;
+        private::folder(&new.0).with_context(|| format!("cannot make {}", new.0.display()))?;
+        let filled = fill(&new).and_then(|()| Ok(File::open(&new.0)?.sync_all()?));
+        filled.inspect_err(|_| drop(fs::remove_dir_all(&new.0)))?;
         let finished = rename(&new.0, &self.seeded()).and_then(|()| self.take_seed(reason));
         finished.with_context(|| format!("cannot replace {}", self.0.display()))
     }
 
     fn fill(&self, id: &ClusterId, fill: impl FnOnce(&Path) -> anyhow::Result<Seed>) -> anyhow::Result<()> {
-        private::folder(&self.0).with_context(|| format!("cannot make {}", self.0.display()))?;
         let database = self.0.join(DATABASE_FILE);
-        let Seed { mut naming, format, entry: (last_included_index, last_included_term), term } = fill(&database)?;
+        let Seed { mut naming, format, entry, term } = fill(&database)?;
         naming.insert(notes::key(cluster_id::NOTE).into(), id.to_string().into());
         self.note_cluster(id)?;
+        self.begin(entry, term, |archive, meta| {
+            archive.make(meta, |folder| {
+                if database.exists() {
+                    fs::rename(&database, folder.join(DATABASE_FILE)).map_err(snapshots::failed)?;
+                }
+                Ok((format, snapshots::complete(folder, &naming)?))
+            })
+        })
+    }
+
+    /// Writes the log of a group of one into this new folder. `save` writes its snapshot, which is the result of the entry
+    /// with this index and term. `term` is the highest one of the former group.
+    ///
+    /// # Errors
+    /// Those of `save` and of the disk.
+    pub fn begin(
+        &self,
+        (last_included_index, last_included_term): (Index, Term),
+        term: Term,
+        save: impl FnOnce(Archive, &SnapshotMeta) -> Result<(), StoreError>,
+    ) -> anyhow::Result<()> {
+        private::folder(&self.0)?;
         let me = PeerId::parse(ANY_NAME);
         let meta =
             SnapshotMeta { last_included_index, last_included_term, configuration: Configuration::of(me.clone()) };
-        Archive::open(self.snapshots())?.make(&meta, |folder| {
-            if database.exists() {
-                fs::rename(&database, folder.join(DATABASE_FILE)).map_err(snapshots::failed)?;
-            }
-            Ok((format, snapshots::complete(folder, &naming)?))
-        })?;
+        save(Archive::open(self.snapshots())?, &meta)?;
         let hard = HardState { term: term.max(last_included_term) + TERMS_SKIPPED, voted_for: me, newcomer: false };
         Journal::open(&self.log())?.write(&[Change::HardState(hard), Change::Reset(meta)])?;
         Ok(File::open(&self.0)?.sync_all()?)
@@ -146,7 +187,10 @@ impl Folder {
     }
 
     /// Puts a complete seed in place, also one whose command was interrupted at this step.
-    pub(crate) fn take_seed(&self, reason: &str) -> io::Result<Option<PathBuf>> {
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn take_seed(&self, reason: &str) -> io::Result<Option<PathBuf>> {
         if !self.seeded().exists() {
             return Ok(None);
         }

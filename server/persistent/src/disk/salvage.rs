@@ -48,13 +48,26 @@ impl Salvage {
     /// # Errors
     /// If a node runs in the folder, the disk fails, or the data is of a newer release.
     pub fn of(folder: &Folder) -> Result<Self, StoreError> {
+        Salvage::with(folder, snapshots::intact)
+    }
+
+    /// As [`Salvage::of`], for a group with another state machine. The caller replays [`Salvage::base`] and
+    /// [`Salvage::log`] by itself.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn of_group(folder: &Folder) -> Result<Self, StoreError> {
+        Salvage::with(folder, Archive::verified)
+    }
+
+    fn with(folder: &Folder, verify: fn(&Archive, Index) -> Result<Snapshot, StoreError>) -> Result<Self, StoreError> {
         let log = Remains::read(&folder.log())?;
         let archive = Archive::at(folder.snapshots());
         let (mut damage, mut intact) = (Vec::from_iter(log.damage.clone()), Vec::new());
         let mut indices = archive.indices()?;
         indices.extend(Some(log.snapshot.last_included_index).filter(|it| *it > 0 && !indices.contains(it)));
         for index in &indices {
-            match snapshots::intact(&archive, *index) {
+            match verify(&archive, *index) {
                 Ok(snapshot) => intact.push(snapshot),
                 Err(StoreError::Damaged(what)) => damage.push(what),
                 Err(error) => return Err(error),
@@ -70,6 +83,16 @@ impl Salvage {
     /// The folder.
     pub fn folder(&self) -> &Folder {
         &self.folder
+    }
+
+    /// The snapshot that is used.
+    pub fn base(&self) -> Option<&Snapshot> {
+        self.base.as_ref()
+    }
+
+    /// The intact entries.
+    pub fn log(&self) -> &Remains {
+        &self.log
     }
 
     /// The format of the log.

@@ -13,7 +13,7 @@ const READ_BYTES: usize = 4 * 1024 * 1024;
 ///
 /// # Errors
 /// When the store fails.
-pub(super) fn carry_over(store: &dyn Store, me: &PeerId) -> Result<bool, StoreError> {
+pub fn carry_over(store: &dyn Store, me: &PeerId) -> Result<bool, StoreError> {
     let stored = store.load()?;
     if stored.last_index == 0 {
         return Ok(false);

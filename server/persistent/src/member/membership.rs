@@ -44,8 +44,13 @@ const STRANDED_PERIOD: Duration = Duration::from_secs(30);
 
 /// The leader according to the other members. Only addresses of the member list are accepted.
 pub(super) async fn leader(client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
+    named_leader(GROUP, client, me, listed).await
+}
+
+/// The leader of a group that another listed member names, unless it is `me`.
+pub async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
     let others = listed.iter().filter(|peer| *peer != me);
-    let asked = join_all(others.map(|peer| client.leader(peer.endpoint(), GROUP, ASK_TIMEOUT))).await;
+    let asked = join_all(others.map(|peer| client.leader(peer.endpoint(), group, ASK_TIMEOUT))).await;
     let named = asked.into_iter().filter_map(|answer| PeerId::parse(&answer.ok()??));
     named.into_iter().find(|leader| leader != me && listed.contains(leader))
 }

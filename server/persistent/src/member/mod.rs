@@ -62,9 +62,12 @@ use tandem_raft::transport::server::{Application, ApplicationCall, CONNECTIONS_M
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
+pub use self::carry_over::carry_over;
 use self::formats::Formats;
 use self::identity::Identity;
+pub use self::membership::named_leader;
 pub use self::stored::Stored;
+pub use self::stored::reload_if_damaged;
 use super::before_jraft::{BeforeJraft, Blocked};
 use super::disk::folder::Folder;
 use super::entries::GROUP;

@@ -25,11 +25,12 @@ use tokio::task::spawn_blocking;
 use tracing::{error, warn};
 
 use super::carry_over::carry_over;
-use super::membership::leader;
+use super::membership::named_leader;
 use super::{admission, identity, listed, peer_of};
 use crate::disk::folder::{ANY_NAME, Folder};
 use crate::disk::open::open;
 use crate::disk::salvage::Salvage;
+use crate::entries::GROUP;
 
 /// Time between two questions for a leader, and between two messages that there is none.
 const ASK_PERIOD: Duration = Duration::from_millis(250);
@@ -134,7 +135,7 @@ async fn opened(
                     loss.map(|loss| format!(" and its --force; then {loss}")).unwrap_or_default()
                 ),
                 (Some((me, members, client)), _) => {
-                    wait_for_leader(me, members, client, &why, settings).await;
+                    wait_for_leader(GROUP, me, members, client, &why, settings).await;
                     drop(salvage);
                     reload(folder, &why)?;
                 }
@@ -145,9 +146,34 @@ async fn opened(
     attempt().await?.map_err(way_out)
 }
 
-async fn wait_for_leader(me: &PeerId, members: &Members, client: &RaftClient, why: &str, settings: &Settings) {
+/// Sets the folder of a further group aside if it is damaged, once the other members have a leader of that group.
+///
+/// # Errors
+/// If another node runs in the folder, the disk fails, or the data is of a newer release.
+pub async fn reload_if_damaged(
+    group: &str,
+    folder: &Folder,
+    me: &PeerId,
+    members: &Members,
+    settings: &Settings,
+) -> anyhow::Result<()> {
+    let examined = folder.clone();
+    let damage = spawn_blocking(move || Salvage::of_group(&examined).map(|it| it.damage)).await??;
+    let Some(why) = damage.into_iter().next().filter(|_| folder.exists()) else { return Ok(()) };
+    wait_for_leader(group, me, members, &RaftClient::default(), &why, settings).await;
+    reload(folder, &why)
+}
+
+async fn wait_for_leader(
+    group: &str,
+    me: &PeerId,
+    members: &Members,
+    client: &RaftClient,
+    why: &str,
+    settings: &Settings,
+) {
     let saying = Seldom::every(SAY_PERIOD);
-    while leader(client, me, &listed(members)).await.is_none() {
+    while named_leader(group, client, me, &listed(members)).await.is_none() {
         if saying.is_due() {
             error!(
                 "persistent data is damaged: {why}. This node waits until the other members have a leader to get it \

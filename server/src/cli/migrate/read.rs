@@ -62,7 +62,7 @@ impl Server {
 
     /// The version of Nacos that the server responds as, and whether it is Tandem.
     pub(super) async fn version(&self) -> Option<(Version, bool)> {
-        for path in ["/v3/admin/core/state", "/v1/console/server/state"] {
+        for path in tandem_nacos2::survey::STATE_PATHS {
             let state = self.get(path, &[]).await.unwrap_or_default();
             if let Some(version) = state["version"].as_str().and_then(Version::parse) {
                 return Some((version, state.get(TANDEM).is_some()));

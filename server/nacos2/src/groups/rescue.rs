@@ -1,0 +1,69 @@
+//! Keeps an offline instance offline after its client has moved to another member.
+//!
+//! An official member removes the override of an address a minute after any connection with that instance has ended, also
+//! if a newer connection has it (compat/spec/members-2.md §5). This node does not apply such a removal, and writes the
+//! override again.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tandem_common::clock;
+use tandem_naming::model::{InstanceKey, ServiceId};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::consistency::Overriding as _;
+use tokio::time::{Instant, sleep};
+
+use super::{Groups, PERIOD};
+
+/// How long a node must have followed a leader until the entries that it applies count as new. An old removal may be
+/// about an instance that has returned since.
+const STEADY: Duration = Duration::from_secs(5);
+
+/// The overrides that this node has kept against the log.
+#[derive(Default)]
+pub(crate) struct Rescue {
+    is_steady: AtomicBool,
+    due: Mutex<Vec<(ServiceId, InstanceKey)>>,
+}
+
+impl Rescue {
+    /// Whether the override at an address must stay. If so, it will be written again.
+    pub(super) fn keeps(&self, registry: &Registry, id: ServiceId, address: InstanceKey) -> bool {
+        let is_registered = registry.get(&id).is_some_and(|service| service.read().record(&address).is_some());
+        let keeps = is_registered && self.is_steady.load(Ordering::Relaxed);
+        self.due.lock().extend(keeps.then_some((id, address)));
+        keeps
+    }
+}
+
+impl Groups {
+    /// Writes the kept overrides, until dropped.
+    pub(crate) async fn rescue_overrides(&self) {
+        let rescue = &self.common.shown.rescue;
+        let watch = async {
+            let mut since = Instant::now();
+            loop {
+                let asleep = Instant::now();
+                clock::next_tick(PERIOD).await;
+                if asleep.elapsed() > STEADY || self.overrides.raft.status().leader.is_none() {
+                    since = Instant::now();
+                }
+                rescue.is_steady.store(since.elapsed() > STEADY, Ordering::Relaxed);
+            }
+        };
+        let write = async {
+            loop {
+                clock::next_tick(PERIOD).await;
+                let due = std::mem::take(&mut *rescue.due.lock());
+                for (id, address) in due {
+                    tracing::info!(service = %id.name, ip = %address.ip, address.port, "an override is written again");
+                    while self.edit(&id, std::slice::from_ref(&address), &|_| {}).await.is_err() {
+                        sleep(PERIOD).await;
+                    }
+                }
+            }
+        };
+        tokio::join!(watch, write);
+    }
+}
