@@ -86,11 +86,11 @@ RUST
   [[ -z $engine_missing ]]
 }
 
-# As many ports of 127.0.0.1 as asked for that nobody has now, in one line.
+# As many ports of 127.0.0.1 as asked for that nobody has now, in one line. The port 1000 above each is free too.
 free_ports() {
   # shellcheck disable=SC2016
   "${inside[@]}" bash -c '
-    for port in $(shuf -i 20000-30000 -n 100); do
-      if ! (: <>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then echo "$port"; fi
+    for port in $(shuf -i 20000-20999 -n 100); do
+      if ! (: <>"/dev/tcp/127.0.0.1/$port" || : <>"/dev/tcp/127.0.0.1/$((port + 1000))") 2>/dev/null; then echo "$port"; fi
     done' | head -n "$1" | paste -sd ' '
 }
