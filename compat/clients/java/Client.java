@@ -106,6 +106,8 @@ public final class Client {
         try {
             if (client.args.containsKey("--meet")) {
                 client.meet();
+            } else if (client.args.containsKey("--stay")) {
+                client.stay();
             } else {
                 client.run();
             }
@@ -227,6 +229,48 @@ public final class Client {
             URL url = new URL("http://" + host.getIp() + ":" + host.getPort() + "/");
             boolean answers = ((HttpURLConnection) url.openConnection()).getResponseCode() == 200;
             return new Seen(answers, System.currentTimeMillis());
+        });
+    }
+
+    /** Keeps two instances registered until standard input ends, and judges the first by all pushes until then. */
+    private void stay() throws Stopped {
+        Predicate<List<Map<String, Object>>> hasFirst = hosts -> hosts.stream().anyMatch(it ->
+            Integer.valueOf(7001).equals(it.get("port")) && Boolean.TRUE.equals(it.get("healthy")));
+        ConfigService[] configs = new ConfigService[1];
+        List<String> contents = Collections.synchronizedList(new ArrayList<>());
+        long began = now();
+        step("register", () -> {
+            writer = connect(args.get("--stay"));
+            other = connect(args.get("--stay"));
+            writer.registerInstance(service, group, "127.0.0.21", 7001);
+            other.registerInstance(service, group, "127.0.0.22", 7002);
+            writer.subscribe(service, group, listener);
+            configs[0] = ConfigFactory.createConfigService(properties(args.get("--stay")));
+            configs[0].addListener(service, group, new AbstractListener() {
+                @Override
+                public void receiveConfigInfo(String content) {
+                    contents.add(content);
+                }
+            });
+            return new Seen(true, null);
+        });
+        change("appear", began, hasFirst.and(hosts -> hosts.size() == 2));
+        long known = now();
+        step("stayed", () -> {
+            System.in.readAllBytes();
+            Told without = find(callbacks, known, Long.MAX_VALUE, hasFirst.negate());
+            return new Seen(without == null, without == null ? null : without.at);
+        });
+        long leaving = now();
+        step("deregister", () -> {
+            writer.deregisterInstance(service, group, "127.0.0.21", 7001);
+            writer.registerInstance(service, group, "127.0.0.23", 7003);
+            return new Seen(true, null);
+        });
+        change("updated", leaving, hosts -> hosts.stream().anyMatch(it -> Integer.valueOf(7003).equals(it.get("port"))));
+        step("config-listen", () -> {
+            configs[0].publishConfig(service, group, CONTENTS[1]);
+            return eventually(() -> new Seen(contents.contains(CONTENTS[1]), null));
         });
     }
 

@@ -14,7 +14,7 @@ use crate::client::Protocol;
 use crate::cluster::nemesis::{Clocks, find_library};
 use crate::cluster::network;
 use crate::cluster::spec::Kind;
-use crate::cluster::{Network, TargetSpec, check_versions};
+use crate::cluster::{Network, TargetSpec, check_versions, nacos2};
 use crate::compare::profile::Profile;
 use crate::compare::scenarios::{self, Done};
 use crate::compat;
@@ -49,6 +49,9 @@ pub(super) struct FaultArgs {
     /// load; faults of links, disks and clocks are skipped
     #[arg(long)]
     loopback: bool,
+    /// Over gRPC, have every second client speak HTTP v1
+    #[arg(long)]
+    with_http: bool,
     /// Test targets one by one instead of in parallel
     #[arg(long)]
     one_by_one: bool,
@@ -160,6 +163,11 @@ async fn measured(
         bail!(reason);
     }
     begun.choose_protocol(asked, has_nacos).await?;
+    if args.with_http {
+        begun.parts.options.access.add_http_clients();
+    }
+    begun.parts.options.with_mariadb |=
+        scenarios.iter().any(Scenario::replaces) && begun.plan.targets.iter().all(nacos2::is_cluster);
     begun.parts.options.network = network;
     begun.plan.one_by_one = args.one_by_one;
     begun.plan.scenarios = scenarios;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -17,7 +17,7 @@ use super::{COULD_NOT_RUN, LaunchArgs};
 use crate::client::Protocol;
 use crate::client::text::visible;
 use crate::cluster::spec::Kind;
-use crate::cluster::{LaunchOptions, Progress, TargetSpec, check_versions, interrupted, remote};
+use crate::cluster::{LaunchOptions, Progress, TargetSpec, check_versions, interrupted, nacos2, remote};
 use crate::compare::expect::{Expectations, Judged};
 use crate::compare::profile::Profile;
 use crate::compare::{self, Ending, Parts, Plan};
@@ -47,6 +47,20 @@ impl MeasureArgs {
     pub(super) fn only_v1(&self, bench: &str) -> Result<()> {
         ensure!(matches!(self.run.protocol, None | Some(ProtocolName::V1)), "bench {bench} cannot run: {NEEDS_V1}");
         Ok(())
+    }
+
+    /// Whether the benchmark of this name runs over gRPC. Its default is HTTP v1, except at real Nacos 2.x or 3.x.
+    ///
+    /// # Errors
+    /// For any other protocol.
+    pub(super) fn takes_grpc(&self, bench: &str) -> Result<bool> {
+        match self.run.protocol {
+            None => Ok(later_version(&self.targets).is_some()
+                && self.targets.iter().all(|it| it.protocol != Some(Protocol::V1))
+                || self.targets.iter().all(|it| it.protocol == Some(Protocol::Grpc))),
+            Some(ProtocolName::V2 | ProtocolName::V3) => bail!("bench {bench} speaks gRPC or HTTP v1"),
+            Some(protocol) => Ok(protocol == ProtocolName::Grpc),
+        }
     }
 }
 
@@ -156,6 +170,8 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     if let Some(version) = later_version(&targets) {
         options.stand_in_for(version);
     }
+    // Beside a mixed cluster, official ones get a database too, so that all have the same storage.
+    options.with_mariadb = targets.iter().all(nacos2::is_cluster) && !targets.iter().all(TargetSpec::is_all_nacos);
     let progress = options.progress.clone();
     let (told, cancel) = (progress.clone(), stop.clone());
     tokio::spawn(async move {

@@ -19,11 +19,15 @@ pub const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
 /// 64 bytes in Base64, which every version accepts. It is public, like the password.
 const TOKEN_KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==";
 
-/// The properties of a server with authentication, under the names of all versions.
-const AUTHENTICATION: [(&str, &str); 7] = [
+/// The properties that turn authentication on, under the names of all versions.
+const AUTHENTICATION: [(&str, &str); 3] = [
     (AUTHENTICATION_PROPERTY, "true"),
     ("nacos.core.auth.admin.enabled", "true"),
     ("nacos.core.auth.enable.userAgentAuthWhite", "false"),
+];
+
+/// The identity and the signing key of all nodes.
+const SECRETS: [(&str, &str); 4] = [
     ("nacos.core.auth.server.identity.key", "test-identity"),
     ("nacos.core.auth.server.identity.value", "of-a-test-cluster"),
     ("nacos.core.auth.default.token.secret.key", TOKEN_KEY),
@@ -49,9 +53,18 @@ pub struct AccessOptions {
     pub credentials_by_host: BTreeMap<String, Credentials>,
     /// Whether the clusters that the harness starts have authentication.
     pub(super) authenticates: bool,
+    /// Whether every second client of a scenario over gRPC speaks HTTP v1 instead.
+    pub(crate) has_http_clients: bool,
+    /// Whether a gRPC client that dies in a scenario leaves its connection open, like a frozen process.
+    pub(crate) clients_hang: bool,
 }
 
 impl AccessOptions {
+    /// Has every second client of a scenario over gRPC speak HTTP v1.
+    pub fn add_http_clients(&mut self) {
+        self.has_http_clients = true;
+    }
+
     /// The access to a cluster that the harness starts.
     pub(super) fn of_started(&self, context: &str) -> Arc<Access> {
         let first_user = || Credentials { user: FIRST_USER.to_owned(), password: FIRST_USER.to_owned() };
@@ -80,11 +93,12 @@ impl LaunchOptions {
     pub fn authenticate(&mut self) {
         self.access.authenticates = true;
         self.add_defaults(&AUTHENTICATION);
+        self.share_identity();
     }
 
     /// Gives all nodes one identity and one signing key.
     pub(super) fn share_identity(&mut self) {
-        self.add_defaults(&AUTHENTICATION[3..]);
+        self.add_defaults(&SECRETS);
     }
 
     fn add_defaults(&mut self, properties: &[(&str, &str)]) {

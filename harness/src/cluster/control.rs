@@ -41,10 +41,21 @@ impl Cluster {
         self.prober.get_json(node, path).await
     }
 
-    /// Sends JSON to a node that answers with a code of its own; fails unless that is 200.
+    /// Term and leader of the group of persistent instances, as a node reports them about itself (`compat/spec/jraft.md`
+    /// §14). `None` if it knows no leader, or does not respond.
+    pub(crate) async fn leader_at(&self, node: &Node) -> Option<(i64, String)> {
+        let list = self.ask(node, node.members_path()).await.ok()?;
+        let itself = list["data"].as_array()?.iter().find(|it| it["address"] == node.address.as_str())?;
+        let group = &itself["extendInfo"]["raftMetaData"]["metaDataMap"][self.raft_group()];
+        let leader = group["leader"].as_str().filter(|it| !it.is_empty())?;
+        let term = group["term"].as_i64().or_else(|| group["term"].as_str()?.parse().ok()).unwrap_or_default();
+        Some((term, leader.to_owned()))
+    }
+
+    /// Sends JSON to a node that answers with a code of its own; fails unless that means success.
     pub(crate) async fn post_json(&self, node: &Node, path: &str, body: &Value) -> anyhow::Result<()> {
         let answer = self.prober.post_json(node, path, body).await?;
-        if answer["code"] != 200 {
+        if answer["code"] != 200 && answer["code"] != 0 {
             bail!("{} answers {answer} to {body}", node.address);
         }
         Ok(())

@@ -275,7 +275,7 @@ async fn start(
     options.progress.status(&format!("starting {spec}"));
     let begun = Instant::now();
     let places: Vec<_> = seats.iter().zip(launchers).collect();
-    let lonely = if cluster.shared.is_some() { Vec::new() } else { without_majority(&places) };
+    let lonely = if cluster.needs_official_majority() { without_majority(&places) } else { Vec::new() };
     let (first, others): (Vec<_>, Vec<_>) = places.into_iter().partition(|(seat, _)| lonely.contains(&seat.index));
     if !first.is_empty() {
         ensure!(

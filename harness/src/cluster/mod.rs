@@ -39,7 +39,7 @@ mod local;
 mod log_mark;
 pub mod mariadb;
 pub(crate) mod nacos;
-mod nacos2;
+pub(crate) mod nacos2;
 pub mod nemesis;
 pub mod network;
 pub mod options;
@@ -286,6 +286,11 @@ impl Cluster {
     /// process of this machine.
     pub fn cpu_seconds(&self) -> Vec<f64> {
         self.of_processes(procfs::cpu_seconds)
+    }
+
+    /// As [`Self::rss_bytes`], the most since the start of each process.
+    pub(crate) fn peak_rss_bytes(&self) -> Vec<u64> {
+        self.of_processes(procfs::peak_rss_bytes)
     }
 
     /// Process id of the database server that was started for the nodes.

@@ -1,5 +1,5 @@
-//! What the members of a Nacos 2.x or 3.x cluster share when Tandem nodes may be among them: a database with the official
-//! tables, an identity, and the version (`compat/spec/members-2.md`).
+//! Clusters of Nacos 2.x or 3.x that Tandem nodes may join. Their members share a database with the official tables, an
+//! identity, and the version (`compat/spec/members-2.md`).
 
 use std::sync::Arc;
 
@@ -8,15 +8,24 @@ use anyhow::Result;
 use super::launch::Launcher;
 use super::mariadb::{MariaDb, PLATFORM};
 use super::network::Endpoint;
+use super::options::COMPAT;
 use super::spec::{Kind, is_first_generation};
-use super::{Cluster, LaunchOptions, TargetSpec};
+use super::{Cluster, LaunchOptions, NodeKind, TargetSpec};
 
 const MEMBER_OF: &str = "tandem.cluster.nacos";
 
+/// The Raft group of persistent instances from Nacos 2.0 on.
+const GROUP: &str = "naming_persistent_service_v2";
+
+/// Whether a target has several nodes, and real Nacos 2.x or 3.x among them.
+pub(crate) fn is_cluster(spec: &TargetSpec) -> bool {
+    let is_later = |kind: &Kind| matches!(kind, Kind::Nacos(Some(version)) if !is_first_generation(version));
+    spec.node_count() > 1 && spec.node_kinds().any(is_later)
+}
+
 /// Whether a target is such a cluster. Official nodes alone keep their embedded storage, unless a database is asked for.
 pub(super) fn is_meant(spec: &TargetSpec, options: &LaunchOptions) -> bool {
-    let is_later = |kind: &Kind| matches!(kind, Kind::Nacos(Some(version)) if !is_first_generation(version));
-    spec.node_count() > 1 && spec.node_kinds().any(is_later) && (options.with_mariadb || !spec.is_all_nacos())
+    is_cluster(spec) && (options.with_mariadb || !spec.is_all_nacos())
 }
 
 /// Starts the database, unless the options name one, and gives the cluster the properties of all its nodes.
@@ -28,7 +37,7 @@ pub(super) async fn share(cluster: &mut Cluster, launchers: &[Arc<Launcher>], op
     shared.stand_in_for(&nacos.version);
     shared.open_to_operators();
     shared.keep_old_apis();
-    // Nodes that start together cannot ask each other. One that comes later asks its members.
+    // Nodes that start together cannot ask each other for the version. A node that starts later asks the others.
     if launchers.iter().any(|launcher| matches!(**launcher, Launcher::Tandem(_))) {
         shared.properties.entry(MEMBER_OF.to_owned()).or_insert_with(|| nacos.version.clone());
     }
@@ -41,6 +50,30 @@ pub(super) async fn share(cluster: &mut Cluster, launchers: &[Arc<Launcher>], op
 }
 
 impl Cluster {
+    /// Whether official nodes need a majority of their own. They do for their embedded storage, in which Tandem nodes
+    /// take no part (`compat/spec/membership.md` §8).
+    pub(crate) fn needs_official_majority(&self) -> bool {
+        self.shared.is_none()
+    }
+
+    /// Whether the members speak the protocol of Nacos 2.x or 3.x with each other.
+    pub(crate) fn is_nacos_2(&self) -> bool {
+        self.shared.is_some() || self.nodes.iter().any(|node| node.kind == NodeKind::Nacos && node.serves_grpc())
+    }
+
+    /// The Raft group of persistent instances.
+    pub(crate) fn raft_group(&self) -> &'static str {
+        if self.is_nacos_2() { GROUP } else { crate::client::raft::GROUP }
+    }
+
+    /// The kind of a further node. In such a cluster, real Nacos without a version is of the cluster's version.
+    pub(super) fn with_version(&self, kind: &Kind) -> Kind {
+        match (kind, &self.shared) {
+            (Kind::Nacos(None), Some(shared)) => Kind::Nacos(shared.get(COMPAT).cloned()),
+            _ => kind.clone(),
+        }
+    }
+
     /// The options of a node, with what all members share.
     pub(super) fn with_shared(&self, options: &LaunchOptions) -> LaunchOptions {
         let mut properties = self.shared.clone().unwrap_or_default();

@@ -13,8 +13,9 @@ use super::{Node, NodeKind};
 use crate::client::text::excerpt;
 use crate::client::{Call, ClientError};
 
-/// The member list of 1.4 and 2.x. 3.x has its own.
+/// The member list of 1.4 and 2.x, and that of 3.x.
 const MEMBERS_PATH: &str = "/v1/core/cluster/nodes";
+const MEMBERS_PATH_3: &str = "/v3/admin/core/cluster/node/list";
 
 /// The state of the naming module in every version.
 const METRICS_PATH: &str = "/v1/ns/operator/metrics";
@@ -35,6 +36,17 @@ const PROBE_SERVICE: &str = "tandem-ready-probe";
 
 /// The default user of every new server. Servers without authentication ignore these parameters.
 const DEFAULT_LOGIN: &str = "username=nacos&password=nacos";
+
+impl Node {
+    pub(super) fn is_nacos_3(&self) -> bool {
+        self.kind == NodeKind::Nacos && self.version.trim_start_matches('v').starts_with("3.")
+    }
+
+    /// The route of its member list.
+    pub(super) fn members_path(&self) -> &'static str {
+        if self.is_nacos_3() { MEMBERS_PATH_3 } else { MEMBERS_PATH }
+    }
+}
 
 /// Checks nodes by HTTP requests.
 #[derive(Debug, Clone)]
@@ -67,7 +79,7 @@ impl Prober {
             (NodeKind::Nacos, "1.3.0") => self.naming_up(node, members, "", "state", &Value::from("UP")).await,
             (NodeKind::Nacos, version) if version.starts_with("3.") => {
                 self.readiness(node, "/v3/admin/core/state/readiness").await?;
-                self.members_up(node, members, "/v3/admin/core/cluster/node/list").await
+                self.members_up(node, members, MEMBERS_PATH_3).await
             }
             (NodeKind::Nacos, _) => {
                 if has_storage {
@@ -98,7 +110,7 @@ impl Prober {
     /// Gives a new server of Nacos 3 the first user that earlier versions have from the start. Running servers are left
     /// alone.
     async fn create_administrator(&self, node: &Node) {
-        if node.kind == NodeKind::Nacos && node.version.trim_start_matches('v').starts_with("3.") {
+        if node.is_nacos_3() {
             let url = format!("{}/v3/auth/user/admin?password={FIRST_USER}", node.base_url());
             // The next login shows whether it worked.
             let _ = self.client.post(url).timeout(PROBE_TIMEOUT).send().await;
@@ -111,7 +123,11 @@ impl Prober {
 
     pub(crate) async fn post_json(&self, node: &Node, path: &str, body: &Value) -> anyhow::Result<Value> {
         let url = format!("{}{path}", node.base_url());
-        let answer = self.client.post(&url).timeout(COMMAND_TIMEOUT).json(body).send().await;
+        let mut request = self.client.post(&url).timeout(COMMAND_TIMEOUT).json(body);
+        if let Some(token) = node.access.token_text(&node.address).await? {
+            request = request.bearer_auth(token);
+        }
+        let answer = request.send().await;
         let answer = answer.with_context(|| format!("no answer to POST {path}"))?;
         answer.json().await.with_context(|| format!("POST {path} answers no JSON"))
     }

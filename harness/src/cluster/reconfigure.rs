@@ -49,7 +49,7 @@ impl Cluster {
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         self.can(0, Capability::EditMembers).map_err(|why| anyhow!(why))?;
         ensure!(self.fabric.is_none(), "a node cannot be added where each has a network of its own");
-        let launcher = find_one(kind, options, &guard).await?;
+        let launcher = find_one(&self.with_version(kind), options, &guard).await?;
         let mut ports = Ports::reserve(1, options.ports.as_ref())?;
         let port = ports.http.first().copied().context("no port was reserved")?;
         let (ip, _) = self.node(0)?.address.rsplit_once(':').context("an address without a port")?;
@@ -79,7 +79,7 @@ impl Cluster {
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         self.can(i, Capability::Replace).map_err(|why| anyhow!(why))?;
         // Find the new server first, so that the old node survives if there is none.
-        let launcher = find_one(kind, options, &guard).await?;
+        let launcher = find_one(&self.with_version(kind), options, &guard).await?;
         self.stop_node(i).await?;
         let wipe = Action::Wipe { nodes: vec![i] };
         nemesis::apply(self, &wipe).await?;
@@ -136,7 +136,8 @@ impl Cluster {
     fn without_majority(&self, i: usize, launcher: &Launcher) -> Option<BTreeSet<String>> {
         let others = self.nodes.iter().enumerate().filter(|(at, node)| *at == i || has_jraft(node));
         let group: BTreeSet<String> = others.map(|(_, node)| node.address.clone()).collect();
-        (self.shared.is_none() && launcher.has_own_consensus() && group.len() * 2 <= self.nodes.len()).then_some(group)
+        (self.needs_official_majority() && launcher.has_own_consensus() && group.len() * 2 <= self.nodes.len())
+            .then_some(group)
     }
 
     /// The data of a node as at its start.

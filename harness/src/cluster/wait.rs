@@ -153,7 +153,8 @@ impl Cluster {
     /// Whether the config group of official nodes can have a leader. Only official nodes take part in it, but it needs
     /// a majority of all members.
     fn has_official_majority(&self) -> bool {
-        self.shared.is_some() || self.nodes.iter().filter(|node| has_jraft(node)).count() * 2 > self.members.len()
+        !self.needs_official_majority()
+            || self.nodes.iter().filter(|node| has_jraft(node)).count() * 2 > self.members.len()
     }
 
     /// Checks that persistent writes work. Real Nacos with JRaft has no leader for a while after all nodes are up.

@@ -3,6 +3,7 @@
 //! Scenarios that measure short times come first, at one target after the other, while no other cluster runs. Each of
 //! the other scenarios then runs at all targets side by side.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -19,6 +20,9 @@ use crate::scenario::{self, JudgedRun, Scenario};
 /// Time limit until a cluster is usable again between two scenarios. It includes the restart of an official node that
 /// hangs during its start.
 const READY_LIMIT: Duration = Duration::from_secs(150);
+
+const NO_DATABASE: &str =
+    "its nodes must share a database, which they get where every target is a cluster with Nacos 2.x or 3.x";
 
 /// A target and its running cluster, if there is one.
 struct Seat {
@@ -106,7 +110,7 @@ pub(super) async fn play(
             let context =
                 || scenario::Context { tag: tag.clone(), seed: plan.seed, options: &parts.options, stop, progress };
             let one = |seat| at(seat, parts, scenario, context());
-            let done = if plan.one_by_one {
+            let mut done = if plan.one_by_one {
                 let mut done = Vec::new();
                 for seat in &mut seats {
                     done.push(one(seat).await);
@@ -115,6 +119,7 @@ pub(super) async fn play(
             } else {
                 futures::future::join_all(seats.iter_mut().map(one)).await
             };
+            scenario::share_violations(&mut runs_of(&mut done, scenario));
             for it in done {
                 record.faulted(&it, &plan.out)?;
                 told(&it);
@@ -133,9 +138,14 @@ pub(super) async fn play(
     if !has_started && !stop.is_cancelled() {
         bail!("no target could be started: {}", record.reasons());
     }
-    for scenario in plan.scenarios.iter().filter(|it| it.hold.as_official) {
-        let mut runs: Vec<&mut JudgedRun> = all.iter_mut().filter_map(|it| it.judged(&scenario.name)).collect();
-        for position in scenario::compare_with_official(&mut runs) {
+    for scenario in &plan.scenarios {
+        let mut runs = runs_of(&mut all, scenario);
+        // A scenario that runs alone is judged at one target before it has run at the next.
+        let mut changed = BTreeSet::from_iter(scenario::share_violations(&mut runs));
+        if scenario.hold.as_official {
+            changed.extend(scenario::compare_with_official(&mut runs));
+        }
+        for position in changed {
             if let Some(judged) = runs.get(position) {
                 record.compared(judged);
                 progress.line(&judged.to_string());
@@ -143,6 +153,10 @@ pub(super) async fn play(
         }
     }
     Ok(all)
+}
+
+fn runs_of<'a>(done: &'a mut [Done], scenario: &Scenario) -> Vec<&'a mut JudgedRun> {
+    done.iter_mut().filter_map(|it| it.judged(&scenario.name)).collect()
 }
 
 /// Starts the targets one after the other.
@@ -235,17 +249,24 @@ pub(crate) fn access_refusal(access: &AccessOptions) -> Option<&'static str> {
 fn unsuitable(target: &TargetSpec, cluster: &Cluster, parts: &Parts, scenario: &Scenario) -> Option<String> {
     let limit = protocol_refusal(cluster.access().api().protocol)
         .or_else(|| access_refusal(&parts.options.access))
-        .or_else(|| parts.keeps_all(cluster));
+        .or_else(|| parts.keeps_all(cluster))
+        .or_else(|| (scenario.replaces() && lacks_database(cluster, scenario)).then_some(NO_DATABASE));
     let shape = scenario::shape_of(cluster);
     scenario.unsuitable(shape, cluster.nodes.len(), target.has_former()).or(limit.map(str::to_owned))
+}
+
+/// Whether a node of another kind could not take over from a member.
+fn lacks_database(cluster: &Cluster, scenario: &Scenario) -> bool {
+    (cluster.is_nacos_2() || scenario.load.publishes > 0) && cluster.needs_official_majority()
 }
 
 /// Runs a scenario at a cluster and judges it.
 async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::Context<'_>) -> Done {
     let (shape, target) = (scenario::shape_of(cluster), cluster.target.clone());
-    let outcome = scenario::run(cluster, scenario, context).await;
-    match outcome.and_then(|events| JudgedRun::of(shape, events)) {
-        Ok(mut judged) => {
+    let outcome = scenario::run_with_costs(cluster, scenario, context).await;
+    match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(shape, events)?, costs))) {
+        Ok((mut judged, costs)) => {
+            judged.judgement.figures.extend(costs);
             judged.issues.clone_from(&scenario.issues);
             Done::Ran(Box::new(judged))
         }

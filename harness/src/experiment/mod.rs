@@ -20,6 +20,7 @@ pub mod about;
 pub mod agreement;
 pub mod bulk;
 pub mod burst_convergence;
+mod calm;
 pub mod capacity;
 pub mod census;
 pub mod configs;

@@ -106,7 +106,7 @@ pub struct FaultFigure {
     /// `before`, `during`, `after` or `final`, if it is about one phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phase: Option<String>,
-    /// `ms`, `%`, or `1` for a count.
+    /// `ms`, `%`, `bytes`, or `1` for a count.
     pub unit: String,
     /// How many values.
     pub samples: u64,

@@ -1,4 +1,4 @@
-//! Compares how long instances were missing with the official cluster of the same run.
+//! Compares a target with the official cluster of the same run: its violations, and how long instances were missing.
 
 use super::{JudgedRun, Shape};
 use crate::check::{Check, Figure, Verdict};
@@ -31,6 +31,24 @@ pub fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
             None => continue,
         };
         changed.push(position);
+    }
+    changed
+}
+
+/// Tells each mixed cluster of Nacos 2.x or 3.x which checks the official one has violated. Returns the positions of the
+/// runs whose verdict changed.
+pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
+    let violated = |run: &JudgedRun| {
+        let failed = run.judgement.findings.iter().filter(|it| it.verdict == Verdict::Fail);
+        (run.later_version(), failed.map(|it| it.check).collect::<Vec<_>>())
+    };
+    let official: Vec<_> = runs.iter().filter(|it| it.shape == Shape::Nacos).map(|it| violated(it)).collect();
+    let mut changed = Vec::new();
+    for (position, run) in runs.iter_mut().enumerate() {
+        let Some((_, checks)) = official.iter().find(|(version, _)| *version == run.later_version()) else { continue };
+        let before = (run.verdict(), run.is_shown_only());
+        run.official_violations.clone_from(checks);
+        changed.extend((before != (run.verdict(), run.is_shown_only())).then_some(position));
     }
     changed
 }

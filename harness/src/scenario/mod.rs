@@ -2,12 +2,13 @@
 //!
 //! - `file`: a scenario as written in its file: steps, load and requirements
 //! - [`run()`]: runs a scenario at a cluster; `timeline`: its steps; `inject`: beginning and end of a fault
-//! - `choose`, `leader`: selection of nodes
+//! - `choose`, `leader`: selection of nodes; `costs`: their CPU time and memory
 //! - [`JudgedRun`]: the judgement of the history ([`check`](crate::check)), and the requirements for the target;
 //!   `beside`: comparison with the official cluster
 
 mod beside;
 mod choose;
+mod costs;
 pub mod file;
 mod inject;
 mod leader;
@@ -16,6 +17,8 @@ mod timeline;
 mod verdict;
 
 pub use beside::compare_with_official;
+pub(crate) use beside::share_violations;
 pub use file::{Action, Scenario, Setting, Shape};
+pub(crate) use run::run_with_costs;
 pub use run::{Context, run, shape_of};
 pub use verdict::JudgedRun;

@@ -14,10 +14,12 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::choose::chosen;
+use super::costs::Meter;
 use super::file::{Scenario, Shape};
 use super::inject;
 use super::leader;
 use super::timeline::Timeline;
+use crate::check::Figure;
 use crate::client::Protocol;
 use crate::cluster::network::Fabric;
 use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress};
@@ -67,6 +69,15 @@ pub fn shape_of(cluster: &Cluster) -> Shape {
 /// When the run cannot begin, because the target is unsuitable or lacks a capability. The message is the reason for
 /// skipping the scenario.
 pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_>) -> Result<Vec<Event>> {
+    Ok(run_with_costs(cluster, scenario, context).await?.0)
+}
+
+/// As [`run`], and also returns the costs of each node.
+pub(crate) async fn run_with_costs(
+    cluster: &mut Cluster,
+    scenario: &Scenario,
+    context: Context<'_>,
+) -> Result<(Vec<Event>, Vec<Figure>)> {
     let shape = shape_of(cluster);
     if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len(), cluster.nodes.iter().any(|it| it.is_former)) {
         bail!("{reason}");
@@ -110,7 +121,7 @@ pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_
     let phases = Phases { scenario, shape, clients: &clients, working, context: &context };
     let outcome = phases.all(&mut timeline).await;
     timeline.heal_all().await;
-    if let Err(error) = outcome {
+    if let Err(error) = &outcome {
         context.progress.line(&format!("{} at {}: {error:#}", scenario.name, timeline.target()));
         recorder.add(Event::GaveUp { at: recorder.now(), reason: format!("{error:#}") });
     }
@@ -126,7 +137,7 @@ pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_
     if !scenario.upgrades() {
         clients.clear().await;
     }
-    Ok(recorder.take())
+    Ok((recorder.take(), outcome.unwrap_or_default()))
 }
 
 async fn finish(mut tasks: JoinSet<()>) {
@@ -213,9 +224,10 @@ impl Clients {
             fill_rate: spec.fill_rate,
             rate: spec.rate,
             is_grpc: is_grpc || grpc_at.is_some(),
+            has_http_clients: context.options.access.has_http_clients,
             subscribes: spec.subscribers > 0 || grpc_at.is_some(),
             grpc_at,
-            stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies },
+            stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies, hangs: context.options.access.clients_hang },
             seed: context.seed,
             calm: AtomicBool::new(false),
             over: CancellationToken::new(),
@@ -327,7 +339,8 @@ struct Phases<'a> {
 }
 
 impl Phases<'_> {
-    async fn all(&self, timeline: &mut Timeline<'_>) -> Result<()> {
+    /// Returns the costs of each node.
+    async fn all(&self, timeline: &mut Timeline<'_>) -> Result<Vec<Figure>> {
         let times = &self.scenario.times;
         self.begin(Phase::Fill, timeline.target());
         timeline.pass(self.clients.load.fill() + Duration::from_secs(1)).await?;
@@ -336,13 +349,14 @@ impl Phases<'_> {
         self.begin(Phase::During, timeline.target());
         timeline.run(&self.scenario.steps).await?;
         self.begin(Phase::After, timeline.target());
+        let meter = Meter::start(timeline.cluster());
         timeline.pass(times.after.get()).await?;
         self.clients.load.calm.store(true, Ordering::Relaxed);
         self.working.cancel();
         self.begin(Phase::Final, timeline.target());
         self.calm(timeline).await?;
         self.begin(Phase::End, timeline.target());
-        Ok(())
+        Ok(meter.read(timeline.cluster()))
     }
 
     /// The final phase: no client starts or stops. Waits until all nodes show the same instances, at most for the

@@ -74,6 +74,10 @@ impl<'a> Timeline<'a> {
         Self { cluster, context, recorder, observers, services, random, active: Vec::new(), faults: 0 }
     }
 
+    pub(super) fn cluster(&self) -> &Cluster {
+        self.cluster
+    }
+
     pub(super) fn target(&self) -> &str {
         &self.cluster.target
     }

@@ -1,5 +1,6 @@
 //! Compares a judgement with the requirements for the target. In a mixed cluster, known flaws of official members do
-//! not count, unless the violation began at a Tandem node. The report shows them all the same.
+//! not count, unless the violation began at a Tandem node. The report shows them all the same. Beside Nacos 2.x and
+//! 3.x, a flaw is known only if the official cluster of the same run has it.
 
 use std::fmt;
 
@@ -7,6 +8,7 @@ use anyhow::{Context as _, Result};
 
 use super::file::Shape;
 use crate::check::{Check, Finding, Judgement, Verdict, judge};
+use crate::cluster::spec::{Kind, TargetSpec};
 use crate::history::Event;
 use crate::results::{Fault, Outcome, TimelineSample};
 
@@ -23,6 +25,8 @@ pub struct JudgedRun {
     pub issues: Vec<u32>,
     /// The result of the comparison with the official cluster of the same run, unless the target held.
     pub(super) beside: Option<(Verdict, String)>,
+    /// The checks that the official cluster of the same version has violated in the same run.
+    pub(super) official_violations: Vec<Check>,
 }
 
 impl JudgedRun {
@@ -32,7 +36,7 @@ impl JudgedRun {
     /// When the history has no header.
     pub fn of(shape: Shape, events: Vec<Event>) -> Result<Self> {
         let judgement = judge(&events).context("the history has no beginning")?;
-        Ok(Self { judgement, shape, events, issues: Vec::new(), beside: None })
+        Ok(Self { judgement, shape, events, issues: Vec::new(), beside: None, official_violations: Vec::new() })
     }
 
     /// Whether the result is only shown and does not count. This applies to clusters of official nodes, and to mixed
@@ -55,7 +59,19 @@ impl JudgedRun {
     fn excuse(&self, finding: &Finding) -> Option<&'static str> {
         // Only failures are excused, not checks without a verdict.
         let is_of_others = finding.verdict == Verdict::Fail && finding.of_tandem == 0;
-        official_flaw(finding.check).filter(|_| self.shape == Shape::Mixed && is_of_others)
+        let flaw = match self.later_version() {
+            Some(_) => {
+                self.official_violations.contains(&finding.check).then_some("official nodes alone violate it too")
+            }
+            None => official_flaw(finding.check),
+        };
+        flaw.filter(|_| self.shape == Shape::Mixed && is_of_others)
+    }
+
+    /// The official nodes of the target, if they are of Nacos 2.x or 3.x.
+    pub(super) fn later_version(&self) -> Option<Kind> {
+        let target: TargetSpec = self.judgement.header.target.parse().ok()?;
+        target.node_kinds().find(|kind| matches!(kind, Kind::Nacos(_)) && !kind.is_nacos_1()).cloned()
     }
 
     /// The verdict on the findings that count, or on all demanded findings if none counts.
@@ -94,7 +110,7 @@ impl JudgedRun {
     }
 }
 
-/// The known flaw with which official members violate a check even if all Tandem nodes behave correctly.
+/// The known flaw with which members of Nacos 1.4 violate a check even if all Tandem nodes behave correctly.
 fn official_flaw(check: Check) -> Option<&'static str> {
     match check {
         Check::NoResurrection => {
@@ -160,6 +176,10 @@ impl fmt::Display for JudgedRun {
         }
         if let Some((_, says)) = &self.beside {
             write!(f, "\n  {says}")?;
+        }
+        let costs = super::costs::summary(&self.judgement.figures);
+        if !costs.is_empty() {
+            write!(f, "\n  {costs}")?;
         }
         Ok(())
     }

@@ -76,7 +76,7 @@ struct ServiceInfo {
 impl Connected {
     /// Creates the client of an instance, which connects to the server at position `first` of its list.
     pub(super) fn new(load: Arc<Load>, index: u32, servers: Arc<[Server]>, first: usize, due: Instant) -> Self {
-        let api = Api { protocol: Protocol::Grpc, ..Api::default() };
+        let api = Api { protocol: Protocol::Grpc, ..servers.first().map(|it| it.1.api().clone()).unwrap_or_default() };
         Self { load, index, servers, next: first, began: due, api }
     }
 
@@ -207,6 +207,9 @@ impl Connected {
             let answered = self.ask(&mut client, node, call).await;
             let ended = if answered.status == Some(200) { Ended::Acknowledged } else { Ended::Failed };
             self.load.recorder.add(Event::Op(Op { last: dies, ..self.op(kind, due, due, vec![answered], ended) }));
+            if dies && self.load.stay.hangs {
+                self.load.over.cancelled().await;
+            }
         }
         leaves
     }

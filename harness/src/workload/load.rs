@@ -56,6 +56,8 @@ pub(crate) struct Load {
     pub(crate) stay: Stay,
     /// Whether the clients speak gRPC.
     pub(crate) is_grpc: bool,
+    /// Whether the clients of every second column speak HTTP all the same.
+    pub(crate) has_http_clients: bool,
     /// Whether each gRPC client subscribes to the service of its instance.
     pub(crate) subscribes: bool,
     /// Position in the lists of the server that all gRPC clients connect to first. By default, they spread evenly.
@@ -75,6 +77,8 @@ pub(crate) struct Stay {
     pub(crate) lifetime: Duration,
     /// One in this many temporary clients is killed without deregistering; 0 for none.
     pub(crate) dies: u32,
+    /// Whether the connection of a killed gRPC client stays open.
+    pub(crate) hangs: bool,
 }
 
 impl Load {
@@ -98,9 +102,10 @@ impl Load {
                 self.recorder.add(Event::Unsent { due: self.recorder.at(due) });
                 continue;
             }
-            if self.is_grpc {
+            let column = (index / self.population.services().max(1)) as usize;
+            if self.is_grpc && (!self.has_http_clients || column.is_multiple_of(2)) {
                 // Each service gets clients at every server.
-                let first = self.grpc_at.unwrap_or((index / self.population.services().max(1)) as usize);
+                let first = self.grpc_at.unwrap_or(column);
                 clients.spawn(Connected::new(self.clone(), index, self.servers_of(index), first, due).live(due));
             } else {
                 clients.spawn(Client::new(self.clone(), index, due).live(due));

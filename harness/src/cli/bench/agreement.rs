@@ -10,16 +10,19 @@ use crate::cli::measure::{self, MeasureArgs, Output};
 use crate::cli::time::duration;
 use crate::compare::profile::{Planned, Profile};
 use crate::experiment::agreement::AgreementPlan;
+use crate::experiment::agreement::grpc::OverGrpc;
 use crate::results::{Outcome, Results};
 
 /// Time for everything besides the operations and the watching: the first status reports of official nodes, the limit
 /// for agreement, and the clean-up.
 const SET_UP: Duration = Duration::from_secs(300);
 
+const GRPC_WATCH_MAX: Duration = Duration::from_secs(3600);
+
 /// Check that all nodes hold the same: after random operations, along every pair of nodes, and in their member lists.
 ///
 /// Works on services of its own and removes them again. Exits with 1 when the nodes of a target did not agree. Speaks
-/// only HTTP v1.
+/// HTTP v1 by default, and gRPC at real Nacos 2.x and 3.x. Over gRPC, clients only register and deregister.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct AgreementArgs {
     /// Random operations; 0 writes nothing and compares what the nodes hold
@@ -47,17 +50,21 @@ pub(in crate::cli) struct AgreementArgs {
 }
 
 pub(super) async fn run(args: AgreementArgs) -> Result<ExitCode> {
-    args.measure.only_v1("agreement")?;
+    let only_reads = args.all || args.ops == 0;
+    let is_grpc = args.measure.takes_grpc("agreement")?;
+    ensure!(!is_grpc || !only_reads, "--all and --ops 0 read the Distro data of Nacos 1.x, and need --protocol v1");
+    ensure!(!is_grpc || args.watch <= GRPC_WATCH_MAX, "over gRPC every read is recorded, so --watch is at most 1h");
     ensure!(args.ops == 0 || args.ops >= 60, "--ops {} is too few to mean anything; give 0 or at least 60", args.ops);
     let plan = AgreementPlan {
         operations: args.ops as usize,
         rate: args.rate,
         watch: args.watch,
         pairs: args.ops > 0 && !args.no_pairs,
-        all: args.all || args.ops == 0,
+        all: only_reads,
     };
     let limit = Duration::from_secs(u64::from(args.ops / args.rate)) + args.watch + SET_UP;
-    let (targets, profile) = (args.measure.targets.len(), Profile::alone("agreement", Planned::new(plan, limit)));
+    let planned = if is_grpc { Planned::new(OverGrpc(plan), limit) } else { Planned::new(plan, limit) };
+    let (targets, profile) = (args.measure.targets.len(), Profile::alone("agreement", planned));
     let mut begun = measure::prepare(args.measure, profile).await?;
     if args.verdicts_only && matches!(begun.output, Output::Json(_)) {
         begun.output = Output::Json(verdicts);

@@ -6,8 +6,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{Proof, list};
-use crate::client::raft::{GROUP, peer_of};
+use crate::client::raft::peer_of;
 use crate::cluster::{Capability, Cluster, NodeKind};
+
+pub(super) const SNAPSHOT: &str = "doSnapshot";
 
 /// Longest time that a group takes to elect a leader on a busy machine.
 const ELECTION_LIMIT: Duration = Duration::from_secs(10);
@@ -50,7 +52,7 @@ pub(super) async fn know(cluster: &Cluster, member: usize, expected: bool) -> Pr
     let (mut asked, mut others) = (Vec::new(), Vec::new());
     for (i, node) in cluster.nodes.iter().enumerate().filter(|(i, _)| *i != member && cluster.is_running(*i)) {
         asked.push(i);
-        let answer = cluster.ask(node, "/v1/core/cluster/nodes").await.unwrap_or_default();
+        let answer = cluster.ask(node, node.members_path()).await.unwrap_or_default();
         let is_listed = entries(&answer).iter().any(|entry| entry["address"] == address.as_str());
         if answer.is_null() || is_listed != expected {
             others.push(i);
@@ -74,17 +76,20 @@ fn raft_address(cluster: &Cluster, node: usize) -> Option<String> {
 
 /// The leader, as `node` reports it in its own member list.
 pub(super) async fn leader(cluster: &Cluster, node: usize) -> Option<String> {
-    let node = cluster.nodes.get(node)?;
-    let answer = cluster.ask(node, "/v1/core/cluster/nodes").await.ok()?;
-    let own = entries(&answer).iter().find(|entry| entry["address"] == node.address.as_str())?;
-    own["extendInfo"]["raftMetaData"]["metaDataMap"][GROUP]["leader"].as_str().map(str::to_owned)
+    Some(cluster.leader_at(cluster.nodes.get(node)?).await?.1)
 }
 
 /// Sends a command about `node` to that node (`compat/spec/jraft.md` B-17).
 pub(super) async fn command(cluster: &Cluster, node: usize, command: &str) -> anyhow::Result<()> {
     let value = raft_address(cluster, node).ok_or_else(|| anyhow::anyhow!("node {node} has no raft port"))?;
-    let command = json!({"groupId": GROUP, "command": command, "value": value});
-    cluster.post_json(cluster.node(node)?, "/v1/core/ops/raft", &command).await
+    let (node, mut body) = (cluster.node(node)?, json!({"command": command, "value": value}));
+    // From Nacos 2.0 on, persistent data is in several groups. A command without a group is for all.
+    if command != SNAPSHOT || !cluster.is_nacos_2() {
+        body["groupId"] = cluster.raft_group().into();
+    }
+    cluster
+        .post_json(node, if node.is_nacos_3() { "/v3/admin/core/ops/raft" } else { "/v1/core/ops/raft" }, &body)
+        .await
 }
 
 /// Makes `to` the leader. A group that is electing one refuses that for a moment.

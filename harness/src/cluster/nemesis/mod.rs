@@ -256,7 +256,7 @@ pub async fn apply(cluster: &mut Cluster, action: &Action) -> anyhow::Result<App
         }
         Action::Snapshot { nodes } => {
             for node in nodes {
-                members::command(cluster, *node, "doSnapshot").await?;
+                members::command(cluster, *node, members::SNAPSHOT).await?;
             }
         }
     }

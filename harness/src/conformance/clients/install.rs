@@ -15,11 +15,11 @@ use sha2::{Digest, Sha256};
 
 use super::sdk::Sdk;
 use super::toolchain;
-use crate::cluster::Progress;
 use crate::cluster::guard::Guard;
 use crate::cluster::java;
-use crate::cluster::process::{Running, tail};
+use crate::cluster::process::{INHERITED, Running, tail};
 use crate::cluster::reference::{cache_dir, check_jars, lock};
+use crate::cluster::{LaunchOptions, Progress};
 
 /// Timeout of a tool that fetches or builds.
 const TOOL_LIMIT: Duration = Duration::from_secs(600);
@@ -34,6 +34,27 @@ pub(super) struct Installed {
     pub(super) env: Vec<(&'static str, OsString)>,
     /// Version of the runtime, as the runtime reports it.
     pub(super) runtime: String,
+}
+
+impl Installed {
+    /// The command of the program, without the arguments of the script.
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        let inherited = INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+        command.args(&self.args).env_clear().envs(inherited).envs(self.env.iter().map(|(name, value)| (name, value)));
+        command
+    }
+}
+
+/// The command of a client's program, for callers with arguments of their own (`compat/clients/README.md`). Installs the
+/// client if necessary, and blocks.
+///
+/// # Errors
+/// When a tool is missing, or the installation fails.
+pub fn command(sdk: Sdk, options: &LaunchOptions) -> Result<Command> {
+    let (runtime, guard) =
+        (toolchain::find(sdk).map_err(anyhow::Error::msg)?, Guard::start(options.guard_program.as_deref())?);
+    Ok(install(sdk, runtime, &guard, options.progress.as_ref())?.command())
 }
 
 /// Installs a client, unless the cache has it already. Blocks until the tool has finished.

@@ -24,3 +24,5 @@ pub mod session;
 mod tests;
 pub mod toolchain;
 mod witness;
+
+pub use install::command;

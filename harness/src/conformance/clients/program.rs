@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -13,7 +13,7 @@ use super::install::Installed;
 use super::judge::Ran;
 use super::script;
 use crate::cluster::guard::Guard;
-use crate::cluster::process::{INHERITED, Running, tail};
+use crate::cluster::process::{Running, tail};
 
 /// Timeout of a program. A successful run takes 25 s. All waits of the script together are shorter than this limit, so
 /// only a hanging program exceeds it.
@@ -54,10 +54,8 @@ pub(super) async fn run(installed: &Installed, errand: &Errand<'_>, dir: &Path, 
     std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let (output, errors) = (dir.join("output"), dir.join("errors"));
     let create = |path: &Path| File::create(path).with_context(|| format!("cannot write {}", path.display()));
-    let inherited = INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
-    let mut command = Command::new(&installed.program);
+    let mut command = installed.command();
     command
-        .args(&installed.args)
         .args(["--write", errand.write, "--subscribe", errand.subscribe])
         .args(["--namespace", errand.namespace, "--service", errand.service, "--group", errand.group])
         .args(["--large", errand.large, "--nodes", errand.nodes])
@@ -70,9 +68,6 @@ pub(super) async fn run(installed: &Installed, errand: &Errand<'_>, dir: &Path, 
             ["--meet", part]
         }))
         .current_dir(dir)
-        .env_clear()
-        .envs(inherited)
-        .envs(installed.env.iter().map(|(name, value)| (name, value)))
         .stdin(Stdio::null())
         .stdout(create(&output)?)
         .stderr(create(&errors)?);

@@ -5,11 +5,13 @@
 //! - `plan`: the operations, derived from the seed alone, and the expected final states
 //! - `request`, `drive`: sending the operations, and recording every answer
 //! - `pairs`: every kind of change along every pair of nodes
+//! - `grpc`: the experiment for gRPC clients, which the engine of scenarios runs
 //!
 //! An operation without an answer may or may not have been applied. Both results are correct, but the nodes must agree
 //! on one of them.
 
 mod drive;
+pub(crate) mod grpc;
 mod pairs;
 mod plan;
 mod request;
@@ -45,7 +47,7 @@ pub(crate) const ABOUT: About = About {
     method: "Clients register, update, send heartbeats, deregister and let instances expire, at random and at every \
         node. The value is the time from the last acknowledgement until all nodes replicate and serve the same lists, \
         and these match what was acknowledged. The nodes are then watched for two rounds of checksums; agreement that \
-        does not last gives no value.",
+        does not last gives no value. Over gRPC, clients register and deregister, and the lists are read ten times a second.",
     ..About::TIME
 };
 

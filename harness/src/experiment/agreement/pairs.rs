@@ -35,7 +35,7 @@ pub(crate) const ABOUT: About = About {
     method: "For every node, every other and every node that may be responsible for the service: the clock starts \
         at the acknowledgement of the change, for `unhealthy` and `expired` at that of the last heartbeat (which \
         counts for two seconds, and whose instance is removed after three), and stops when a query at the other \
-        node, every 25 ms, first shows it.",
+        node, every 25 ms or over gRPC every 100 ms, first shows it.",
     ..About::TIME
 };
 

@@ -12,9 +12,11 @@
 //! - [`track`]: the states of an instance that an observer has seen
 //! - `board`: all observers; `act`: heartbeats and ports of the instances
 //! - [`verdicts`]: all targets of a run, compared with the official one
+//! - `grpc`: the experiment for gRPC clients, which the engine of scenarios runs
 
 mod act;
 mod board;
+pub(crate) mod grpc;
 pub mod track;
 pub mod verdicts;
 pub mod window;
@@ -52,7 +54,8 @@ pub(crate) const ABOUT: About = About {
     does: "shows a change of health in",
     method: "Instances stop sending heartbeats at staggered times, and ports that the servers check are closed and \
         opened. The clock starts at the last acknowledged heartbeat, or when the port was closed or opened, and stops \
-        when a read of a node's true health or a pushed list first shows the change.",
+        when a read of a node's true health or a pushed list first shows the change. A gRPC client closes its \
+        connection or falls silent after a last health check.",
     ..About::TIME
 };
 

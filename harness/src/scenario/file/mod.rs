@@ -276,6 +276,11 @@ impl Scenario {
         self.steps.iter().any(|it| it.action == Action::Upgrade)
     }
 
+    /// Whether a step replaces nodes by other servers.
+    pub(crate) fn replaces(&self) -> bool {
+        self.steps.iter().any(|it| it.action == Action::Become)
+    }
+
     /// Whether a step needs to know the leader of the persistent group.
     pub fn needs_leader(&self) -> bool {
         self.steps.iter().any(Step::needs_leader)

@@ -1,13 +1,14 @@
 //! Tandem nodes as members of real Nacos 2.x and 3.x clusters, with authentication on.
 
+mod there_and_back;
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tandem::client::Protocol;
 use tandem::client::grpc::{GrpcClient, Message};
-use tandem::cluster::spec::Kind;
-use tandem::cluster::{Cluster, LaunchOptions, Network, NodeKind, launch};
-use tandem::nemesis::Clocks;
+use tandem::cluster::{Cluster, LaunchOptions, NodeKind, launch};
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::wait::eventually_ok;
 use tokio_util::task::AbortOnDropHandle;
@@ -21,7 +22,7 @@ struct Mixed {
     cluster: Cluster,
     options: LaunchOptions,
     client: reqwest::Client,
-    /// One member has made it, and all take it.
+    /// The token of one member, which all members accept.
     token: String,
 }
 
@@ -54,14 +55,15 @@ fn shown(list: &Value) -> String {
 }
 
 impl Mixed {
-    async fn start(target: &str, network: Network) -> Self {
-        let mut options = LaunchOptions { with_mariadb: true, network, ..crate::options() };
+    async fn start(target: &str, mut options: LaunchOptions) -> Self {
+        options.with_mariadb = true;
+        options.access.protocol = Protocol::Grpc;
         options.authenticate();
         let cluster = launch(&target.parse().unwrap(), &options).await.unwrap();
         let mut mixed = Mixed {
             cluster,
             options,
-            client: reqwest::Client::builder().no_proxy().build().unwrap(),
+            client: reqwest::Client::builder().no_proxy().timeout(WAIT / 4).build().unwrap(),
             token: String::new(),
         };
         // An official node may not have read the first user yet.
@@ -72,6 +74,12 @@ impl Mixed {
         };
         mixed.token = eventually_ok(WAIT, log_in).await;
         mixed
+    }
+
+    /// Takes the control of the nodes. Their addresses stay here.
+    fn take_cluster(&mut self) -> Cluster {
+        let addresses = Cluster::of_running(&self.cluster.target, self.cluster.nodes.clone()).unwrap();
+        std::mem::replace(&mut self.cluster, addresses)
     }
 
     async fn ask(&self, node: usize, line: &str, params: &str) -> (u16, String) {
@@ -132,7 +140,7 @@ impl Mixed {
         Connected { client, pushed, _stream: AbortOnDropHandle::new(reading) }
     }
 
-    /// Every kind of write at one node reaches all. What stays is for [`Self::has_kept`].
+    /// Checks that every kind of write at one node reaches all nodes. [`Self::has_kept`] checks the data that stays.
     async fn writes_at(&self, node: usize, name: &str) {
         tokio::join!(
             self.by_grpc(node, name),
@@ -176,6 +184,31 @@ impl Mixed {
         until_known("2*5.0o 3*2.0中😀").await;
         drop(batch);
         until_known("").await;
+    }
+
+    /// The client of an offline instance moves. Official nodes then remove its override, and a Tandem node writes it again.
+    async fn moves_offline(&self, from: usize, to: usize) {
+        let register = async |node, port: u16| {
+            let (client, instance) =
+                (self.connect(node).await, json!({"ip": "127.0.0.1", "port": port, "clusterName": "DEFAULT"}));
+            client.ask("InstanceRequest", "moved", json!({"type": "registerInstance", "instance": instance})).await;
+            client
+        };
+        let old = register(from, 1).await;
+        self.until_listed("moved", "1*1.0").await;
+        self.write(from, &format!("PUT {INSTANCE}"), "serviceName=moved&ip=127.0.0.1&port=1&enabled=false").await;
+        self.until_listed("moved", "").await;
+        let _new = register(to, 1).await;
+        drop(old);
+        let log = self.cluster.nodes[from].logs.as_ref().unwrap().join("stdout.log");
+        let is_written = async || std::fs::read_to_string(&log).unwrap().contains("an override is written again");
+        eventually_ok(WAIT, async || {
+            is_written().await.then_some(()).ok_or("no official node has removed the override")
+        })
+        .await;
+        // Official nodes make a list anew only after a change.
+        let _other = register(to, 2).await;
+        self.until_listed("moved", "2*1.0").await;
     }
 
     /// Three addresses in a row have three owners.
@@ -238,84 +271,34 @@ impl Mixed {
         self.until_listed(&format!("http-{name}"), "5*1.0 6*1.0").await;
         self.until_all("GET /v1/cs/configs", &format!("dataId=kept-{name}&group=G"), |_, body| body == "new").await;
     }
-
-    /// Updates an instance beside each offline one, and changes no value. An official node that has returned may list
-    /// offline instances until then, and only a Tandem node does this by itself (compat/spec/members-2.md §5).
-    async fn remind(&self, node: usize, name: &str) {
-        let stored = format!("serviceName=stored-{name}&clusterName=N&ephemeral=false&metadata=v=中");
-        for at in [stored, format!("serviceName=http-{name}&{PATIENT}")] {
-            self.write(node, &format!("PUT {INSTANCE}"), &format!("{at}&ip=127.0.0.1&port=5")).await;
-        }
-    }
-
-    /// Has all members shorten their logs, so that a new one needs snapshots. That takes two, with entries between.
-    async fn shorten_logs(&self, name: &str) {
-        for round in 0..2 {
-            let at = format!("serviceName=log-{name}&ip=127.0.0.1&port={round}1&ephemeral=false");
-            self.write(0, &format!("POST {INSTANCE}"), &at).await;
-            // An official node that applies the change before the instance takes the service for an ephemeral one.
-            self.until_all(&format!("GET {INSTANCE}"), &at, |status, _| status == 200).await;
-            self.write(0, &format!("PUT {INSTANCE}"), &format!("{at}&weight=2")).await;
-            self.write(0, "PUT /v1/ns/service", &format!("serviceName=log-{name}&protectThreshold=0.{round}1")).await;
-            for node in &self.cluster.nodes {
-                let (host, port) = node.address.rsplit_once(':').unwrap();
-                let command = json!({"command": "doSnapshot", "value": format!("{host}:{}", port.parse::<u16>().unwrap() - 1000)});
-                let request =
-                    self.client.post(format!("{}/v1/core/ops/raft", node.base_url())).bearer_auth(&self.token);
-                let response = request.json(&command).send().await.unwrap().text().await.unwrap();
-                assert!(response.contains(r#""code":200"#), "{}: {response}", node.address);
-            }
-        }
-    }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn writes_at_each_kind_of_node_reach_the_other_kind() {
+async fn writes_reach_the_other_kind(target: &str) {
     if crate::reference().await.is_none() || MariaDb::start().is_none() {
         return;
     }
     let _processors = crate::PROCESSORS.acquire_many(crate::ALL_PROCESSORS).await.unwrap();
-    let mixed = Mixed::start("2xnacos@2.3.2+tandem", Network::default()).await;
-    tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"));
+    let mut options = crate::options();
+    for (key, ms) in [("expired-time", "8000"), ("interval", "1000")] {
+        options.properties.insert(format!("nacos.naming.clean.expired-metadata.{key}"), ms.to_owned());
+    }
+    // A search of the tables every 30 s would hide a notice that has no effect.
+    options.properties.insert("dumpChangeOn".to_owned(), "false".to_owned());
+    let mixed = Mixed::start(target, options).await;
+    tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"), mixed.moves_offline(2, 0));
     mixed.cluster.shutdown().await.unwrap();
 }
 
-/// Each new node begins with an empty data folder. A Tandem node finds the version by itself.
-async fn there_and_back(version: &'static str) {
-    let _permit = crate::reference().await.unwrap();
-    let inside = move |side| replace_all(version, Network::Own { side, seed: 1, clocks: Clocks::Real });
-    tandem::network::inside(inside).await.unwrap();
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_at_each_kind_of_node_reach_the_other_kind() {
+    writes_reach_the_other_kind("2xnacos@2.3.2+tandem").await;
 }
 
-async fn replace_all(version: &str, network: Network) -> anyhow::Result<()> {
-    let mut mixed = Mixed::start(&format!("3xnacos@{version}"), network).await;
-    mixed.writes_at(0, "0").await;
-    let kinds = [Kind::Tandem, Kind::Nacos(Some(version.to_owned()))];
-    for (step, (kind, node)) in kinds.iter().flat_map(|kind| (0..3).map(move |node| (kind, node))).enumerate() {
-        eprintln!("node {node} becomes {kind}");
-        mixed.shorten_logs(&step.to_string()).await;
-        mixed.cluster.replace_node(node, kind, &mixed.options).await.unwrap();
-        mixed.cluster.wait_ready(Duration::from_secs(180), &tandem::cluster::Silent).await.unwrap();
-        for earlier in 0..=step {
-            if mixed.cluster.nodes.iter().all(|node| node.kind != NodeKind::Tandem) {
-                mixed.remind(node, &earlier.to_string()).await;
-            }
-            mixed.has_kept(&earlier.to_string()).await;
-        }
-        let (of_new, of_old) = ((step + 1).to_string(), format!("old-{step}"));
-        tokio::join!(mixed.writes_at(node, &of_new), mixed.writes_at((node + 1) % 3, &of_old));
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn so_they_do_at_both_versions_and_with_either_majority() {
+    for target in ["nacos@2.3.2+2xtandem", "2xnacos@3.1.0+tandem", "nacos@3.1.0+2xtandem"] {
+        eprintln!("{target}");
+        writes_reach_the_other_kind(target).await;
     }
-    mixed.cluster.shutdown().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes; .ci/nightly runs it"]
-async fn a_cluster_of_2_3_2_becomes_tandem_and_official_again() {
-    there_and_back("2.3.2").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes; .ci/nightly runs it"]
-async fn a_cluster_of_3_1_0_becomes_tandem_and_official_again() {
-    there_and_back("3.1.0").await;
 }

@@ -1,0 +1,184 @@
+//! The scenario `there-and-back`, with official Java clients and an operator who has taken instances offline.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader, Lines};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use tandem::cluster::{LaunchOptions, Network, stderr_progress};
+use tandem::conformance::clients::{self, sdk::Sdk};
+use tandem::history::{Event, Look, Phase};
+use tandem::nemesis::Clocks;
+use tandem::scenario::{self, Context, JudgedRun, Scenario, Shape};
+use tokio::task::block_in_place;
+use tokio_util::sync::CancellationToken;
+
+use super::{INSTANCE, Mixed, PATIENT};
+
+/// The kinds that replace the official nodes, one for each run. With `nacos`, they replace each other.
+const RUNS: &str = "nacos tandem tandem tandem";
+
+/// An official client. It ends with its standard input, also if the test is killed.
+struct Java {
+    service: String,
+    child: Child,
+    steps: Lines<BufReader<ChildStdout>>,
+    _home: tempfile::TempDir,
+}
+
+impl Java {
+    fn start(sdk: Sdk, mut command: Command, mixed: &Mixed) -> Self {
+        let (service, home) = (sdk.to_string(), tempfile::tempdir().unwrap());
+        let nodes: Vec<_> = mixed.cluster.nodes.iter().map(|node| node.address.as_str()).collect();
+        command.args(["--stay", &nodes.join(","), "--service", &service, "--group", "DEFAULT_GROUP"]);
+        command.args(["--namespace", "", "--user", "nacos", "--password", "nacos"]).current_dir(home.path());
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let steps = BufReader::new(child.stdout.take().unwrap()).lines();
+        Java { service, child, steps, _home: home }
+    }
+
+    /// Waits for so many steps, and returns those that have failed.
+    fn failures(&mut self, count: usize) -> Vec<String> {
+        let mut step = || self.steps.next().map_or_else(|| "the program has ended".to_owned(), Result::unwrap);
+        let steps: Vec<_> = block_in_place(|| (0..count).map(|_| step()).collect());
+        steps.iter().filter(|it| !it.contains(r#""ok":true"#)).map(|it| format!("{}: {it}", self.service)).collect()
+    }
+}
+
+impl Drop for Java {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Keeps the HTTP instances alive and the log of overrides growing. Returns where and when an offline instance was listed.
+async fn operate(mixed: &Mixed, offline: &[(String, u16)], over: &CancellationToken) -> Vec<String> {
+    let (began, mut seen) = (Instant::now(), BTreeMap::<_, Vec<u64>>::new());
+    for round in (0..).take_while(|_| !over.is_cancelled()) {
+        let at = |service, port| format!("serviceName={service}&ip=127.0.0.1&port={port}");
+        mixed.ask(round % 3, &format!("PUT {INSTANCE}/beat"), &at("http-0", 4 + round / 3 % 3)).await;
+        mixed.ask(round % 3, &format!("PUT {INSTANCE}"), &format!("{}&weight={}", at("busy", 1), 1 + round % 7)).await;
+        for (node, (service, port)) in (0..3).flat_map(|node| offline.iter().map(move |it| (node, it))) {
+            let (_, list) = mixed.ask(node, "GET /v1/ns/instance/list", &format!("serviceName={service}")).await;
+            let list: Value = serde_json::from_str(&list).unwrap_or_default();
+            if list["hosts"].as_array().into_iter().flatten().any(|it| it["port"] == *port && it["enabled"] == true) {
+                seen.entry((service, node)).or_default().push(began.elapsed().as_secs());
+            }
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    let line = |((service, node), times): ((&String, usize), Vec<u64>)| {
+        let (count, first, last) = (times.len(), times[0], times[times.len() - 1]);
+        format!("node {node} listed the offline instance of {service} {count} times, from {first} s to {last} s")
+    };
+    seen.into_iter().map(line).collect()
+}
+
+/// The lists without `full` healthy instances: the number of those that official nodes cause, and all others. An official
+/// node that stops may withdraw its gRPC clients before they have moved. One that starts misses heartbeats meanwhile.
+fn short_lists(events: &[Event], full: u32) -> (usize, Vec<&Look>) {
+    const SECOND: u64 = 1_000_000;
+    let (mut stops, mut starts, mut looks, mut last) = (Vec::new(), Vec::new(), Vec::new(), "");
+    for event in events.iter().skip_while(|it| !matches!(it, Event::Phase { phase: Phase::During, .. })) {
+        match event {
+            Event::Fault(fault) => {
+                last = &fault.what;
+                // The time of the fault is that of the new process.
+                let is_stop = fault.kind == "become" && last.ends_with("(nacos)");
+                stops.extend(is_stop.then(|| fault.at.saturating_sub(12 * SECOND)..fault.at + 3 * SECOND));
+            }
+            Event::Healed { at, .. } if last.starts_with("nacos takes") => starts.push(*at..at + 25 * SECOND),
+            Event::Look(look) => looks.push(look),
+            _ => {}
+        }
+    }
+    let lacks = |look: &Look| look.present.as_ref().is_some_and(|it| it.len() < full as usize);
+    looks.retain(|look| lacks(look) || !look.unhealthy.is_empty());
+    let is_of_official =
+        |look: &&Look| if lacks(look) { &stops } else { &starts }.iter().any(|it| it.contains(&look.sent));
+    let (of_official, others): (Vec<_>, _) = looks.into_iter().partition(is_of_official);
+    (of_official.len(), others)
+}
+
+/// Returns all that went wrong.
+async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: Network) -> Vec<String> {
+    let mut mixed = Mixed::start(&format!("3xnacos@{version}"), LaunchOptions { network, ..crate::options() }).await;
+    mixed.writes_at(0, "0").await;
+    mixed.write(0, &format!("POST {INSTANCE}"), &format!("serviceName=busy&ip=127.0.0.1&port=1&{PATIENT}")).await;
+    let mut offline = vec![("stored-0".to_owned(), 4), ("http-0".to_owned(), 4)];
+    let mut programs = programs.map(|(sdk, command)| Java::start(sdk, command, &mixed));
+    for java in &mut programs {
+        assert_eq!(java.failures(2), [""; 0]);
+        let second = format!("serviceName={}&ip=127.0.0.22&port=7002&enabled=false", java.service);
+        mixed.write(0, &format!("PUT {INSTANCE}"), &second).await;
+        mixed.until_listed(&java.service, "7001*1.0").await;
+        offline.push((java.service.clone(), 7002));
+    }
+
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/cases/faults/there-and-back.toml");
+    let scenario = Scenario::read_with(&file, &[format!("step.1.kind={kind}").parse().unwrap()]).unwrap();
+    let (mut cluster, over, progress) = (mixed.take_cluster(), CancellationToken::new(), stderr_progress());
+    let mut options = mixed.options.clone();
+    options.access.add_http_clients();
+    let context =
+        Context { tag: "t".into(), seed: 1, options: &options, stop: &over.child_token(), progress: progress.as_ref() };
+    let replacing = async {
+        let _over = over.clone().drop_guard();
+        scenario::run(&mut cluster, &scenario, context).await.unwrap()
+    };
+    let (events, mut wrong) = tokio::join!(replacing, operate(&mixed, &offline, &over));
+
+    let judged = JudgedRun::of(Shape::Nacos, events).unwrap();
+    wrong.extend((!judged.held()).then(|| judged.to_string()));
+    let (of_official, others) = short_lists(&judged.events, scenario.load.instances / scenario.load.services);
+    eprintln!(
+        "{of_official} lists lacked a live instance, or called it unhealthy, as an official node stopped or started"
+    );
+    wrong.extend(
+        others.first().map(|first| format!("{} lists lacked a healthy instance, first {first:?}", others.len())),
+    );
+    for java in &mut programs {
+        java.child.stdin.take();
+        wrong.extend(java.failures(4));
+    }
+    if wrong.is_empty() {
+        mixed.has_kept("0").await;
+    }
+    if let Some(folder) =
+        std::env::var_os("TANDEM_KEEP_LOGS").map(|it| Path::new(&it).join(format!("{version}-{kind}")))
+    {
+        cluster.keep_logs(&folder).await.unwrap();
+        tandem::history::write(&folder.join("history.jsonl"), &judged.events).unwrap();
+    }
+    cluster.shutdown().await.unwrap();
+    wrong
+}
+
+async fn there_and_back(version: &'static str) {
+    let _permit = crate::reference().await.unwrap();
+    for kind in std::env::var("TANDEM_THERE_AND_BACK").as_deref().unwrap_or(RUNS).split(' ').map(str::to_owned) {
+        let install = |sdk| (sdk, block_in_place(|| clients::command(sdk, &crate::options())).unwrap());
+        let (programs, with) = ([Sdk::Java, Sdk::Java3].map(install), kind.clone());
+        let inside = async move |side| {
+            Ok(run(version, &with, programs, Network::Own { side, seed: 1, clocks: Clocks::Real }).await)
+        };
+        let wrong = tandem::network::inside(inside).await.unwrap();
+        eprintln!("Nacos {version}, replaced by {kind} and back: {wrong:#?}");
+        assert!(kind == "nacos" || wrong.is_empty());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn at_2_3_2() {
+    there_and_back("2.3.2").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn at_3_1_0() {
+    there_and_back("3.1.0").await;
+}
