@@ -91,7 +91,7 @@ fn data_outlasts_kills_reaches_an_empty_node_and_restores() {
 /// Empties all members but the first, and starts them after it.
 fn start_from_first(nodes: &mut [Node; 3]) {
     nodes[1..].iter().for_each(|node| std::fs::remove_dir_all(node.data()).unwrap());
-    nodes.iter_mut().for_each(|node| _ = node.start().until_ready());
+    nodes.iter_mut().for_each(|node| node.start().until_ready());
     until_filled(nodes);
 }
 
@@ -124,13 +124,13 @@ fn a_stopped_member_is_inspected_repaired_recovered_and_restored() {
     nodes[0].start().until_ready();
     until_filled(&nodes[..1]);
 
-    nodes.iter_mut().for_each(|node| _ = node.kill());
+    nodes.iter_mut().for_each(Node::kill);
     nodes[0].run(&["recover"]);
     start_from_first(&mut nodes);
 
     nodes[1].write(&format!("DELETE {INSTANCE}"), "serviceName=a/b&ip=127.0.0.1&port=1&ephemeral=false");
     nodes[1].publish("app", "later");
-    nodes.iter_mut().for_each(|node| _ = node.kill());
+    nodes.iter_mut().for_each(Node::kill);
     let (code, said) = nodes[0].tool(&["restore", text(&file)]);
     assert!(code == 2 && said.contains("--force"), "{said}");
     nodes[0].run(&["restore", text(&file), "--force"]);
