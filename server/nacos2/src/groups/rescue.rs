@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tandem_common::clock;
+use tandem_naming::error::NamingError;
 use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::Overriding as _;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
+use super::overrides::Overrides;
 use super::{Groups, PERIOD};
 
 /// How long a node must have followed a leader until the entries that it applies count as new. An old removal may be
@@ -25,6 +27,7 @@ const STEADY: Duration = Duration::from_secs(5);
 pub(crate) struct Rescue {
     is_steady: AtomicBool,
     due: Mutex<Vec<(ServiceId, InstanceKey)>>,
+    has_due: Notify,
 }
 
 impl Rescue {
@@ -32,7 +35,10 @@ impl Rescue {
     pub(super) fn keeps(&self, registry: &Registry, id: ServiceId, address: InstanceKey) -> bool {
         let is_registered = registry.get(&id).is_some_and(|service| service.read().record(&address).is_some());
         let keeps = is_registered && self.is_steady.load(Ordering::Relaxed);
-        self.due.lock().extend(keeps.then_some((id, address)));
+        if keeps {
+            self.due.lock().push((id, address));
+            self.has_due.notify_one();
+        }
         keeps
     }
 }
@@ -54,16 +60,23 @@ impl Groups {
         };
         let write = async {
             loop {
-                clock::next_tick(PERIOD).await;
+                rescue.has_due.notified().await;
                 let due = std::mem::take(&mut *rescue.due.lock());
                 for (id, address) in due {
                     tracing::info!(service = %id.name, ip = %address.ip, address.port, "an override is written again");
-                    while self.edit(&id, std::slice::from_ref(&address), &|_| {}).await.is_err() {
+                    while self.write_again(&id, &address).await.is_err() {
                         sleep(PERIOD).await;
                     }
                 }
             }
         };
         tokio::join!(watch, write);
+    }
+
+    /// Writes the override as it is now: an operator may have changed it meanwhile.
+    async fn write_again(&self, id: &ServiceId, address: &InstanceKey) -> Result<(), NamingError> {
+        self.overrides.read().await?;
+        let Some(kept) = self.registry().overrides(id).and_then(|all| all.get(address).cloned()) else { return Ok(()) };
+        self.overrides.write(Overrides::request(id, address, Some(&kept))).await
     }
 }

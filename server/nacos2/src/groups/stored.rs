@@ -102,6 +102,9 @@ impl Stored {
     /// # Errors
     /// If a node runs in it, the disk fails, or the data is of a newer release.
     pub fn read(folder: &Path) -> Result<Option<Self>> {
+        if !NAMES.iter().any(|name| folder.join(name).is_dir()) {
+            return Ok(None);
+        }
         let Some(version) = survey::version_in(folder)? else { return Ok(None) };
         ensure!(!Self::is_in_use(folder), "a node runs in {}: stop it first", folder.display());
         let shown = Shown::default();
