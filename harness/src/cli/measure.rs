@@ -49,14 +49,14 @@ impl MeasureArgs {
         Ok(())
     }
 
-    /// Whether the benchmark of this name runs over gRPC. Its default is HTTP v1, except at real Nacos 2.x or 3.x.
+    /// Whether the benchmark of this name runs over gRPC. Its default is HTTP v1, except beside a mixed cluster of
+    /// Nacos 2.x or 3.x.
     ///
     /// # Errors
     /// For any other protocol.
     pub(super) fn takes_grpc(&self, bench: &str) -> Result<bool> {
         match self.run.protocol {
-            None => Ok(later_version(&self.targets).is_some()
-                && self.targets.iter().all(|it| it.protocol != Some(Protocol::V1))
+            None => Ok(self.targets.iter().any(|it| nacos2::is_cluster(it) && !it.is_all_nacos())
                 || self.targets.iter().all(|it| it.protocol == Some(Protocol::Grpc))),
             Some(ProtocolName::V2 | ProtocolName::V3) => bail!("bench {bench} speaks gRPC or HTTP v1"),
             Some(protocol) => Ok(protocol == ProtocolName::Grpc),

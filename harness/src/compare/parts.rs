@@ -94,7 +94,7 @@ impl Parts {
             shown: Vec::new(),
             version: version.to_owned(),
             compat: self.compat.clone(),
-            launch: self.options.clone(),
+            launch: LaunchOptions { with_mariadb: false, ..self.options.clone() },
         };
         session.run().await
     }

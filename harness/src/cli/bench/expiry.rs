@@ -22,7 +22,7 @@ const LIMIT: Duration = Duration::from_secs(600);
 /// Every change is held to the time in which official nodes make it, or in which real Nacos made it in the same run.
 /// Exits with 1 when an instance at a node that is not real was outside of that, or could not be judged. Takes about
 /// a minute per target, and up to two and a half more for clusters: official nodes do not report health to each other
-/// in their first minute. Speaks HTTP v1 by default, and gRPC at real Nacos 2.x and 3.x. Over gRPC, --instances
+/// in their first minute. Speaks HTTP v1 by default, and gRPC beside a mixed 2.x or 3.x cluster. Over gRPC, --instances
 /// clients close their connection and as many fall silent; --revived and --checked are for HTTP v1.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ExpiryArgs {

@@ -117,7 +117,8 @@ async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
     let scope = Scope::Named { namespaces: namespaces.clone(), part: tag.clone() };
     // The first reading fails early if the nodes cannot be compared.
     let before = Reader::read_all(&readers, &scope).await;
-    let before = before.context("the nodes cannot be read by the API of Nacos 1.x and Tandem")?;
+    let before = before
+        .context("the nodes cannot be read by the API of Nacos 1.x and Tandem (later versions need --protocol grpc)")?;
     let ring = ring_of(&before);
     let mut lifetimes = Vec::new();
     if plan.operations > 0 {
