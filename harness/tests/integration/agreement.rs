@@ -102,3 +102,13 @@ fn the_command_says_that_a_sound_cluster_agrees() {
     assert_eq!(one_node.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&one_node.stdout).contains("one node has nobody to agree with"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn over_grpc_it_leaves_a_history_that_can_be_judged_again() {
+    let _permit = crate::processor().await;
+    let arguments = ["agreement", "3xtandem", "--protocol", "grpc", "--ops", "60", "--rate", "8", "--watch", "1s"];
+    let (out, said, results) = tokio::task::block_in_place(|| crate::bench(&arguments));
+    assert!(results.agreements[0].acknowledged >= 40 && said.contains("verdict: pass"), "{said}");
+    let events = tandem::history::load(&out.path().join("agreement/3xtandem.jsonl")).unwrap();
+    assert_eq!(tandem::check::judge(&events).unwrap().verdict, tandem::check::Verdict::Pass);
+}

@@ -210,8 +210,9 @@ async fn the_first_403_ends_the_run_and_names_its_cause() {
         (format!("capacity http://{address} --protocol v1"), "/v1/ns/instance: it requires authentication"),
         (format!("expiry http://{address}"), "it requires authentication"),
         (format!("persistent http://{address}"), "it requires authentication"),
-        (format!("agreement http://{address} --protocol grpc"), "takes no other --protocol"),
-        (format!("expiry http://{address} --protocol v2"), "takes no other --protocol"),
+        (format!("expiry http://{address} --protocol grpc"), "it requires authentication"),
+        (format!("agreement http://{address} --protocol grpc --ops 0"), "need --protocol v1"),
+        (format!("expiry http://{address} --protocol v2"), "speaks gRPC or HTTP v1"),
         (format!("persistent http://{address} --protocol v3"), "takes no other --protocol"),
     ] {
         let (code, said) = user.run(&format!("bench {line}")).await;

@@ -114,7 +114,7 @@ fn a_stopped_member_is_inspected_repaired_recovered_and_restored() {
     let logs = std::fs::read_dir(nodes[0].data().join("protocol/tandem/naming_persistent_service_v2/log")).unwrap();
     let log = logs.map(|it| it.unwrap().path()).max_by_key(|it| it.metadata().unwrap().len()).unwrap();
     let mut bytes = std::fs::read(&log).unwrap();
-    let at = bytes.windows(11).position(|it| it == b"127.0.0.1:1").unwrap();
+    let at = bytes.windows(8).position(|it| it == b":1#false").unwrap();
     bytes[at] ^= 1;
     std::fs::write(&log, bytes).unwrap();
     let (code, said) = nodes[0].tool(&["inspect"]);

@@ -582,6 +582,6 @@ fn beside_nacos_2_only_a_violation_of_the_official_cluster_excuses() {
             (run(Shape::Mixed, "2xnacos@2.3.2+tandem", true), run(Shape::Nacos, official, loses));
         assert!(!own.is_shown_only() && !own.held());
         assert_eq!(share_violations(&mut [&mut own, &mut official]).len(), usize::from(is_excused));
-        assert_eq!(own.is_shown_only(), is_excused);
+        assert_eq!(own.held(), is_excused);
     }
 }
