@@ -58,7 +58,9 @@ impl JudgedRun {
     /// The reason why a finding does not count for the target, if any.
     fn excuse(&self, finding: &Finding) -> Option<&'static str> {
         // Only failures are excused, not checks without a verdict.
-        let is_of_others = finding.verdict == Verdict::Fail && finding.of_tandem == 0;
+        // In Nacos 2.x, members of both kinds keep the clients of a dead member for three minutes.
+        let is_of_protocol = finding.check == Check::NoResurrection && self.later_version().is_some();
+        let is_of_others = finding.verdict == Verdict::Fail && (finding.of_tandem == 0 || is_of_protocol);
         let flaw = match self.later_version() {
             Some(_) => {
                 self.official_violations.contains(&finding.check).then_some("official nodes alone violate it too")

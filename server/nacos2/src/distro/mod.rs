@@ -60,11 +60,20 @@ struct Table {
     clients: HashMap<SmolStr, Client>,
     /// The HTTP clients in each service.
     in_service: HashMap<ServiceId, HashSet<SmolStr>>,
-    /// For each peer, the clients whose change it lacks, with the time of that change.
-    due: HashMap<String, IndexMap<SmolStr, Instant>>,
+    /// For each peer, the clients whose change it lacks.
+    due: HashMap<String, IndexMap<SmolStr, Due>>,
     /// Until a snapshot is loaded: the clients that have ended, which it may still have.
     ended: Option<HashSet<SmolStr>>,
     last_revision: i32,
+}
+
+/// A change that a peer lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Due {
+    since: Instant,
+    /// Whether it is only sent if this node owns the client once the ring has settled. A node without a majority takes all
+    /// HTTP clients for its own, and misses their heartbeats.
+    is_doubtful: bool,
 }
 
 struct Client {
@@ -124,7 +133,10 @@ impl Distro {
 
     /// Has a change of this node sent to all peers.
     fn announce(&self, table: &mut Table, id: &SmolStr) {
-        table.due.values_mut().for_each(|due| _ = due.insert(id.clone(), Instant::now()));
+        let up = table.due.keys().filter(|peer| self.parts.members.is_up(peer)).count();
+        let change =
+            Due { since: Instant::now(), is_doubtful: 2 * up < table.due.len() && http::address(id).is_some() };
+        table.due.values_mut().for_each(|due| _ = due.insert(id.clone(), change));
         self.has_changed.send_replace(());
     }
 
@@ -169,7 +181,7 @@ impl Distro {
                 }
             }
             silent.iter().for_each(|id| self.remove_copy(&mut table, id));
-            table.due.values_mut().for_each(|due| due.retain(|_, since| since.elapsed() < COPY_MAX));
+            table.due.values_mut().for_each(|due| due.retain(|_, change| change.since.elapsed() < COPY_MAX));
         }
     }
 
@@ -183,7 +195,13 @@ impl Distro {
                 Body::default()
             }
             Operation::Delete => {
-                self.remove_copy(&mut table, &body.client().into());
+                let id = SmolStr::from(body.client());
+                let is_own = table.clients.contains_key(&id) && self.owns(&id);
+                self.remove_copy(&mut table, &id);
+                // As the owner, this node may have sent the client meanwhile.
+                if is_own {
+                    self.announce(&mut table, &id);
+                }
                 Body::default()
             }
             Operation::Verify => {

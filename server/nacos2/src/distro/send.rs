@@ -10,7 +10,7 @@ use smol_str::SmolStr;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::data::{Body, Operation, Request, Snapshot, Verification};
-use super::{Distro, REQUEST, http};
+use super::{Distro, Due, REQUEST, http};
 use crate::link::{CALL_MAX, CallError};
 
 /// Calls of one kind to one peer at a time. No two changes are about one client, because the last to arrive wins.
@@ -55,7 +55,7 @@ impl Distro {
             let members = &self.parts.members;
             let is_settled =
                 down_at.elapsed() > RING_SETTLES || members.peers().iter().all(|it| members.is_up(&it.address));
-            let sent = stream::iter(due).map(|(id, since)| self.send_change(peer, id, since, is_settled));
+            let sent = stream::iter(due).map(|(id, change)| self.send_change(peer, id, change, is_settled));
             if !sent.buffer_unordered(CALLS_MAX).fold(true, all).await {
                 sleep(RETRY).await;
             }
@@ -63,13 +63,11 @@ impl Distro {
     }
 
     /// Returns whether the change is done with. `is_settled` says that no member is about to return to the ring.
-    async fn send_change(&self, peer: &str, id: SmolStr, since: Instant, is_settled: bool) -> bool {
-        // A node that was cut off has taken all HTTP clients for its own, and has missed their heartbeats.
-        let is_doubtful = since.elapsed() > CALL_MAX && http::address(&id).is_some();
-        if is_doubtful && !is_settled {
+    async fn send_change(&self, peer: &str, id: SmolStr, change: Due, is_settled: bool) -> bool {
+        if change.is_doubtful && !is_settled {
             return false;
         }
-        let is_outdated = is_doubtful && !self.owns(&id);
+        let is_outdated = change.is_doubtful && !self.owns(&id);
         let request = match self.table.lock().clients.get(&id) {
             Some(client) => Request::new(Operation::Change, &id, client.data.get().as_bytes()),
             None => Request::new(Operation::Delete, &id, &[]),
@@ -77,7 +75,7 @@ impl Distro {
         if !is_outdated && (!self.parts.members.is_up(peer) || self.call(peer, request).await.is_err()) {
             return false;
         }
-        if let Some(due) = self.table.lock().due.get_mut(peer).filter(|due| due.get(&id) == Some(&since)) {
+        if let Some(due) = self.table.lock().due.get_mut(peer).filter(|due| due.get(&id) == Some(&change)) {
             due.swap_remove(&id);
         }
         true
@@ -98,7 +96,8 @@ impl Distro {
         let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
         if let Err(CallError::Rejected(500, _)) = self.call(peer, Request::new(Operation::Verify, &id, &content)).await
         {
-            self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), Instant::now()));
+            let change = Due { since: Instant::now(), is_doubtful: http::address(&id).is_some() };
+            self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));
             self.has_changed.send_replace(());
         }
     }
