@@ -140,6 +140,8 @@ impl Connection {
         let handshake = async {
             let stream = TcpStream::connect(&authority).await?;
             stream.set_nodelay(true)?;
+            // After a partition, the kernel would still deliver a call of a closed connection, and undo later ones.
+            stream.set_zero_linger()?;
             let mut http2 = h2::client::Builder::new();
             http2.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
             anyhow::Ok(http2.handshake(stream).await?)
