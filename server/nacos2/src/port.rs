@@ -86,15 +86,24 @@ async fn call(
         return Ok(());
     }
     let received = timeout(SILENCE_MAX, messages.only()).await??;
-    let (kind, mut json, result_code, error_code) = match answer(&membership, &received, peer) {
-        Ok(json) => (received.kind.replace("Request", "Response"), json, 200, 0),
-        Err(Rejection(code, message)) => ("ErrorResponse".to_owned(), json!({"message": message}), 500, code),
+    let (mut json, result_code, error_code) = match answer(&membership, &received, peer) {
+        Ok(json) => (json, 200, 0),
+        Err(Rejection(code, message)) => (json!({"message": message}), 500, code),
     };
+    let kind = response_type(&received.kind, error_code);
     let fields = json.as_object_mut().context("a response is an object")?;
     fields.extend([("resultCode".to_owned(), result_code.into()), ("errorCode".to_owned(), error_code.into())]);
     let mut response = respond.send_response(frame::head(), false)?;
     response.send_data(payload::write(&kind, serde_json::to_vec(&json)?), false)?;
     Ok(response.send_trailers(frame::success())?)
+}
+
+/// An official member repeats a client after a failed verification, but takes an `ErrorResponse` for a failed call.
+fn response_type(request: &str, error_code: i32) -> String {
+    match (request, error_code) {
+        (_, 0) | (crate::distro::REQUEST, 500) => request.replace("Request", "Response"),
+        _ => "ErrorResponse".to_owned(),
+    }
 }
 
 fn answer(membership: &Membership, received: &Received, peer: SocketAddr) -> Result<Value, Rejection> {
@@ -117,5 +126,14 @@ fn answer(membership: &Membership, received: &Received, peer: SocketAddr) -> Res
         crate::distro::REQUEST => membership.distro.receive(json),
         notices::REQUEST => notices::receive(&membership.parts.configs, json),
         _ => Err(Rejection(501, "this request of members is not supported".to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_failed_verification_has_the_type_that_makes_official_members_repeat_the_client() {
+        assert_eq!(super::response_type("DistroDataRequest", 500), "DistroDataResponse");
+        assert_eq!(super::response_type("DistroDataRequest", 403), "ErrorResponse");
     }
 }

@@ -10,7 +10,7 @@ use smol_str::SmolStr;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::data::{Body, Operation, Request, Snapshot, Verification};
-use super::{Distro, Due, REQUEST, http};
+use super::{COPY_MAX, Distro, Due, REQUEST, http};
 use crate::link::{CALL_MAX, CallError};
 
 /// Calls of one kind to one peer at a time. No two changes are about one client, because the last to arrive wins.
@@ -20,6 +20,8 @@ const VERIFY_PERIOD: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(500);
 /// After a partition, members return one by one within this time.
 const RING_SETTLES: Duration = Duration::from_secs(6);
+/// How long a doubtful client stays after it has gone to another owner.
+const UNCONFIRMED_MAX: Duration = Duration::from_secs(20);
 const SNAPSHOT_MAX: Duration = Duration::from_secs(20);
 
 impl Distro {
@@ -75,8 +77,13 @@ impl Distro {
         if !is_outdated && (!self.parts.members.is_up(peer) || self.call(peer, request).await.is_err()) {
             return false;
         }
-        if let Some(due) = self.table.lock().due.get_mut(peer).filter(|due| due.get(&id) == Some(&change)) {
+        let table = &mut *self.table.lock();
+        if let Some(due) = table.due.get_mut(peer).filter(|due| due.get(&id) == Some(&change)) {
             due.swap_remove(&id);
+        }
+        // The owner may never have heard of the client. If it has, its next verification renews this copy.
+        if let Some(client) = table.clients.get_mut(&id).filter(|_| is_outdated) {
+            client.renewed = Instant::now().checked_sub(COPY_MAX - UNCONFIRMED_MAX).unwrap_or(client.renewed);
         }
         true
     }
