@@ -3,20 +3,21 @@
 use anyhow::{Context as _, Result, ensure};
 
 use super::Session;
-use crate::check::{Judgement, judge};
+use crate::check::judge;
 use crate::client::Protocol;
 use crate::cluster::{Cluster, LaunchOptions};
 use crate::history::{self, Event};
+use crate::results::Fault;
 use crate::scenario::{self, Context, Scenario};
 
-/// Runs gRPC clients as the tables `[load]`, `[times]` and `[hold]` in `tables` say, and judges their history. That is kept
-/// in the folder `name` of the results.
+/// Runs gRPC clients as the tables `[load]`, `[times]` and `[hold]` in `tables` say, and judges their history. The history
+/// is kept in the folder `name` of the results.
 pub(super) async fn run(
     session: &Session<'_>,
     name: &str,
     tables: &str,
     clients_hang: bool,
-) -> Result<(Vec<Event>, Judgement)> {
+) -> Result<(Vec<Event>, Fault)> {
     ensure!(session.api().protocol == Protocol::Grpc, "all targets must take gRPC, or all HTTP v1");
     let text = format!("title = '{name}'\nwhy = 'a benchmark'\nneeds.nodes = 1\nstep = [{{ do = 'heal' }}]\n{tables}");
     let mut options = LaunchOptions::default();
@@ -29,12 +30,5 @@ pub(super) async fn run(
         history::write(&out.join(format!("{name}/{}.jsonl", cluster.target.replace(['/', ':', ','], "_"))), &events)?;
     }
     let judgement = judge(&events).context("the history has no beginning")?;
-    Ok((events, judgement))
-}
-
-/// Why a run could not be judged, and the first violation of each check.
-pub(super) fn problems(judgement: &Judgement) -> Vec<String> {
-    let demanded = judgement.findings.iter().filter(|it| it.is_demanded);
-    let violated = demanded.filter_map(|it| Some(format!("{}: {}", it.check.name(), it.says()?)));
-    judgement.unready.iter().cloned().chain(violated).collect()
+    Ok((events, judgement.fault("")))
 }

@@ -1,4 +1,4 @@
-//! CPU time and memory of each node in a scenario. They are read from the processes, and are no part of the history.
+//! CPU time and memory of each node in a scenario. The figures come from the processes, not from the history.
 
 use tokio::time::Instant;
 

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use futures::future::LocalBoxFuture;
 
 use super::{ABOUT, AGREEMENT_LIMIT, AgreementPlan, NAME, pairs};
-use crate::check::{Verdict, Visible, visible};
+use crate::check::{Visible, visible};
 use crate::experiment::about::About;
 use crate::experiment::{Done, Experiment, NotMeasured, Observation, Session, calm};
 use crate::history::{Ended, Event, OpKind};
@@ -44,7 +44,7 @@ async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
         plan.watch.as_secs_f64(),
         AGREEMENT_LIMIT.as_secs()
     );
-    let (events, judgement) = calm::run(session, "agreement", &tables, false).await?;
+    let (events, judged) = calm::run(session, "agreement", &tables, false).await?;
     let all = events.iter().filter_map(|event| if let Event::Op(op) = event { Some(op) } else { None });
     let writes: Vec<_> = all.filter(|it| matches!(it.kind, OpKind::Register | OpKind::Deregister)).collect();
     let acknowledged = || writes.iter().filter(|it| it.ended == Ended::Acknowledged);
@@ -53,16 +53,12 @@ async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
     let changes = visible(&events);
     let shown = changes.iter().filter_map(|it| Some(it.at + it.after?)).max().unwrap_or_default();
     let after = Duration::from_micros(shown.saturating_sub(acknowledged().map(|it| it.done).max().unwrap_or_default()));
-    let agreed_after = Some(after).filter(|_| judgement.verdict == Verdict::Pass);
+    let agreed_after = Some(after).filter(|_| judged.outcome == Outcome::Pass);
     let mut latency = Observation::new(NAME, "ms", Round::new());
     latency.record(agreed_after);
     let agreement = Agreement {
         target: session.cluster.target.clone(),
-        outcome: match judgement.verdict {
-            Verdict::Pass => Outcome::Pass,
-            Verdict::Fail => Outcome::Fail,
-            Verdict::Unknown => Outcome::Error,
-        },
+        outcome: judged.outcome,
         seed: session.seed,
         planned: writes.len() as u64,
         acknowledged: acknowledged().count() as u64,
@@ -73,8 +69,8 @@ async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
         agreed_after_ms: agreed_after.map(|it| it.as_secs_f64() * 1000.0),
         limit_ms: AGREEMENT_LIMIT.as_secs_f64() * 1000.0,
         watched_ms: plan.watch.as_secs_f64() * 1000.0,
-        differing: judgement.findings.iter().filter(|it| it.is_demanded).map(|it| it.count).sum(),
-        differences: calm::problems(&judgement),
+        differing: judged.checks.iter().filter(|it| it.is_demanded).map(|it| it.count).sum(),
+        differences: judged.violations,
         ..Agreement::default()
     };
     let rows = [(true, "registered"), (false, "deregistered")].into_iter().filter(|_| plan.pairs);

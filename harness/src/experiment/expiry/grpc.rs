@@ -73,7 +73,7 @@ async fn row(session: &Session<'_>, death: &Death, clients: u32) -> Result<Obser
         clients.div_ceil(SPREAD),
         LIFETIME + SPREAD - 1
     );
-    let (events, judgement) = calm::run(session, &format!("expiry-{name}"), &tables, *hangs).await?;
+    let (events, judged) = calm::run(session, &format!("expiry-{name}"), &tables, *hangs).await?;
     let mut row = Observation::new(NAME, "ms", Round::new()).with("change", *change);
     let (mut looks, mut deaths) = (HashMap::<_, Vec<&Look>>::new(), Vec::<&Op>::new());
     for event in &events {
@@ -90,7 +90,7 @@ async fn row(session: &Session<'_>, death: &Death, clients: u32) -> Result<Obser
             later.find(|it| it.sent >= last.done && lacks(it)).map(|it| Duration::from_micros(it.done - last.done)),
         );
     }
-    row.notes = calm::problems(&judgement);
+    row.notes = judged.violations;
     row.errors = row.errors.max(row.notes.len() as u64);
     Ok(row)
 }

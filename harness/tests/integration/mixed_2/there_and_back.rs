@@ -1,4 +1,4 @@
-//! The scenario `there-and-back`, with official Java clients and an operator who has taken instances offline.
+//! The scenario `there-and-back`, with official Java clients and offline instances.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Lines};
@@ -20,7 +20,7 @@ use super::{INSTANCE, Mixed, PATIENT};
 /// The kinds that replace the official nodes, one for each run. With `nacos`, they replace each other.
 const RUNS: &str = "nacos tandem tandem tandem";
 
-/// An official client. It ends with its standard input, also if the test is killed.
+/// An official client. The process ends with its standard input, also if the test is killed.
 struct Java {
     service: String,
     child: Child,
@@ -78,7 +78,7 @@ async fn operate(mixed: &Mixed, offline: &[(String, u16)], over: &CancellationTo
 }
 
 /// The lists without `full` healthy instances: the number of those that official nodes cause, and all others. An official
-/// node that stops may withdraw its gRPC clients before they have moved. One that starts misses heartbeats meanwhile.
+/// node that stops may withdraw its gRPC clients before they have moved. A starting node misses heartbeats meanwhile.
 fn short_lists(events: &[Event], full: u32) -> (usize, Vec<&Look>) {
     const SECOND: u64 = 1_000_000;
     let (mut stops, mut starts, mut looks, mut last) = (Vec::new(), Vec::new(), Vec::new(), "");
