@@ -23,6 +23,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -74,6 +75,8 @@ pub struct Distro {
     receipts: Mutex<HashMap<ServiceId, Instant>>,
     /// Whether the lists of a peer are being loaded, at the start of the node.
     is_loading: watch::Sender<bool>,
+    /// Whether that is over, including further attempts. Before, the registry has only the lists that peers pushed.
+    has_loaded: AtomicBool,
     /// Lists that moved to another Tandem node when the ring changed, until they have arrived there.
     ownership_transfer: ownership_transfer::OwnershipTransfer,
     /// Peers with a comparison of checksums in progress, and whether a member sent them. A second message of the same
@@ -121,6 +124,7 @@ impl Distro {
             switches,
             receipts: Mutex::default(),
             is_loading: watch::Sender::default(),
+            has_loaded: AtomicBool::new(false),
             ownership_transfer: ownership_transfer::OwnershipTransfer::default(),
             verifying: Mutex::default(),
             incoming: stream::incoming::Incoming::default(),
@@ -145,6 +149,7 @@ impl Distro {
         let (is_loaded, ()) = futures::future::join(load::first_attempt(self), clients::load(self)).await;
         self.is_loading.send_replace(false);
         if is_loaded {
+            self.has_loaded.store(true, Ordering::Release);
             status.data_is_ready();
         } else {
             status.hold(true);

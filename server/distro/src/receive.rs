@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use indexmap::IndexSet;
 use tandem_cluster::ability::Ability;
@@ -278,8 +279,7 @@ impl Distro {
         written(services)
     }
 
-    /// As [`Distro::all_datums`], for a Tandem node. A node that still loads its lists gives none: the caller would take
-    /// the few that have arrived for all.
+    /// As [`Distro::all_datums`], in the form for Tandem nodes. Empty while this node loads its lists.
     pub fn all_datums_for_tandem(&self) -> Vec<u8> {
         if *self.is_loading.borrow() {
             return snapshot::BEGINNING.into();
@@ -287,12 +287,14 @@ impl Distro {
         snapshot::write(&self.registry.services())
     }
 
-    /// A part of those lists. `after` is the last line of the part before, or empty.
-    pub fn datums_after(&self, after: &str) -> Vec<u8> {
-        if *self.is_loading.borrow() {
-            return snapshot::BEGINNING.into();
+    /// The response to a Tandem node that starts: all lists, or the part after this last line of the part before. A node
+    /// that has not loaded its own lists gives none, because the caller would take the few pushed ones for all.
+    pub fn datums_for_starting_node(&self, after: Option<&str>) -> Vec<u8> {
+        match after {
+            _ if !self.has_loaded.load(Ordering::Acquire) => snapshot::BEGINNING.into(),
+            Some(after) => snapshot::write_part(&self.registry, after),
+            None => self.all_datums_for_tandem(),
         }
-        snapshot::write_part(&self.registry, after)
     }
 
     /// Pulls lists from their owner.

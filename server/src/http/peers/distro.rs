@@ -113,10 +113,7 @@ fn get_datum<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 fn get_datums<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async move {
         Ok(octets(match sender(node, request) {
-            Sender::Tandem { .. } => match request.params.get("after") {
-                Some(after) => node.distro.datums_after(after),
-                None => node.distro.all_datums_for_tandem(),
-            },
+            Sender::Tandem { .. } => node.distro.datums_for_starting_node(request.params.get("after")),
             Sender::Official => node.distro.all_datums(),
         }))
     })

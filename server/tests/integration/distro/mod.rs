@@ -70,6 +70,15 @@ impl Cluster {
     }
 
     async fn run(&self, listener: TcpListener) -> Running {
+        let running = self.listen(listener);
+        running.node.distro.start(&running.node.tasks, Arc::clone(&running.node.status)).await;
+        running.node.status.consensus_is_ready();
+        running.node.status.started();
+        running
+    }
+
+    /// A node that responds to members, and has not begun to load.
+    fn listen(&self, listener: TcpListener) -> Running {
         let port = listener.local_addr().unwrap().port();
         let mut settings = Settings { standalone: false, ..Settings::loopback("/nowhere", port) };
         settings.distro.peer_stream =
@@ -84,11 +93,7 @@ impl Cluster {
         let serving = tokio::spawn(async move {
             let _ = server::serve(listener, served, std::future::pending()).await;
         });
-        let running = Running { node, serving };
-        running.node.distro.start(&running.node.tasks, Arc::clone(&running.node.status)).await;
-        running.node.status.consensus_is_ready();
-        running.node.status.started();
-        running
+        Running { node, serving }
     }
 
     /// Kills a node; its port is refused from then on.

@@ -43,6 +43,15 @@ async fn a_start_waits_for_a_peer_that_has_accepted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_loads_gives_no_lists_to_another_one() {
+    starts_beside(async |cluster, listener| cluster.run(listener).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_still_opens_its_storage_gives_no_lists_to_another_one() {
+    starts_beside(async |cluster, listener| cluster.listen(listener)).await;
+}
+
+async fn starts_beside(other: impl AsyncFnOnce(&Cluster, TcpListener) -> Running) {
     let mut cluster = Cluster::start(3).await;
     let (early, late) = (cluster.service_of(0, "early"), cluster.service_of(0, "late"));
     register(cluster.node(0), &early, 1);
@@ -55,14 +64,17 @@ async fn a_node_that_loads_gives_no_lists_to_another_one() {
     let slow = answer_late(cluster.addresses[0], slow_answer).await;
     let [one, two] = [1, 2].map(|index| TcpListener::bind(cluster.addresses[index]));
     let (one, two) = (one.await.unwrap(), two.await.unwrap());
-    // The first of two lists arrives at a node that loads. The other node asks it, because the owner is slow.
+    // The first of two lists arrives at a node that starts. The other node asks it, because the owner is slow.
     let push = async {
-        tokio::time::sleep(Duration::from_millis(100)).await;
         let headers = ["Content-Type: application/json", "User-Agent: Nacos-Server:v1.4.1"];
         let answer = raw::call(cluster.addresses[1], "PUT", "/nacos/v1/ns/distro/datum", &headers, &pushed).await;
         assert_eq!(answer.0, 200);
     };
-    let (_one, two, ()) = tokio::join!(cluster.run(one), cluster.run(two), push);
+    let after_the_push = async {
+        push.await;
+        cluster.run(two).await
+    };
+    let (_one, two) = tokio::join!(other(&cluster, one), after_the_push);
     for id in [early, late] {
         assert_eq!(seen(&two.node, &id), Some(vec![(1, true)]), "{id:?}");
     }
@@ -98,7 +110,7 @@ async fn a_start_loads_large_lists_part_by_part() {
             state.ephemeral.insert(Instance { metadata: metadata.clone(), ..instance(1) })
         });
     }
-    let first = cluster.node(0).distro.datums_after("");
+    let first = cluster.node(0).distro.datums_for_starting_node(Some(""));
     assert!((16 << 20..17 << 20).contains(&first.len()), "{}", first.len());
     // Without its background work, the peer pushes nothing.
     cluster.node(0).stop().await;
