@@ -18,8 +18,11 @@ use super::membership::VOTERS_MIN;
 use super::{GroupMember, peer_of_member};
 use crate::entries::GROUP;
 
-/// Longest time for each of the two steps.
+/// Longest time for the transfer of the leadership, and for a question to the leader.
 const STEP_MAX: Duration = Duration::from_secs(3);
+/// Longest time for leaving the voters. A busy leader needs seconds for each change, and members that give up together
+/// take the quorum with them.
+const RESIGN_MAX: Duration = Duration::from_secs(12);
 /// Pause between two attempts. The group takes one change at a time.
 const RETRY: Duration = Duration::from_millis(50);
 
@@ -72,6 +75,11 @@ impl GroupMember {
                 if !status.configuration.contains(me) || self.staying(members).is_empty() {
                     return;
                 }
+                if status.configuration.is_joint() {
+                    // The change needs a quorum of the former voters as well.
+                    sleep(RETRY).await;
+                    continue;
+                }
                 if voters <= VOTERS_MIN {
                     if self.staying(members).len() * 2 <= voters {
                         warn!("the Raft group has no quorum without this node, until a voter returns");
@@ -89,7 +97,7 @@ impl GroupMember {
                 sleep(RETRY).await;
             }
         };
-        if timeout(STEP_MAX, attempts).await.is_err() {
+        if timeout(RESIGN_MAX, attempts).await.is_err() {
             warn!("this node could not leave the voters; the leader removes it later");
         }
     }
