@@ -157,8 +157,9 @@ impl Membership {
         *self.links.identity.write() = identity;
     }
 
-    /// Sends the last changes. Call it after the last client was served.
+    /// Sends the last changes and the last report. Call it after the last client was served.
     pub async fn hand_over(&self) {
         tokio::join!(self.distro.hand_over(), self.groups.remind_successor());
+        reports::send_last(&self.parts.members, &self.links).await;
     }
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tandem_cluster::member::{Member, Outcome};
@@ -18,6 +20,8 @@ use crate::port::Rejection;
 pub(crate) const REQUEST: &str = "MemberReportRequest";
 /// Time between two reports to a member. They also keep the connection alive.
 const PERIOD: Duration = Duration::from_secs(2);
+/// Timeout of the last one.
+const LAST_MAX: Duration = Duration::from_secs(1);
 const WARNING_PERIOD: Duration = Duration::from_secs(60);
 
 /// A report, and the response to one.
@@ -33,10 +37,22 @@ impl Report {
 }
 
 fn own(members: &Members) -> Value {
+    report(members, true)
+}
+
+fn report(members: &Members, takes_grpc: bool) -> Value {
     let mut node = json!(members.own());
-    node["grpcReportEnabled"] = true.into();
-    node["abilities"] = json!({"remoteAbility": {"supportRemoteConnection": true, "grpcReportEnabled": true}});
+    node["grpcReportEnabled"] = takes_grpc.into();
+    node["abilities"] = json!({"remoteAbility": {"supportRemoteConnection": true, "grpcReportEnabled": takes_grpc}});
     json!({"node": node})
+}
+
+/// Asks the official members to send their next report by HTTP, after that port was closed. A refused HTTP connection takes
+/// a member out of their ring at once. Over gRPC that needs four failures, and heartbeats get lost for up to 12 s.
+pub(crate) async fn send_last(members: &Members, links: &Links) {
+    let (last, peers) = (report(members, false), members.peers());
+    let official = peers.iter().filter(|peer| !peer.is_tandem() && members.is_up(&peer.address));
+    join_all(official.map(|peer| links.call::<IgnoredAny>(&peer.address, REQUEST, &last, LAST_MAX))).await;
 }
 
 pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection> {

@@ -3,7 +3,9 @@
 //! another cluster moves its instance there.
 
 use smol_str::SmolStr;
+use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
+use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 
 use crate::NamingService;
@@ -18,6 +20,17 @@ impl NamingService {
     pub fn other_owner_of_address(&self, ip: &str, port: i32) -> Option<SmolStr> {
         let members = Some(&self.parts.members).filter(|members| members.is_of_nacos_2())?;
         members.owner(&format!("{ip}:{port}")).filter(|owner| owner != members.self_address()).map(SmolStr::from)
+    }
+
+    /// Notes a heartbeat that did not reach the owner of its address. Official members take seconds to agree on a new
+    /// owner, and this node tells them meanwhile that the client is alive.
+    pub fn note_undelivered_beat(&self, id: &ServiceId, key: &InstanceKey) {
+        let registry = &self.parts.registry;
+        if let (true, Some(service), Some(key)) =
+            (self.parts.members.is_of_nacos_2(), registry.get(id), self.beating(id, key))
+        {
+            registry.update(&service, |state| (state.ephemeral.beat(&key, now_ms()).is_some(), Change::default()));
+        }
     }
 
     /// The instances that the same client has in other clusters. None by the rules of Nacos 1.4.

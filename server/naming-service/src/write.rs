@@ -82,7 +82,8 @@ impl NamingService {
         id: &ServiceId,
         instance: &Instance,
     ) -> Result<Option<BeatAnswer>, NamingError> {
-        Ok(match self.at_owner(Kind::Beat, id, instance).await? {
+        let forwarded = self.at_owner(Kind::Beat, id, instance).await;
+        Ok(match forwarded.inspect_err(|_| self.note_undelivered_beat(id, &instance.key()))? {
             Some(body) => v1::beat_answer(&body),
             None => self.beat_here(id, &instance.key()),
         })

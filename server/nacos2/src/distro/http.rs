@@ -2,13 +2,14 @@
 //! of their address. This module puts the clients together from those lists, and takes received ones apart.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
 use tandem_naming::changes::Change;
 use tandem_naming::expiry::{heart_beat_timeout, ip_delete_timeout};
-use tandem_naming::model::{Instance, ServiceId};
+use tandem_naming::model::{Instance, Service, ServiceId};
 use tandem_naming::write::instances::{new_service, written};
 
 use super::{Distro, Kind, Table};
@@ -23,6 +24,8 @@ pub(super) struct Addressed {
     instances: HashMap<ServiceId, Instance>,
     /// Since when this node gets the heartbeats, ms since the epoch.
     owned_since: Option<i64>,
+    /// When a peer last sent the client, ms since the epoch. Its instances have that time as their last heartbeat.
+    received_at: i64,
 }
 
 /// `ip:port`, if the id is that of such a client.
@@ -64,7 +67,7 @@ impl Distro {
 
     /// Replaces the instances of a client in the lists by received ones.
     pub(super) fn list(&self, table: &mut Table, id: &SmolStr, given: Vec<(ServiceId, Vec<Instance>)>) -> Addressed {
-        let Addressed { instances: former, owned_since } = table.take_addressed(id);
+        let Addressed { instances: former, owned_since, .. } = table.take_addressed(id);
         let given = given.into_iter().filter_map(|(service, mut all)| Some((service, all.pop()?)));
         let instances: HashMap<_, _> = given.filter(|(_, instance)| client_id(instance) == *id).collect();
         for service in former.keys().filter(|it| !instances.contains_key(it)).chain(instances.keys()) {
@@ -87,7 +90,16 @@ impl Distro {
                 },
             );
         }
-        Addressed { instances, owned_since }
+        Addressed { instances, owned_since, received_at: now_ms() }
+    }
+
+    /// Whether a heartbeat of the client has ended at this node within this time.
+    pub(super) fn has_heard(&self, client: &Addressed, within: Duration) -> bool {
+        let since = client.received_at.max(now_ms() - within.as_millis() as i64);
+        client.instances.iter().any(|(service, known)| {
+            let last_beat = |it: Arc<Service>| Some(it.read().ephemeral.get(&known.key())?.last_beat);
+            self.parts.registry.get(service).and_then(last_beat).is_some_and(|at| at > since)
+        })
     }
 
     /// Announces the clients that writes and heartbeats at this node have changed, until dropped.

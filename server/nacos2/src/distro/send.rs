@@ -10,12 +10,14 @@ use smol_str::SmolStr;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::data::{Body, Operation, Request, Snapshot, Verification};
-use super::{COPY_MAX, Distro, Due, REQUEST, http};
+use super::{COPY_MAX, Client, Distro, Due, Kind, REQUEST, http};
 use crate::link::{CALL_MAX, CallError};
 
 /// Calls of one kind to one peer at a time. No two changes are about one client, because the last to arrive wins.
 const CALLS_MAX: usize = 32;
 const VERIFY_PERIOD: Duration = Duration::from_secs(5);
+/// A little more than that, so that a verification follows every heartbeat.
+const HEARD_WITHIN: Duration = Duration::from_secs(6);
 /// Pause after a failure.
 const RETRY: Duration = Duration::from_millis(500);
 /// After a partition, members return one by one within this time.
@@ -97,12 +99,22 @@ impl Distro {
         }
     }
 
+    /// An official member takes a verification for a heartbeat. So it also gets one for a client of another owner, if the
+    /// heartbeats of that client end at this node.
     async fn verify_one(&self, peer: &str, id: SmolStr) {
-        let own = self.table.lock().clients.get(&id).filter(|it| self.is_responsible(&id, it)).map(|it| it.revision);
-        let Some(revision) = own.filter(|_| self.parts.members.is_up(peer)) else { return };
+        let is_heard = |client: &Client| match &client.kind {
+            Kind::Http(addressed) => !self.parts.members.is_tandem(peer) && self.has_heard(addressed, HEARD_WITHIN),
+            Kind::Own | Kind::Copy => false,
+        };
+        let due = |client: &Client| match self.is_responsible(&id, client) {
+            true => Some((client.revision, true)),
+            false => is_heard(client).then_some((client.revision, false)),
+        };
+        let due = self.table.lock().clients.get(&id).and_then(due);
+        let Some((revision, is_own)) = due.filter(|_| self.parts.members.is_up(peer)) else { return };
         let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
-        if let Err(CallError::Rejected(500, _)) = self.call(peer, Request::new(Operation::Verify, &id, &content)).await
-        {
+        let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
+        if is_own && matches!(verified, Err(CallError::Rejected(500, _))) {
             let change = Due { since: Instant::now(), is_doubtful: http::address(&id).is_some() };
             self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));
             self.has_changed.send_replace(());

@@ -154,7 +154,7 @@ impl Stored {
         Ok(Stored { version, shown, groups })
     }
 
-    /// The version of Nacos whose cluster the data belongs to.
+    /// The Nacos version of the cluster.
     pub fn version(&self) -> Version {
         self.version
     }

@@ -70,7 +70,8 @@ pub(super) async fn beat(node: &Node, request: &Request) -> Result<Response, Api
     let given =
         Instance { ip, port, cluster_name: cluster, instance_id: InstanceId::Usual, ..full.unwrap_or_default() };
     let key = given.key();
-    let mut known = node.naming.beat_or_register(&id, check_owner(node, request, given)?, is_full).await?;
+    let given = check_owner(node, request, given).inspect_err(|_| node.naming.note_undelivered_beat(&id, &key))?;
+    let mut known = node.naming.beat_or_register(&id, given, is_full).await?;
     if let Some(interval) = known.as_mut().and_then(|answer| answer.interval.as_mut()) {
         *interval = own_interval(node, &id, &key).unwrap_or(*interval);
     }
