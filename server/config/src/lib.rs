@@ -10,7 +10,7 @@
 //! - [`namespaces`]: the list of namespaces
 //! - [`publish`]: what clients publish
 //! - [`store`]: the official tables
-//! - [`releases`]: formal, beta and tag, and which one a client gets
+//! - [`releases`]: formal, beta and tag, and which one a client gets; [`labels`]: gray releases by labels
 //! - [`cache`]: all releases in memory
 //! - [`polls`], [`probe`], [`poll_time`]: clients that wait for changes
 //! - [`notices`]: tells other members
@@ -25,6 +25,7 @@ pub mod cache;
 pub mod error;
 pub mod file_type;
 pub mod key;
+pub mod labels;
 pub mod namespaces;
 pub mod notices;
 pub mod permitted;
@@ -61,6 +62,7 @@ use tracing::{debug, info};
 use self::cache::Cache;
 use self::error::ConfigError;
 use self::key::ConfigKey;
+use self::labels::Labels;
 use self::notices::{Kind, Notices};
 use self::polls::Polls;
 use self::probe::Probe;
@@ -89,6 +91,7 @@ pub struct Configs {
     pub polls: Arc<Polls>,
     /// `None` when no other node uses the database.
     notices: Option<Arc<Notices>>,
+    members: Arc<Members>,
     reading: Reading,
     compat: Compat,
     /// Configurations that a task is about to read.
@@ -146,6 +149,7 @@ impl Configs {
             cache: Cache::new(settings.limits.config_bytes / if is_shared { 1 } else { EMBEDDED_SHARE }),
             polls: Polls::new(Budget::warning(settings.limits.poll_bytes, "listeners", SUBSCRIPTIONS_KEY)),
             notices: is_shared.then(|| Notices::new(Arc::clone(members), client, tasks.clone())),
+            members: Arc::clone(members),
             reading: Reading::default(),
             to_read: Mutex::default(),
             tasks: tasks.clone(),
@@ -182,12 +186,22 @@ impl Configs {
     /// # Errors
     /// Those of the database, which is asked only for contents that are not in memory.
     pub async fn read(&self, key: &ConfigKey, reader: Reader<'_>) -> Result<Option<Served>, DatabaseError> {
+        self.read_for(key, reader, &Labels::default()).await
+    }
+
+    /// As [`Self::read`], for a client with labels.
+    async fn read_for(
+        &self,
+        key: &ConfigKey,
+        reader: Reader<'_>,
+        labels: &Labels,
+    ) -> Result<Option<Served>, DatabaseError> {
         self.calls[0].fetch_add(1, Ordering::Relaxed);
         let Some(mut item) = self.cache.get(key) else { return Ok(None) };
-        if item.version_for(reader).is_some_and(|(_, release)| release.content.is_none()) {
+        if item.version_for(reader, labels).is_some_and(|(_, release)| release.content.is_none()) {
             item = Arc::new(self.fetch(key).await?);
         }
-        let version = item.version_for(reader).map(|(kind, release)| {
+        let version = item.version_for(reader, labels).map(|(kind, release)| {
             release.content.clone().map(|content| (kind, release.clone(), content)).ok_or_else(|| store::damaged(key))
         });
         let version = version.transpose()?;
@@ -239,8 +253,13 @@ impl Configs {
 
     /// The configurations of which a client has another version than it should.
     pub fn outdated(&self, probe: &Probe, address: &str, tag: &str) -> Vec<ConfigKey> {
+        self.outdated_for(probe, address, &Labels::default().with_tag(tag))
+    }
+
+    /// The same for a client with labels.
+    pub fn outdated_for(&self, probe: &Probe, address: &str, labels: &Labels) -> Vec<ConfigKey> {
         let is_current = |key: &ConfigKey, md5: &str| match self.cache.get(key) {
-            Some(item) => item.md5_for(address, tag) == md5,
+            Some(item) => item.md5_for_labels(address, labels) == md5,
             None => md5.is_empty(),
         };
         probe.iter().filter(|(key, md5)| !is_current(key, md5)).map(|(key, _)| key.clone()).collect()

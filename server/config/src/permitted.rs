@@ -12,8 +12,9 @@ use tandem_database::page::Page;
 
 use super::error::ConfigError;
 use super::key::ConfigKey;
+use super::labels::{self, LabelRule, Labels};
 use super::publish::Publication;
-use super::releases::Reader;
+use super::releases::{Item, Reader};
 use super::store::history::Change;
 use super::store::search::{Detail, Exported, Listed, Search, Summary};
 use super::store::write::{Formal, Source, Special};
@@ -82,8 +83,19 @@ impl Permitted<'_> {
 
     /// As [`Configs::read`].
     pub async fn read(self, key: &ConfigKey, reader: Reader<'_>) -> Result<Option<Served>> {
+        self.read_for(key, reader, &Labels::default()).await
+    }
+
+    /// The same for a client with labels.
+    pub async fn read_for(self, key: &ConfigKey, reader: Reader<'_>, labels: &Labels) -> Result<Option<Served>> {
         self.check(key, Action::Read)?;
-        Ok(self.configs.read(key, reader).await?)
+        Ok(self.configs.read_for(key, reader, labels).await?)
+    }
+
+    /// All releases of a configuration, with their contents.
+    pub async fn releases(self, key: &ConfigKey) -> Result<Item> {
+        self.check(key, Action::Read)?;
+        Ok(self.configs.store.item(key).await?)
     }
 
     /// All that is known of a configuration.
@@ -176,6 +188,25 @@ impl Permitted<'_> {
         Ok(audit::changed("config.publish", release(&key, publication.special().as_ref()), published)?)
     }
 
+    /// Publishes a release for the clients that a rule matches, in place of the release with its name.
+    pub async fn publish_by_labels(
+        self,
+        rule: LabelRule<'_>,
+        publication: &Publication,
+        source: &Source,
+    ) -> Result<()> {
+        let key = publication.key();
+        self.check(&key, Action::Write)?;
+        let published = self.configs.publish_by_labels(rule, publication, source).await;
+        Ok(audit::changed("config.publish", release(&key, Some(&Special::Tag(rule.tag()))), published)?)
+    }
+
+    /// Removes the release by labels with this name, if there is one.
+    pub async fn remove_by_labels(self, key: &ConfigKey, name: &str) -> Result<()> {
+        labels::check_name(name)?;
+        self.remove_special(key, &Special::Tag(LabelRule::new(name, 0, "").tag())).await
+    }
+
     /// As [`Configs::remove`].
     pub async fn remove(self, key: &ConfigKey, source: &Source) -> Result<()> {
         self.check(key, Action::Write)?;
@@ -211,6 +242,9 @@ fn release(key: &ConfigKey, special: Option<&Special>) -> String {
     match special {
         None => key.resource(),
         Some(Special::Beta(_)) => format!("{} (beta)", key.resource()),
-        Some(Special::Tag(tag)) => format!("{} (tag {tag})", key.resource()),
+        Some(Special::Tag(tag)) => match LabelRule::of_tag(tag) {
+            Some(rule) => format!("{} (gray {})", key.resource(), rule.name),
+            None => format!("{} (tag {tag})", key.resource()),
+        },
     }
 }

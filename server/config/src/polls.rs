@@ -11,6 +11,7 @@ use tandem_common::budget::{Asker, Budget, Share};
 use tokio::sync::oneshot;
 
 use super::key::ConfigKey;
+use super::labels::{Labels, Listener};
 use super::probe::Probe;
 use super::releases::Concerned;
 
@@ -34,6 +35,7 @@ struct Held {
 #[derive(Debug)]
 struct Poll {
     address: Box<str>,
+    labels: Labels,
     keys: Box<[(ConfigKey, Arc<str>)]>,
     answer: oneshot::Sender<ConfigKey>,
     _memory: Share,
@@ -89,6 +91,11 @@ impl Polls {
 
     /// Registers a poll. `None` when polls take all the memory there is for them.
     pub fn wait(self: &Arc<Self>, probe: &Probe, address: &str, asker: Asker) -> Option<Waiting> {
+        self.wait_for(probe, address, &Labels::default(), asker)
+    }
+
+    /// The same for a client with labels.
+    pub fn wait_for(self: &Arc<Self>, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> Option<Waiting> {
         let texts: usize = probe.iter().map(|(key, md5)| 2 * key.as_str().len() + md5.len() + 64).sum();
         let memory = self.memory.take(asker, POLL_BYTES + texts)?;
         let (answer, changed) = oneshot::channel();
@@ -102,7 +109,8 @@ impl Polls {
             held.by_key.entry(key.clone()).or_default().push(id);
             keys.push((key, Arc::clone(md5)));
         }
-        held.polls.insert(id, Poll { address: address.into(), keys: keys.into(), answer, _memory: memory });
+        let (address, labels) = (address.into(), labels.clone());
+        held.polls.insert(id, Poll { address, labels, keys: keys.into(), answer, _memory: memory });
         Some(Waiting { polls: Arc::clone(self), id, changed })
     }
 
@@ -140,11 +148,16 @@ impl Polls {
 
     /// The clients that wait for a configuration, with the MD5 that each has.
     pub fn of_config(&self, key: &ConfigKey) -> Vec<(String, String)> {
+        self.listeners(key).into_iter().map(|listener| (listener.address, listener.md5)).collect()
+    }
+
+    /// The same with their labels.
+    pub fn listeners(&self, key: &ConfigKey) -> Vec<Listener> {
         let held = self.held.lock();
         let polls = held.by_key.get(key).into_iter().flatten().filter_map(|id| held.polls.get(id));
         let client = |poll: &Poll| {
             let (_, md5) = poll.keys.iter().find(|(known, _)| known == key)?;
-            Some((poll.address.to_string(), md5.to_string()))
+            Some(Listener { address: poll.address.to_string(), labels: poll.labels.clone(), md5: md5.to_string() })
         };
         polls.filter_map(client).collect()
     }

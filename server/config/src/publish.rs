@@ -8,6 +8,7 @@ use tandem_common::java;
 
 use super::error::ConfigError;
 use super::key::ConfigKey;
+use super::labels::{self, LabelRule};
 use super::notices::Kind;
 use super::store::write::{Formal, Source, Special};
 use super::{Configs, aggregates, validate};
@@ -76,6 +77,32 @@ impl Configs {
     /// # Errors
     /// The official message for what is not allowed, and those of the database.
     pub async fn publish(self: &Arc<Self>, publication: &Publication, source: &Source) -> Result<(), ConfigError> {
+        self.publish_to(publication.special(), publication, source).await
+    }
+
+    /// The same for the clients that a rule matches, in place of the release with its name.
+    pub(crate) async fn publish_by_labels(
+        self: &Arc<Self>,
+        rule: LabelRule<'_>,
+        publication: &Publication,
+        source: &Source,
+    ) -> Result<(), ConfigError> {
+        if publication.special().is_some() {
+            return Err(ConfigError::Illegal(
+                "a gray release has a rule, a tag or addresses: only one of them".to_owned(),
+            ));
+        }
+        labels::check(rule)?;
+        self.check_room(&self.store.normal(&publication.key()), rule)?;
+        self.publish_to(Some(Special::Tag(rule.tag())), publication, source).await
+    }
+
+    async fn publish_to(
+        self: &Arc<Self>,
+        special: Option<Special>,
+        publication: &Publication,
+        source: &Source,
+    ) -> Result<(), ConfigError> {
         let Publication { data_id, group, tenant, formal, .. } = publication;
         // Reads and removals are not checked, so that what is stored under such a name stays within reach.
         for (parameter, name) in
@@ -89,12 +116,12 @@ impl Configs {
         }
         self.store.check_characters(formal)?;
         let key = self.store.normal(&publication.key());
-        let (store, special) = (&self.store, publication.special());
+        let store = &self.store;
         let is_done = match (&special, &publication.replaces) {
             (None, None) => store.publish(&key, formal, source).await.map(|()| true)?,
             (None, Some(md5)) => store.replace(&key, formal, md5, source).await?,
             (Some(special), None) => store.publish_release(&key, special, formal, source).await.map(|()| true)?,
-            (Some(special), Some(md5)) => store.replace_release(&key, special, formal, md5, source).await?,
+            (Some(special), Some(md5)) => store.replace_release(&key, special, formal, Some(md5), source).await?,
         };
         if !is_done {
             return Err(ConfigError::Refused(STALE_MD5.to_owned()));

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | beta | if the client's address is in the list of the beta | the same |
 //! | tag | for the tag that the client asks for | the same |
+//! | by labels | whose rule matches the client ([`super::labels`]), unless it asks for a tag and nothing else | whose rule matches |
 //! | formal | unless the client asks for a tag and nothing else | always |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 pub use tandem_database::statement::md5;
 
+use super::labels::{self, LabelRule, Labels};
 use super::notices::Kind;
 
 /// The client that reads a configuration.
@@ -47,7 +49,7 @@ pub struct Item {
     pub formal: Option<Release>,
     /// The beta release, and the addresses of the clients that get it.
     pub beta: Option<(Release, Vec<String>)>,
-    /// The releases for clients with a tag.
+    /// The releases for clients with a tag, and those by labels under the tag that stands for their rule.
     pub tags: BTreeMap<String, Release>,
 }
 
@@ -95,26 +97,42 @@ impl Item {
         self.formal.iter().chain(beta).chain(self.tags.values()).map(|release| release.modified_ms).max()
     }
 
-    /// The version that a reader gets (compat/spec/config-auth-console.md §2.2).
-    pub(super) fn version_for(&self, reader: Reader<'_>) -> Option<(Kind, &Release)> {
+    /// The releases by labels.
+    pub fn by_labels(&self) -> impl Iterator<Item = (LabelRule<'_>, &Release)> {
+        self.tags.iter().filter_map(|(tag, release)| Some((LabelRule::of_tag(tag)?, release)))
+    }
+
+    pub(super) fn beta_for(&self, address: &str) -> Option<&Release> {
+        let (release, addresses) = self.beta.as_ref()?;
+        addresses.iter().any(|known| known == address).then_some(release)
+    }
+
+    /// The version that a reader gets (compat/spec/config-auth-console.md §2.2). A release by labels looks formal to it.
+    pub(super) fn version_for(&self, reader: Reader<'_>, labels: &Labels) -> Option<(Kind, &Release)> {
         let of_tag = |tag: &str| self.tags.get(tag).map(|release| (Kind::Tag(tag.to_owned()), release));
-        if let Some((release, addresses)) = &self.beta
-            && addresses.iter().any(|address| address == reader.address)
-        {
+        if let Some(release) = self.beta_for(reader.address) {
             return Some((Kind::Beta, release));
         }
         if !reader.tag.is_empty() {
             return of_tag(reader.tag);
         }
-        of_tag(reader.preferred_tag).or_else(|| self.formal.as_ref().map(|release| (Kind::Formal, release)))
+        let labels = &labels.with_tag(reader.preferred_tag);
+        of_tag(labels.get(labels::TAG)).or_else(|| {
+            let release = labels::first_match(self.by_labels(), reader.address, labels).or(self.formal.as_ref());
+            release.map(|release| (Kind::Formal, release))
+        })
     }
 
     /// The MD5 that a listener at this address and with this tag should have. The empty text if there is nothing for
     /// it.
     pub fn md5_for(&self, address: &str, tag: &str) -> &str {
-        let beta = self.beta.as_ref().filter(|(_, addresses)| addresses.iter().any(|known| known == address));
-        let release = beta.map(|(release, _)| release).or_else(|| self.tags.get(tag)).or(self.formal.as_ref());
-        release.map_or("", |release| &release.md5)
+        self.md5_for_labels(address, &Labels::default().with_tag(tag))
+    }
+
+    /// The same for a listener with labels.
+    pub fn md5_for_labels(&self, address: &str, labels: &Labels) -> &str {
+        let version = self.version_for(Reader { address, tag: "", preferred_tag: "" }, labels);
+        version.map_or("", |(_, release)| &release.md5)
     }
 
     /// Bytes of all contents in memory.

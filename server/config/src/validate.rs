@@ -19,12 +19,12 @@ fn illegal<T>(message: impl Into<String>) -> Result<T, ConfigError> {
 }
 
 /// Letters and digits of any script, and four signs. Java looks at halves of surrogate pairs, which are neither.
-fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_legal = |c: char| matches!(c, '_' | '-' | '.' | ':') || (c <= '\u{ffff}' && c.is_alphanumeric());
     text.chars().all(is_legal)
 }
 
-fn is_longer(text: &str, max: usize) -> bool {
+pub(crate) fn is_longer(text: &str, max: usize) -> bool {
     text.len() > max && text.encode_utf16().count() > max
 }
 

@@ -11,6 +11,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use tandem_common::compat::{Behaviour, Version};
 
+use crate::label_rule::{self, LabelRule};
+
 /// The column with the key of an encrypted content.
 pub const DATA_KEY: &str = "encrypted_data_key";
 /// The table with beta and tag releases from Nacos 2.5 on.
@@ -209,6 +211,21 @@ impl GrayRule {
         serde_json::from_str(json).ok().filter(|rule: &Self| matches!(&*rule.kind, "beta" | "tag"))
     }
 
+    /// Parses the columns `gray_name` and `gray_rule`. A rule on labels becomes the tag that stands for it. `None` for
+    /// other kinds.
+    pub fn of_row(name: &str, json: &str) -> Option<Self> {
+        Self::parse(json).or_else(|| {
+            let rule: Self = serde_json::from_str(json).ok()?;
+            let is_known = rule.kind == label_rule::TYPE && label_rule::VERSIONS.contains(&&*rule.version);
+            let tag = LabelRule::new(name, rule.priority, &rule.clients).tag();
+            (is_known && !name.contains(' ')).then(|| Self::tag(&tag))
+        })
+    }
+
+    fn on_labels(&self) -> Option<LabelRule<'_>> {
+        LabelRule::of_tag(&self.clients).filter(|_| !self.is_beta())
+    }
+
     /// Whether it is the rule of a beta release.
     pub fn is_beta(&self) -> bool {
         self.kind == "beta"
@@ -216,11 +233,21 @@ impl GrayRule {
 
     /// The column `gray_name`.
     pub fn name(&self) -> String {
-        if self.is_beta() { self.kind.clone() } else { format!("tag_{}", self.clients) }
+        match self.on_labels() {
+            Some(rule) => rule.name.to_owned(),
+            None if self.is_beta() => self.kind.clone(),
+            None => format!("tag_{}", self.clients),
+        }
     }
 
     /// The column `gray_rule`.
     pub fn json(&self) -> String {
-        serde_json::to_string(self).unwrap_or_default()
+        let on_labels = self.on_labels().map(|rule| GrayRule {
+            kind: label_rule::TYPE.to_owned(),
+            version: rule.version().to_owned(),
+            clients: rule.expression.to_owned(),
+            priority: rule.priority,
+        });
+        serde_json::to_string(on_labels.as_ref().unwrap_or(self)).unwrap_or_default()
     }
 }

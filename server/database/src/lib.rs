@@ -25,7 +25,7 @@
 //! - [`statement`]: statements, values and rows
 //! - [`transaction`]: what stands in the log
 //! - [`page`]: lists by pages
-//! - [`layout`]: what differs between the schemas of Nacos 1.4 to 3.x
+//! - [`layout`]: what differs between the schemas of Nacos 1.4 to 3.x; [`label_rule`]: gray releases by labels in them
 //! - `dialect`: the text of a statement for each kind
 //! - [`tables`], [`refill`]: read and replace whole tables
 //! - `embedded`: the embedded database; `working_copy`: its file, with its `seal`
@@ -35,6 +35,7 @@
 mod dialect;
 mod drivers;
 mod embedded;
+pub mod label_rule;
 pub mod layout;
 pub mod page;
 pub mod refill;

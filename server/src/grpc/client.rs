@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use indexmap::IndexMap;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::IgnoredAny;
@@ -18,7 +19,9 @@ use tandem_common::clock::now_ms;
 use tandem_common::java;
 use tandem_common::java::jackson::{self, bean};
 use tandem_common::limits::truncated;
+use tandem_common::telemetry::logs::Seldom;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::{LABELS_BYTES_MAX, Labels};
 use tandem_naming::model::ServiceId;
 use tandem_naming::push::subscribers::{FOR_EVER, Subscriber};
 use tandem_naming_service::sessions::{Ending, Session};
@@ -26,7 +29,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
-use tracing::debug;
+use tracing::{debug, warn};
 
 use super::outbox::{Outbox, Subject};
 use super::patterns::{Pattern, Patterns};
@@ -35,6 +38,8 @@ use crate::connections::Connection;
 use crate::http::request::client_address;
 use crate::node::Node;
 use tandem_nacos2::payload::Received;
+
+static TOO_MANY_LABELS: Seldom = Seldom::every(std::time::Duration::from_secs(60));
 
 /// A client, from the start of its TCP connection.
 #[derive(Debug)]
@@ -85,19 +90,18 @@ pub(super) struct About {
     pub(super) app: String,
     /// Its address, by which configurations are released.
     pub(super) address: String,
+    /// The labels by which they are released.
+    pub(super) labels: Labels,
 }
 
-#[derive(Debug, Default)]
-struct Labels {
-    app: Option<String>,
-}
-
-bean!(Labels = Labels::default(); "AppName" => app);
+/// The label with the name of the application, and the prefix of those that the application has set.
+const APP_NAME: &str = "AppName";
+const OF_APP: &str = "app_";
 
 #[derive(Debug, Default)]
 struct Setup {
     version: Option<String>,
-    labels: Option<Labels>,
+    labels: IndexMap<String, String>,
     abilities: Option<IgnoredAny>,
 }
 
@@ -164,9 +168,17 @@ impl Client {
         let setup: Setup = jackson::read_bytes(&received.json).unwrap_or_default();
         let label_bytes = self.node.settings.limits.label_bytes;
         let label = |text: Option<String>| truncated(&text.unwrap_or_default(), label_bytes).to_owned();
+        let named = setup.labels.iter().filter_map(|(key, value)| {
+            Some((key.strip_prefix(OF_APP).or((key == APP_NAME).then_some(key))?, value.trim()))
+        });
+        let (labels, has_all) = Labels::of(named);
+        if !has_all && TOO_MANY_LABELS.is_due() {
+            warn!(client = %self.id, "a client has more than {LABELS_BYTES_MAX} bytes of labels; the rest does not count");
+        }
         let about = About {
             version: label(setup.version),
-            app: label(setup.labels.and_then(|labels| labels.app)),
+            app: label(setup.labels.get(APP_NAME).cloned()),
+            labels,
             address: client_address(self.peer.ip(), &received.client_ip),
         };
         debug!(client = %self.id, version = about.version, app = about.app, "a client is connected");

@@ -82,18 +82,19 @@ impl Store {
         Ok(item)
     }
 
-    /// The beta and tag releases of a configuration in the table of Nacos 2.5, the newest last.
+    /// The gray releases of a configuration in the table of Nacos 2.5, the newest last.
     pub(super) async fn gray_rows(&self, key: &ConfigKey) -> Result<Vec<(GrayRule, Row)>, DatabaseError> {
         if !self.layout().has_gray_table {
             return Ok(Vec::new());
         }
         let ((condition, values), data_key) = (self.any_spelling(key), self.layout().key_of(GRAY));
         let text = format!(
-            "SELECT id, app_name, gray_rule, {data_key} AS data_key, content, {COLUMNS} FROM {GRAY} WHERE {condition} \
+            "SELECT id, app_name, gray_name, gray_rule, {data_key} AS data_key, content, {COLUMNS} FROM {GRAY} WHERE {condition} \
              ORDER BY gmt_modified"
         );
         let rows = self.database.query(sql(text).bind_all(values)).await?;
-        Ok(rows.into_iter().filter_map(|row| Some((GrayRule::parse(&row.text("gray_rule").ok()?)?, row))).collect())
+        let rule = |row: &Row| GrayRule::of_row(&row.text("gray_name").ok()?, &row.text("gray_rule").ok()?);
+        Ok(rows.into_iter().filter_map(|row| Some((rule(&row)?, row))).collect())
     }
 
     /// The release in a row. `None` if the database has found the row of another name, because it ignores case.
@@ -134,15 +135,16 @@ impl Store {
             (GRAY, "gray_rule", layout.has_gray_table),
         ];
         for (table, version, _) in tables.into_iter().filter(|(.., is_read)| *is_read) {
+            let name = if table == GRAY { "gray_name" } else { "''" };
             let text = format!(
-                "SELECT id, data_id, group_id, tenant_id, md5, TO_MILLIS(gmt_modified) AS modified, {version} AS version \
-                 FROM {table} WHERE id > ? ORDER BY id LIMIT ?"
+                "SELECT id, data_id, group_id, tenant_id, md5, TO_MILLIS(gmt_modified) AS modified, {version} AS version, \
+                 {name} AS name FROM {table} WHERE id > ? ORDER BY id LIMIT ?"
             );
             let mut last = 0;
             loop {
                 let rows = self.database.query(sql(text.clone()).bind(last).bind(PAGE)).await?;
                 for row in &rows {
-                    let Some(name) = version_name(table, &row.text("version")?) else { continue };
+                    let Some(name) = version_name(table, &row.text("name")?, &row.text("version")?) else { continue };
                     let stamp = (row.integer("modified")?, row.text("md5")?.to_string());
                     let newest = all.entry(self.key(row)?).or_default().0.entry(name).or_insert(stamp.clone());
                     *newest = stamp.max(newest.clone());
@@ -158,12 +160,12 @@ impl Store {
 }
 
 /// The name of a row among [`Item::versions`]. `None` for a gray release that is not served.
-fn version_name(table: &str, version: &str) -> Option<String> {
+fn version_name(table: &str, name: &str, version: &str) -> Option<String> {
     match table {
         "config_info" => Some(releases::FORMAL.to_owned()),
         "config_info_beta" => Some(releases::BETA.to_owned()),
         "config_info_tag" => Some(releases::of_tag(version)),
-        _ => GrayRule::parse(version)
+        _ => GrayRule::of_row(name, version)
             .map(|rule| if rule.is_beta() { releases::BETA.to_owned() } else { releases::of_tag(&rule.clients) }),
     }
 }

@@ -1,5 +1,6 @@
 //! Publishes and removes beta and tag releases, which leave no entry in the history. A database that was upgraded to
-//! Nacos 2.5 has two kinds of tables for them. Official nodes write to both, and so does this node.
+//! Nacos 2.5 has two kinds of tables for them. Official nodes write to both, and so does this node. A release by labels
+//! is only in the newer table, or among the tag releases of the embedded database ([`tandem_database::label_rule`]).
 
 use std::sync::Arc;
 
@@ -8,7 +9,9 @@ use tandem_database::{DatabaseError, Statement, sql};
 
 use super::write::{ATTEMPTS, Formal, Source, Special, contested};
 use super::{KEY, Store, of_key};
+use crate::error::ConfigError;
 use crate::key::ConfigKey;
+use crate::labels::LabelRule;
 use crate::releases;
 
 impl Special {
@@ -27,18 +30,40 @@ impl Special {
         }
     }
 
-    /// The condition for its row in that table. A configuration has one beta release, and a release for each tag.
+    fn on_labels(&self) -> Option<LabelRule<'_>> {
+        if let Special::Tag(tag) = self { LabelRule::of_tag(tag) } else { None }
+    }
+
+    /// The condition for its row in that table. A configuration has one beta release, and a release for each tag and for
+    /// each name of a rule.
     fn row(&self, key: &ConfigKey) -> (String, Vec<String>) {
-        match self {
-            Special::Beta(_) => (KEY.to_owned(), key.parts().into()),
-            Special::Tag(tag) => {
-                (format!("{KEY} AND tag_id = ?"), key.parts().into_iter().chain([tag.clone()]).collect())
-            }
-        }
+        let (condition, value) = match (self, self.on_labels()) {
+            (Special::Beta(_), _) => ("", None),
+            (Special::Tag(_), Some(rule)) => (" AND instr(tag_id, ?) = 1", Some(format!("{} ", rule.name))),
+            (Special::Tag(tag), None) => (" AND tag_id = ?", Some(tag.clone())),
+        };
+        (format!("{KEY}{condition}"), key.parts().into_iter().chain(value).collect())
     }
 }
 
 impl Store {
+    /// Checks that the tables can hold releases by labels.
+    pub(crate) fn check_labels(&self) -> Result<(), ConfigError> {
+        match self.layout().has_gray_table || !self.database.is_shared() {
+            true => Ok(()),
+            false => Err(ConfigError::Illegal(format!(
+                "gray releases by labels need the table {GRAY}, and the database has the tables of {}: add it from the \
+                 schema of Nacos 2.5 or later, and restart the nodes",
+                self.layout()
+            ))),
+        }
+    }
+
+    /// Whether a release has a row in the older tables.
+    fn is_in_older_table(&self, special: &Special) -> bool {
+        self.layout().has_beta_tables && (special.on_labels().is_none() || !self.database.is_shared())
+    }
+
     /// Publishes a version for some clients.
     ///
     /// # Errors
@@ -63,6 +88,14 @@ impl Store {
         formal: &Formal,
         source: &Source,
     ) -> Result<(), DatabaseError> {
+        if special.on_labels().is_some() {
+            for _ in 0..ATTEMPTS {
+                if self.replace_release(key, special, formal, None, source).await? {
+                    return Ok(());
+                }
+            }
+            return Err(contested());
+        }
         let (layout, keys) = (self.layout(), [self.normal(key)]);
         let [key] = &keys;
         let gray =
@@ -82,25 +115,29 @@ impl Store {
         Err(contested())
     }
 
-    /// The same if the present release has this MD5, or if there is none. Returns whether it did.
+    /// The same if the present release has this MD5, if any is given, or if there is no release. Returns whether it did.
     pub(crate) async fn replace_release(
         &self,
         key: &ConfigKey,
         special: &Special,
         formal: &Formal,
-        md5: &str,
+        md5: Option<&str>,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
         let (key, mut transaction) = (self.normal(key), Vec::new());
         // A row with another MD5 stays, and the unique key then rejects the new one.
-        if self.layout().has_beta_tables {
-            let ((table, ..), (row, of_row)) = (special.place(), special.row(&key));
-            transaction.push(sql(format!("DELETE FROM {table} WHERE {row} AND md5 = ?")).bind_all(of_row).bind(md5));
+        if self.is_in_older_table(special) {
+            let ((table, _, tag), (row, of_row)) = (special.place(), special.row(&key));
+            if special.on_labels().is_some() {
+                // The rule is part of that key, and may have changed.
+                transaction.push(sql(format!("UPDATE {table} SET tag_id = ? WHERE {row}")).bind(tag).bind_all(&of_row));
+            }
+            transaction.push(with_md5(sql(format!("DELETE FROM {table} WHERE {row}")).bind_all(of_row), md5));
             let [_, created] = self.beta_writes(&key, special, formal, source)?;
             transaction.extend(created);
         }
         if self.layout().has_gray_table {
-            transaction.extend(self.gray_writes(&key, special, formal, Some(md5), source)?);
+            transaction.extend(self.gray_writes(&key, special, formal, md5, source)?);
         }
         match self.write(&[key], transaction).await {
             Err(DatabaseError::Duplicate(_)) => Ok(false),
@@ -144,11 +181,7 @@ impl Store {
         present_md5: Option<&str>,
         source: &Source,
     ) -> Result<Vec<Statement>, DatabaseError> {
-        let (rule, removal) = (special.rule(), self.gray_removal(key, special));
-        let mut statements = vec![match present_md5 {
-            Some(md5) => removal.and(" AND md5 = ?").bind(md5),
-            None => removal,
-        }];
+        let (rule, mut statements) = (special.rule(), vec![with_md5(self.gray_removal(key, special), present_md5)]);
         for (spelling, user) in self.spellings(key).iter().zip([source.user.as_deref(), Some(TWIN_USER)]) {
             let text = format!(
                 "INSERT INTO {GRAY} (content, md5, app_name, src_ip, gmt_modified, data_id, group_id, tenant_id, gray_name, \
@@ -177,9 +210,18 @@ impl Store {
     pub async fn remove_special(&self, key: &ConfigKey, special: &Special) -> Result<(), DatabaseError> {
         let (layout, key) = (self.layout(), self.normal(key));
         let ((table, ..), (row, of_row)) = (special.place(), special.row(&key));
-        let older = layout.has_beta_tables.then(|| sql(format!("DELETE FROM {table} WHERE {row}")).bind_all(of_row));
+        let older =
+            self.is_in_older_table(special).then(|| sql(format!("DELETE FROM {table} WHERE {row}")).bind_all(of_row));
         let gray = layout.has_gray_table.then(|| self.gray_removal(&key, special));
         self.write(&[key], older.into_iter().chain(gray).collect()).await.map(drop)
+    }
+}
+
+/// Limits a removal to the row with this MD5, if one is given.
+fn with_md5(removal: Statement, md5: Option<&str>) -> Statement {
+    match md5 {
+        Some(md5) => removal.and(" AND md5 = ?").bind(md5),
+        None => removal,
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 
 use super::Refill;
+use crate::label_rule::LabelRule;
 use crate::layout::{GRAY, GrayRule, NEWER_TWIN, PUBLIC};
 use crate::statement::{Value, sql};
 use crate::tables::Tables;
@@ -20,6 +21,7 @@ type Named = BTreeMap<String, Value>;
 pub(super) struct Conversion {
     has_gray_table: bool,
     has_beta_tables: bool,
+    is_embedded: bool,
     source_has_gray_table: bool,
     releases: Vec<(&'static str, Named)>,
 }
@@ -27,7 +29,14 @@ pub(super) struct Conversion {
 impl Conversion {
     pub(super) fn for_tables(tables: &mut Tables) -> anyhow::Result<Self> {
         let (has_gray_table, has_beta_tables) = (!tables.columns(GRAY)?.is_empty(), !tables.columns(BETA)?.is_empty());
-        Ok(Conversion { has_gray_table, has_beta_tables, source_has_gray_table: false, releases: Vec::new() })
+        let is_embedded = !tables.is_shared();
+        Ok(Conversion {
+            has_gray_table,
+            has_beta_tables,
+            is_embedded,
+            source_has_gray_table: false,
+            releases: Vec::new(),
+        })
     }
 
     pub(super) fn table(&mut self, table: &str) {
@@ -45,10 +54,13 @@ impl Conversion {
         names: impl Iterator<Item = &'a str>,
         values: &mut [Value],
     ) -> anyhow::Result<bool> {
-        let mut is_formal = true;
+        let (mut is_formal, names) = (true, Vec::from_iter(names));
+        let is_rule = |(name, value): (&&str, &Value)| {
+            *name == "tag_id" && matches!(value, Value::Text(tag) if LabelRule::of_tag(tag).is_some())
+        };
         match table {
             "his_config_info" if !self.has_gray_table => {
-                for (name, value) in names.zip(values) {
+                for (name, value) in names.into_iter().zip(values) {
                     is_formal &= name != "publish_type" || *value != Value::from("gray");
                     if matches!(name, "publish_type" | "gray_name" | "ext_info") {
                         *value = Value::Null;
@@ -58,10 +70,13 @@ impl Conversion {
             }
             GRAY if !self.has_gray_table => {}
             BETA | TAG if !self.has_beta_tables => {}
+            TAG if !self.is_embedded && names.iter().zip(&*values).any(is_rule) => {}
             _ => return Ok(true),
         }
-        let row = names.map(str::to_owned).zip(values.iter().cloned()).filter(|(name, _)| name != "id").collect();
-        self.releases.push(if table == GRAY { of_gray(row)? } else { (GRAY, to_gray(table, row)) });
+        let row =
+            names.into_iter().map(str::to_owned).zip(values.iter().cloned()).filter(|(name, _)| name != "id").collect();
+        let row = if table == GRAY { row } else { to_gray(table, row) };
+        self.releases.push(if self.has_gray_table { (GRAY, row) } else { of_gray(row, self.is_embedded)? });
         Ok(false)
     }
 }
@@ -70,12 +85,14 @@ fn take(row: &mut Named, name: &str) -> String {
     if let Some(Value::Text(text)) = row.remove(name) { text.to_string() } else { String::new() }
 }
 
-fn of_gray(mut row: Named) -> anyhow::Result<(&'static str, Named)> {
+fn of_gray(mut row: Named, is_embedded: bool) -> anyhow::Result<(&'static str, Named)> {
     let name = take(&mut row, "gray_name");
-    let rule = GrayRule::parse(&take(&mut row, "gray_rule"));
-    let unknown =
-        || format!("this database has no place for the gray release {name:?} of {:?}", take(&mut row, "data_id"));
-    let rule = rule.with_context(unknown)?;
+    let rule = GrayRule::of_row(&name, &take(&mut row, "gray_rule"));
+    let rule = rule.filter(|rule| is_embedded || rule.is_beta() || LabelRule::of_tag(&rule.clients).is_none());
+    let rule = rule.with_context(|| {
+        let data_id = take(&mut row, "data_id");
+        format!("this database has no place for the gray release {name:?} of {data_id:?}: it lacks the table {GRAY}")
+    })?;
     let (table, column) = if rule.is_beta() { (BETA, "beta_ips") } else { (TAG, "tag_id") };
     row.insert(column.to_owned(), rule.clients.into());
     if let Some(tenant) = row.get_mut("tenant_id").filter(|tenant| **tenant == Value::from(PUBLIC)) {

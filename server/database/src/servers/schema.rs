@@ -114,13 +114,9 @@ async fn has_data(connection: &mut Connection, exists: &(dyn Fn(&str) -> bool + 
 async fn examine_gray(connection: &mut Connection) -> Result<DefaultTenant, Failure> {
     let gray = connection.rows(&sql(format!("SELECT data_id, gray_name, gray_rule FROM {GRAY}"))).await?;
     for row in gray {
-        if GrayRule::parse(&row.text("gray_rule")?).is_none() {
-            let (data_id, name) = (row.text("data_id")?, row.text("gray_name")?);
-            tracing::warn!(
-                ?data_id,
-                ?name,
-                "a gray release is neither a beta nor a tag release: it is kept and not served"
-            );
+        let (data_id, name) = (row.text("data_id")?, row.text("gray_name")?);
+        if GrayRule::of_row(&name, &row.text("gray_rule")?).is_none() {
+            tracing::warn!(?data_id, ?name, "a gray release has a rule of an unknown type: it is kept and not served");
         }
     }
     let public = "SELECT 1 FROM config_info WHERE tenant_id = 'public' \

@@ -14,7 +14,7 @@ use tandem_config::probe::Probe;
 use tandem_config::publish::Publication;
 use tandem_config::releases::Reader;
 use tandem_config::store::write::{Formal, Source, Special};
-use tandem_config::{Configs, Served, file_type, validate};
+use tandem_config::{Configs, Served, file_type, labels, validate};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::validate::illegal_characters;
 use tandem_naming_service::rules::Rejection;
@@ -33,8 +33,8 @@ pub(super) const LISTEN: &str = "ConfigBatchListenRequest";
 const NOT_FOUND: u16 = 300;
 /// Room for the fields of an answer besides the content, bytes.
 const FIELD_BYTES: usize = 256;
-/// The header that names a preferred tag.
-const PREFERRED_TAG: &str = "Vipserver-Tag";
+/// The SDK that fails at a response with a tag, because it expects a boolean there.
+const PYTHON: &str = "Nacos-Python";
 
 #[derive(Debug, Default)]
 pub(super) struct Asked {
@@ -106,9 +106,10 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let user = request.user().await?;
     validate::tag(&fields.tag)?;
-    let preferred_tag = request.headers.get(PREFERRED_TAG).map_or("", String::as_str);
+    let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
-    let served = configs(request.client)?.for_user(user.as_ref()).read(&fields.key()?, reader).await?;
+    let configs = configs(request.client)?.for_user(user.as_ref());
+    let served = configs.read_for(&fields.key()?, reader, &request.about.labels).await?;
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
@@ -122,7 +123,9 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     }
     json.raw(",\"contentType\":").string(&file_type).raw(",\"md5\":").string(&release.md5);
     json.raw(",\"lastModified\":").int(release.modified_ms).raw(",\"beta\":").bool(kind == Kind::Beta);
-    if let Kind::Tag(tag) = &kind {
+    if let Kind::Tag(tag) = &kind
+        && !request.about.version.starts_with(PYTHON)
+    {
         json.raw(",\"tag\":").string(&java::url_encode(tag));
     }
     Ok(json)
@@ -205,7 +208,7 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
     let fields: Listening = request.fields()?;
     let user = request.user().await?;
     let (configs, client) = (configs(request.client)?, request.client);
-    let tag = request.headers.get(PREFERRED_TAG).map_or("", String::as_str);
+    let labels = request.about.labels.with_tag(request.headers.get(labels::TAG).map_or("", String::as_str));
     let mut changed = Vec::new();
     for context in fields.contexts.0 {
         let named = context.named();
@@ -219,21 +222,22 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the sums are compared, so that no change falls between the two.
         let address = request.about.address.clone();
-        let Some(waiting) = configs.polls.wait(&probe, &address, client.asker) else {
+        let Some(waiting) = configs.polls.wait_for(&probe, &address, &labels, client.asker) else {
             return Err(Refusal::answer(SERVER_ERROR, "too many listeners wait"));
         };
-        if !configs.outdated(&probe, &address, tag).is_empty() {
+        if !configs.outdated_for(&probe, &address, &labels).is_empty() {
             changed.push(context);
         }
         let listener = tasks::spawn({
             let (configs, listener, named) = (Arc::clone(configs), Arc::downgrade(client), named.clone());
+            let labels = labels.clone();
             async move {
                 let mut waiting = waiting;
                 loop {
                     waiting.changed().await;
                     let Some(client) = listener.upgrade() else { return };
                     // Waits again before the client is told, for the same reason.
-                    let again = configs.polls.wait(&probe, &address, client.asker);
+                    let again = configs.polls.wait_for(&probe, &address, &labels, client.asker);
                     tell(&client, &named, false);
                     let Some(again) = again else { return };
                     waiting = again;

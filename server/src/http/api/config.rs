@@ -52,10 +52,10 @@ pub(in crate::http) fn present_md5(request: &Request) -> Option<String> {
     given.into_iter().map(java::trim).find(|md5| !md5.is_empty()).map(str::to_owned)
 }
 
-/// Rejects the general gray releases of Nacos 2.5. Without their rule, all clients would get the content.
+/// Rejects the rule of a gray release at the routes for ordinary contents, which all clients would get.
 pub(in crate::http) fn refuse_gray_rule(params: &Params) -> Result<(), ApiError> {
     match ["grayName", "grayRuleExp"].into_iter().find(|name| params.get(name).is_some_and(|it| !java::is_blank(it))) {
-        Some(name) => Err(ApiError::illegal(format!("{name} is not supported: use the header betaIps, or tag"))),
+        Some(name) => Err(ApiError::illegal(format!("{name} is not supported here: use /v3/admin/cs/config/gray"))),
         None => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! Listeners of configurations: the long poll of clients, and lists of listeners (compat/spec/config-auth-console.md
 //! §2.11, §3.1).
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,11 +9,13 @@ use futures::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
 use tandem_auth::resource::Action;
+use tandem_cluster::member::Member;
 use tandem_common::budget::Asker;
 use tandem_common::java;
 use tandem_common::peers::client::encode;
 use tandem_config::Configs;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::{Labels, Listener};
 use tandem_config::poll_time::{self, Hold};
 use tandem_config::probe::{self, Probe};
 
@@ -42,11 +44,14 @@ pub(super) fn routes() -> Vec<Route> {
         Route::local("GET", "/v1/cs/listener", of_client).reads(Resource::FoundConfigs),
         Route::local("GET", CONFIG_WATCHERS, own_of_config).meant_for(Caller::Member).reads(Resource::Everything),
         Route::local("GET", WATCHER_CONFIGS, own_of_client).meant_for(Caller::Member).reads(Resource::Everything),
+        Route::local("GET", LABELLED, own_labelled).meant_for(Caller::Member).reads(Resource::Everything),
     ]
 }
 
 const CONFIG_WATCHERS: &str = "/v1/cs/communication/configWatchers";
 const WATCHER_CONFIGS: &str = "/v1/cs/communication/watcherConfigs";
+/// As [`CONFIG_WATCHERS`], with labels. Only Tandem nodes have it.
+const LABELLED: &str = "/v1/cs/communication/tandem/listeners";
 
 fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
@@ -56,10 +61,10 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         for key in probe.keys() {
             request.configs(node)?.check(key, Action::Read)?;
         }
-        let (address, tag) = (request.client_address(), request.header("vipserver-tag").to_owned());
+        let (address, labels) = (request.client_address(), Labels::default().with_tag(request.header("vipserver-tag")));
         if request.headers.get("long-pulling-timeout").is_none() {
             return Ok(at_once(
-                spellings.of(configs.outdated(&probe, &address, &tag)),
+                spellings.of(configs.outdated_for(&probe, &address, &labels)),
                 request.header("client-version"),
             ));
         }
@@ -67,20 +72,21 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let asker = Asker { address: request.peer.ip(), is_member: false };
         let wait = |probe: &Probe| {
             let full = || ApiError { status: 503, causes: vec!["too many listeners wait".to_owned()] };
-            configs.polls.wait(probe, &address, asker).ok_or_else(full)
+            configs.polls.wait_for(probe, &address, &labels, asker).ok_or_else(full)
         };
         match poll_time::hold(&configs.cache, client_ms) {
             Hold::Fixed(time) => {
                 let (configs, waiting, address) = (Arc::clone(configs), wait(&probe)?, address.clone());
+                let labels = labels.clone();
                 Ok(Response::later(async move {
                     tokio::time::sleep(time).await;
                     drop(waiting);
-                    changed(spellings.of(configs.outdated(&probe, &address, &tag)))
+                    changed(spellings.of(configs.outdated_for(&probe, &address, &labels)))
                 }))
             }
             Hold::UntilChange(time) => {
                 let mut waiting = wait(&probe)?;
-                let outdated = configs.outdated(&probe, &address, &tag);
+                let outdated = configs.outdated_for(&probe, &address, &labels);
                 let is_urgent = request.header("long-pulling-timeout-no-hangup").eq_ignore_ascii_case("true");
                 if !outdated.is_empty() || is_urgent {
                     return Ok(changed(spellings.of(outdated)));
@@ -162,8 +168,8 @@ fn told(collect_status: Option<u16>, listeners: Listeners, capacity: usize) -> R
     Response::json(&Told { collect_status, lisenters_groupkey_status })
 }
 
-async fn sampled(look: impl Fn() -> Vec<(String, String)>) -> Listeners {
-    let mut listeners = Listeners::new();
+async fn sampled<T, All: Default + Extend<T>>(look: impl Fn() -> Vec<T>) -> All {
+    let mut listeners = All::default();
     for sample in 0..SAMPLES {
         if sample > 0 {
             tokio::time::sleep(SAMPLE_PERIOD).await;
@@ -173,14 +179,15 @@ async fn sampled(look: impl Fn() -> Vec<(String, String)>) -> Listeners {
     listeners
 }
 
+/// The listeners in the response of a member.
+fn of_member(body: &[u8]) -> Option<Listeners> {
+    serde_json::from_slice::<HashMap<String, Listeners>>(body).ok()?.into_values().next()
+}
+
 /// The listeners of this node and of all others; members that do not answer are left out.
 async fn everywhere(node: &Node, path: &str, own: impl Future<Output = Listeners>) -> Listeners {
     let client = node.distro.client();
-    let ask = async |address: String| {
-        let answer = client.get(&address, path, MEMBER_TIMEOUT).await.ok()?;
-        let answer: HashMap<String, Listeners> = serde_json::from_slice(&answer).ok()?;
-        answer.into_values().next()
-    };
+    let ask = async |address: String| of_member(&client.get(&address, path, MEMBER_TIMEOUT).await.ok()?);
     let others = join_all(node.members.peers().into_iter().map(|member| ask(member.address)));
     let (mut listeners, others) = futures::join!(own, others);
     listeners.extend(others.into_iter().flatten().flatten());
@@ -202,12 +209,39 @@ pub(in crate::http) async fn listeners_of(
     key: &ConfigKey,
 ) -> Result<Listeners, ApiError> {
     request.configs(node)?.check(key, Action::Read)?;
-    let ([data_id, group, tenant], configs) = (key.parts(), node.configs()?);
-    let mut query = format!("dataId={}&group={}", encode(&data_id), encode(&group));
-    if !java::is_blank(&tenant) {
-        query += &format!("&tenant={}", encode(&tenant));
-    }
-    Ok(everywhere(node, &format!("{CONFIG_WATCHERS}?{query}"), sampled(|| configs.polls.of_config(key))).await)
+    let configs = node.configs()?;
+    Ok(everywhere(node, &format!("{CONFIG_WATCHERS}?{}", query(key)), sampled(|| configs.polls.of_config(key))).await)
+}
+
+fn query(key: &ConfigKey) -> String {
+    let [data_id, group, tenant] = key.parts();
+    let tenant = if java::is_blank(&tenant) { String::new() } else { format!("&tenant={}", encode(&tenant)) };
+    format!("dataId={}&group={}{tenant}", encode(&data_id), encode(&group))
+}
+
+/// The same with their labels, as far as members tell them. The caller checks the permission.
+pub(in crate::http) async fn labelled_listeners(node: &Node, key: &ConfigKey) -> Result<Vec<Listener>, ApiError> {
+    let (configs, client, query) = (node.configs()?, node.distro.client(), query(key));
+    let ask = async |member: Member| -> Option<Vec<Listener>> {
+        let get = async |path| client.get(&member.address, &format!("{path}?{query}"), MEMBER_TIMEOUT).await.ok();
+        if member.is_tandem()
+            && let Some(body) = get(LABELLED).await
+        {
+            return serde_json::from_slice(&body).ok();
+        }
+        Some(of_member(&get(CONFIG_WATCHERS).await?)?.into_iter().map(Listener::from).collect())
+    };
+    let others = join_all(node.members.peers().into_iter().map(ask));
+    let (mut all, others): (BTreeSet<_>, _) = futures::join!(sampled(|| configs.polls.listeners(key)), others);
+    all.extend(others.into_iter().flatten().flatten());
+    Ok(all.into_iter().collect())
+}
+
+fn own_labelled<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async {
+        let (key, configs) = (key(request)?, node.configs()?);
+        Response::json(&sampled::<_, BTreeSet<_>>(|| configs.polls.listeners(&key)).await)
+    })
 }
 
 fn of_config<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

@@ -65,7 +65,7 @@ impl<'a> Call<'a> {
     }
 
     /// The origin of a change. `srcUser` counts only where nobody has logged in.
-    fn source(self) -> Result<Source, Failure> {
+    pub(super) fn source(self) -> Result<Source, Failure> {
         let source = source(self.request);
         validate::note("srcUser", self.given("srcUser"), 128)?;
         Ok(Source { user: source.user.or(self.given("srcUser").map(str::to_owned)), ..source })
@@ -182,13 +182,19 @@ async fn detail(call: Call<'_>) -> Outcome {
 }
 
 async fn publish(call: Call<'_>) -> Outcome {
+    refuse_gray_rule(&call.request.params)?;
+    let publication = publication(call)?;
+    call.configs()?.publish(&publication, &call.source()?).await?;
+    ok(true)
+}
+
+pub(super) fn publication(call: Call<'_>) -> Result<Publication, Failure> {
     call.field("dataId", "String")?;
     call.field(call.group_parameter(), "String")?;
     call.field("content", "String")?;
-    refuse_gray_rule(&call.request.params)?;
     let [data_id, group, tenant] = call.config()?.parts();
     let given = |name| call.request.params.get_joined(name).map(str::to_owned);
-    let publication = Publication {
+    Ok(Publication {
         data_id,
         group,
         tenant,
@@ -206,9 +212,7 @@ async fn publish(call: Call<'_>) -> Outcome {
             schema: given("schema"),
             data_key: call.given("encryptedDataKey").map(str::to_owned),
         },
-    };
-    call.configs()?.publish(&publication, &call.source()?).await?;
-    ok(true)
+    })
 }
 
 /// Changes description and tags. The content is published again, unless somebody else has changed it meanwhile.

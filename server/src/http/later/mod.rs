@@ -6,7 +6,7 @@
 //! - `instance`, `instance_list`, `instance_update`: writes of clients, reads, and an operator's changes; `host`: their JSON
 //! - `service`, `service_list`, `cluster`: services, and the settings and health of their clusters
 //! - `clients`: who registers and subscribes; `loader`: moves gRPC clients between nodes
-//! - `config`, `config_list`, `history`: configurations
+//! - `config`, `config_gray`, `config_list`, `history`: configurations
 //! - `namespace`, `state`, `auth`: namespaces, the node and its members, users
 //! - `prometheus`: service discovery
 //! - `v1`: `/v1` as these versions serve it
@@ -30,6 +30,7 @@ mod call;
 mod clients;
 mod cluster;
 mod config;
+mod config_gray;
 mod config_list;
 mod envelope;
 mod history;
@@ -65,7 +66,7 @@ pub(super) fn routes() -> Vec<Route> {
             cluster::routes(),
             clients::routes(),
         ]),
-        Family::Config.of([config::routes(), config_list::routes(), history::routes()]),
+        Family::Config.of([config::routes(), config_gray::routes(), config_list::routes(), history::routes()]),
         Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), auth::routes()]),
         Family::Prometheus.of([prometheus::routes()]),
     ]
