@@ -56,28 +56,14 @@ async function keepLive(region) {
   }
 }
 
-/** @param {HTMLFormElement} form @param {HTMLTextAreaElement} area */
-function helpToEdit(form, area) {
-  let isUnsaved = "unsaved" in form.dataset;
-  form.addEventListener("input", () => (isUnsaved = true));
-  form.addEventListener("submit", () => (isUnsaved = false));
-  addEventListener("beforeunload", (event) => isUnsaved && event.preventDefault());
-  area.addEventListener("keydown", (event) => {
-    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) form.requestSubmit(document.getElementById("to-review"));
-  });
-  const mistake = form.querySelector("[data-line]");
-  mistake?.addEventListener("click", () => {
-    const lines = area.value.split("\n");
-    const number = Math.max(Number(mistake.getAttribute("data-line")), 1);
-    const start = lines.slice(0, number - 1).reduce((sum, line) => sum + line.length + 1, 0);
-    area.focus();
-    area.setSelectionRange(start, start + (lines[number - 1]?.length ?? 0));
-    area.scrollTop = (area.scrollHeight * (number - 3)) / lines.length;
-  });
+/** Shows the fields of a health check that its kind has. @param {HTMLSelectElement} kind */
+function showFieldsOf(kind) {
+  for (const label of kind.form?.querySelectorAll("label") ?? []) label.hidden = label.dataset.for?.includes(kind.value) === false;
 }
 
 document.addEventListener("change", ({ target }) => {
   if (!(target instanceof HTMLInputElement || target instanceof HTMLSelectElement)) return;
+  if (target instanceof HTMLSelectElement && target.name === "kind") showFieldsOf(target);
   if ("submits" in target.dataset) target.form?.requestSubmit();
   if ("all" in target.dataset && target instanceof HTMLInputElement) {
     for (const box of target.form?.querySelectorAll("input") ?? []) box.checked = target.checked;
@@ -102,6 +88,5 @@ document.addEventListener("keydown", (event) => {
 
 const live = document.querySelector("[data-live]");
 if (live instanceof HTMLElement) void keepLive(live);
-const area = document.querySelector("textarea");
-if (area?.form) helpToEdit(area.form, area);
+for (const select of document.querySelectorAll("select")) if (select.name === "kind") showFieldsOf(select);
 localize(document);

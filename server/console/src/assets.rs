@@ -1,4 +1,4 @@
-//! The style sheet, the script and the icon. Their URLs carry a hash, so browsers keep them until they change.
+//! The style sheet, the scripts and the icon. Their URLs carry a hash, so browsers keep them until they change.
 
 use std::sync::LazyLock;
 
@@ -7,9 +7,10 @@ use tandem_config::releases::md5;
 use crate::exchange::Response;
 
 /// Path, content type and content.
-pub(crate) const ALL: [(&str, &str, &str); 3] = [
+pub(crate) const ALL: [(&str, &str, &str); 4] = [
     ("/console/console.css", "text/css;charset=UTF-8", include_str!("../assets/console.css")),
     ("/console/console.js", "text/javascript;charset=UTF-8", include_str!("../assets/console.js")),
+    ("/console/editor.js", "text/javascript;charset=UTF-8", include_str!("../assets/editor.js")),
     ("/console/icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
 ];
 

@@ -7,6 +7,8 @@ use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
+use tandem_naming::error::NamingError;
+use tandem_naming_service::rules::Rejection;
 
 /// A request to one of the [`routes`](crate::routes).
 pub struct Request<'a> {
@@ -81,6 +83,22 @@ impl From<ConfigError> for Failure {
 impl From<AccessError> for Failure {
     fn from(error: AccessError) -> Self {
         error.convert()
+    }
+}
+
+impl From<NamingError> for Failure {
+    fn from(error: NamingError) -> Self {
+        let is_invalid = matches!(error, NamingError::Illegal(_) | NamingError::Nacos(..500, _));
+        Failure::new(if is_invalid { 400 } else { 503 }, error.to_string())
+    }
+}
+
+impl From<Rejection> for Failure {
+    fn from(rejection: Rejection) -> Self {
+        match rejection {
+            Rejection::Failed(error) => error.into(),
+            other => Failure::new(400, other.to_string()),
+        }
     }
 }
 

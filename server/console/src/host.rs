@@ -7,10 +7,12 @@ use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_config::Configs;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Listener;
 use tandem_database::Database;
 use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::read::Reader;
 use tandem_naming::registry::Registry;
+use tandem_naming_service::NamingService;
 
 use crate::exchange::Failure;
 use crate::trends::Trends;
@@ -53,6 +55,10 @@ pub trait Host: Sync {
     fn naming(&self) -> Reader<'_> {
         Reader::new(self.registry())
     }
+    /// Takes writes to services and instances.
+    fn naming_service(&self) -> Result<&NamingService, Failure> {
+        Err(Failure::new(501, "this node takes no writes to services"))
+    }
     /// The members of the cluster.
     fn members(&self) -> &Members;
     /// The figures of the last minutes.
@@ -69,6 +75,10 @@ pub trait Host: Sync {
     fn clients(&self) -> Vec<Client>;
     /// Address and MD5 of the listeners of a configuration at all members.
     fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<(String, String)>>;
+    /// The same with their labels.
+    fn labelled_listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
+        Box::pin(async { Ok(self.listeners(key).await?.into_iter().map(Listener::from).collect()) })
+    }
     /// The subscribers of a service at all members.
     fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>>;
     /// Changes an instance at the owner of its service.

@@ -6,7 +6,7 @@
 //! - [`exchange`]: requests, responses and failures
 //! - `serve`: the stages of a request; `visit`: its user, permissions and parameters
 //! - `pages`: what each page shows and does; the HTML is in `templates/`, which `render` fills
-//! - `assets`: the style sheet and the script
+//! - `assets`: the style sheet and the scripts
 //! - `diff`, `line_ends`, `syntax`: what the editor does with contents
 //! - [`trends`]: the figures of the last minutes
 

@@ -18,7 +18,7 @@ macro_rules! templates {
 
 const TEMPLATES: &[(&str, &str)] = templates!(
     "frame" "parts" "error" "confirm" "login" "password" "configs" "config" "edit" "history" "listeners" "transfer"
-    "services" "service" "subscribers" "namespaces" "users" "roles" "permissions" "cluster" "clients"
+    "services" "service" "settings" "instance" "subscribers" "namespaces" "users" "roles" "permissions" "cluster" "clients"
 );
 
 fn environment(is_chinese: bool) -> Result<Environment<'static>, Error> {

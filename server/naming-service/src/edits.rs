@@ -65,13 +65,37 @@ impl NamingService {
     /// # Errors
     /// As [`Self::edit_here`], and when the owner does not respond.
     pub async fn steer(&self, id: &ServiceId, key: &InstanceKey, weight: f64, enabled: bool) -> Result<(), Rejection> {
+        self.edit(id, key, Edit { weight: Some(weight), enabled: Some(enabled), ..Edit::default() }).await
+    }
+
+    /// Replaces the metadata of an instance, at whichever member must do it. The operator's layer gets only the entries
+    /// that differ from the registration, so that its client can still change the others.
+    ///
+    /// # Errors
+    /// As [`Self::steer`], and if `metadata` lacks a key that such a client has registered.
+    pub async fn describe(&self, id: &ServiceId, key: &InstanceKey, mut metadata: Metadata) -> Result<(), Rejection> {
+        self.check_metadata(Some(&metadata))?;
+        let registered = self.parts.registry.get(id).and_then(|it| it.read().record(key)?.metadata.clone());
+        if let Some(registered) = registered.filter(|_| self.is_layered(id, key)) {
+            if let Some(name) = registered.keys().find(|name| !metadata.contains_key(*name)) {
+                return Err(Rejection::Instance(format!(
+                    "the client has registered the key {name:?}: an operator can change it, but not remove it"
+                )));
+            }
+            let changed = metadata.iter().filter(|(name, value)| registered.get(*name) != Some(value));
+            metadata = changed.map(|(name, value)| (name.clone(), value.clone())).collect();
+        }
+        self.edit(id, key, Edit { metadata: Some(Some(metadata)), ..Edit::default() }).await
+    }
+
+    async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
         self.started().await?;
         let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
-        let send = |owner| self.send_patch(owner, id, key, (weight, enabled));
+        let send = |owner| self.send_patch(owner, id, key, &edit);
         if !self.is_layered(id, key) && self.send_to_owner(id, effect, send).await?.is_some() {
             return Ok(());
         }
-        self.edit_here(id, key, Edit { weight: Some(weight), enabled: Some(enabled), ..Edit::default() }).await
+        self.edit_here(id, key, edit).await
     }
 
     /// Changes some fields of an instance.

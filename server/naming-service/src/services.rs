@@ -7,8 +7,9 @@
 //! | a service with instances | is deleted with them | is not deleted |
 
 use parking_lot::Mutex;
+use tandem_common::compat::Behaviour;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Cluster, ServiceId};
+use tandem_naming::model::{Cluster, ServiceId, validate};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::clusters;
 use tandem_naming::write::consistency::{Consistency, Subject};
@@ -54,6 +55,14 @@ impl From<ServiceError> for NamingError {
 }
 
 impl NamingService {
+    /// The rules for a write that comes by no API: those of the version that this node stands in for, unless only the later
+    /// ones can hold the service.
+    pub fn rules_for(&self, id: &ServiceId) -> Rules {
+        let has_kind = self.parts.registry.get(id).is_some_and(|it| it.read().declared_ephemeral.is_some());
+        let is_later = self.compat.has(Behaviour::LaterV1) || has_kind || validate::service(id).is_err();
+        if is_later && self.has_later_rules() { Rules::Later } else { Rules::V1 }
+    }
+
     /// Creates a service. `is_ephemeral` fixes the kind of its instances.
     ///
     /// # Errors

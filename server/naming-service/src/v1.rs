@@ -13,6 +13,7 @@ use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::write::beat::BeatAnswer;
 
 use crate::NamingService;
+use crate::edits::Edit;
 use crate::forward::FORWARDED_BY_TANDEM;
 
 /// Path of single instances.
@@ -117,16 +118,19 @@ impl NamingService {
         self.send_params(owner, endpoint(kind), params(kind, id, instance)).await
     }
 
-    /// Sends a change of weight and `enabled`.
+    /// Sends a change of weight, `enabled` and metadata.
     pub(crate) async fn send_patch(
         &self,
         owner: SmolStr,
         id: &ServiceId,
         key: &InstanceKey,
-        (weight, enabled): (f64, bool),
+        edit: &Edit,
     ) -> Result<(u16, Bytes), PeerError> {
         let mut params = address(id, key.clone());
-        params.extend([("weight".into(), java::double_text(weight)), ("enabled".into(), enabled.to_smolstr())]);
+        params.extend(edit.weight.map(|weight| ("weight".into(), java::double_text(weight))));
+        params.extend(edit.enabled.map(|enabled| ("enabled".into(), enabled.to_smolstr())));
+        let metadata = edit.metadata.iter().flatten().filter_map(|metadata| serde_json::to_string(metadata).ok());
+        params.extend(metadata.map(|json| ("metadata".into(), json.into())));
         self.send_params(&owner, ("PATCH", INSTANCE), params).await
     }
 

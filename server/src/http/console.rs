@@ -13,6 +13,7 @@ use tandem_common::{clock, java};
 use tandem_config::Configs;
 use tandem_config::archive::Layout;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Listener;
 use tandem_config::store::search::Search;
 use tandem_console::exchange::{self, Failure};
 use tandem_console::host::{Client, Host, InstanceChange, Pending};
@@ -20,6 +21,7 @@ use tandem_console::trends::{self, Sample, Trends};
 use tandem_database::Database;
 use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
+use tandem_naming_service::NamingService;
 
 use super::api::{config_listener, config_transfer};
 use super::guard;
@@ -138,6 +140,10 @@ impl Host for Serving<'_> {
         &self.node.registry
     }
 
+    fn naming_service(&self) -> Result<&NamingService, Failure> {
+        Ok(&self.node.naming)
+    }
+
     fn members(&self) -> &Members {
         &self.node.members
     }
@@ -168,6 +174,10 @@ impl Host for Serving<'_> {
 
     fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<(String, String)>> {
         Box::pin(async { Ok(config_listener::listeners_of(self.node, self.request, key).await?.into_iter().collect()) })
+    }
+
+    fn labelled_listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
+        Box::pin(async { Ok(config_listener::labelled_listeners(self.node, key).await?) })
     }
 
     fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>> {

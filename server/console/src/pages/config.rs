@@ -3,12 +3,14 @@
 use minijinja::{Value, context};
 use tandem_auth::resource::Action;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Listener;
+use tandem_config::releases::Item;
 use tandem_config::store::history::Change;
 use tandem_config::store::write::Special;
 use tandem_config::validate;
 
 use super::configs::title;
-use super::{Outcome, Reply, ask_first, done};
+use super::{Outcome, Reply, ask_first, done, gray};
 use crate::diff;
 use crate::exchange::Failure;
 use crate::render::shortened;
@@ -38,13 +40,18 @@ pub(super) fn heading(visit: &Visit<'_>, key: &ConfigKey) -> Value {
     context! { data_id, group, at => query(key), may_write => visit.may(&key.resource(), Action::Write) }
 }
 
+/// The releases of a configuration, with the contents of those by tags and labels. Most have none, and need no query.
+pub(super) async fn releases(visit: &Visit<'_>, key: &ConfigKey) -> Result<Item, Failure> {
+    let cached = visit.host.configs()?.cache.get(key).unwrap_or_default();
+    Ok(if cached.tags.is_empty() { Item::clone(&cached) } else { visit.configs()?.releases(key).await? })
+}
+
 pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
     let (key, store) = (key(visit, Action::Read)?, &visit.host.configs()?.store);
     let (detail, beta) = (store.detail(&key).await?, store.beta(&key).await?);
-    let beta = beta.map(|beta| {
-        let formal = detail.as_ref().map_or("", |detail| &detail.content);
-        context! { addresses => beta.beta_ips, diff => diff::view(formal, &beta.content) }
-    });
+    let formal = detail.as_ref().map_or("", |detail| &detail.content);
+    let beta = beta.map(|beta| context! { addresses => beta.beta_ips, diff => diff::view(formal, &beta.content) });
+    let grays = gray::cards(&releases(visit, &key).await?, formal);
     let detail = detail.map(|it| {
         context! {
             content => shortened(&it.content, SHOWN_CHARS_MAX), is_cut => it.content.chars().nth(SHOWN_CHARS_MAX).is_some(),
@@ -52,7 +59,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
             author => it.create_user, address => it.create_ip, description => it.desc, app => it.app_name, tags => it.config_tags,
         }
     });
-    Ok(Reply::Page("config", context! { config => heading(visit, &key), detail, beta }))
+    Ok(Reply::Page("config", context! { config => heading(visit, &key), detail, beta, grays }))
 }
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
@@ -107,16 +114,19 @@ pub(super) async fn history(visit: &Visit<'_>) -> Outcome {
 pub(super) async fn listeners(visit: &Visit<'_>) -> Outcome {
     let (key, configs) = (key(visit, Action::Read)?, visit.host.configs()?);
     let asks_all = visit.given("all").is_some();
-    let found = if asks_all { visit.host.listeners(&key).await? } else { configs.polls.of_config(&key) };
+    let found = if asks_all { visit.host.labelled_listeners(&key).await? } else { configs.polls.listeners(&key) };
     let item = configs.cache.get(&key).unwrap_or_default();
-    let judged = found.into_iter().map(|(address, md5)| {
-        (item.md5_for(&address, "") == md5 || item.tags.values().any(|it| *it.md5 == md5), address, md5)
-    });
+    // Official members tell no labels.
+    let has_some_release =
+        |it: &Listener| it.labels.iter().next().is_none() && item.tags.values().any(|release| *release.md5 == it.md5);
+    let judged = found
+        .into_iter()
+        .map(|it| (item.md5_for_labels(&it.address, &it.labels) == it.md5 || has_some_release(&it), it));
     // Stale listeners come first.
     let all: Vec<_> = judged.collect::<std::collections::BTreeSet<_>>().into_iter().collect();
-    let row = |(is_current, address, md5): &(bool, String, String)| {
-        let is_beta = item.beta.as_ref().is_some_and(|(_, addresses)| addresses.contains(address));
-        context! { address, md5, is_beta, is_current => *is_current }
+    let row = |(is_current, it): &(bool, Listener)| {
+        let is_beta = item.beta.as_ref().is_some_and(|(_, addresses)| addresses.contains(&it.address));
+        context! { address => &it.address, md5 => &it.md5, labels => gray::labels_of(it), is_beta, is_current => *is_current }
     };
     let list = visit.list(visit.on_page(&all).map(row).collect(), all.len());
     let (stale, is_partial) =

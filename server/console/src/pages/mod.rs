@@ -3,7 +3,8 @@
 //!
 //! # Layout
 //! - `configs`: the list; `config`: one of them, its history and listeners; `editor`; `transfer`: import, export, clone
-//! - `services`: services, instances and subscribers
+//! - `gray`: the part of these pages for releases by tags and labels
+//! - `services`: services, instances and subscribers; `settings`: those of a service; `instance`: metadata and removal
 //! - `namespaces`; `access`: users, roles and permissions; `session`: login and passwords
 //! - `cluster`: members, replication, clients and backups
 
@@ -12,9 +13,12 @@ mod cluster;
 mod config;
 mod configs;
 mod editor;
+mod gray;
+mod instance;
 pub(crate) mod namespaces;
 mod services;
 pub(crate) mod session;
+mod settings;
 mod transfer;
 
 use minijinja::{Value, context};
@@ -31,7 +35,7 @@ pub const EDITOR: &str = "/console/edit";
 pub const IMPORT: &str = "/console/import";
 pub(crate) const LOGIN: &str = "/console/login";
 
-const PAGES: [&str; 19] = [
+const PAGES: [&str; 21] = [
     HOME,
     LOGIN,
     "/console/password",
@@ -44,6 +48,8 @@ const PAGES: [&str; 19] = [
     "/console/clone",
     "/console/services",
     "/console/service",
+    "/console/settings",
+    "/console/instance",
     "/console/subscribers",
     "/console/namespaces",
     "/console/users",
@@ -84,6 +90,8 @@ pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
         "import" | "clone" => transfer::form(visit, Value::UNDEFINED),
         "services" => services::list(visit),
         "service" => services::instances(visit),
+        "settings" => settings::show(visit),
+        "instance" => instance::show(visit),
         "subscribers" => services::subscribers(visit).await,
         "namespaces" => namespaces::list(visit).await,
         "users" => access::users(visit).await,
@@ -102,12 +110,19 @@ pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
         ("configs", "export") => transfer::export(visit).await,
         ("config", "delete") => config::delete(visit).await,
         ("config", "stop-beta") => config::stop_beta(visit).await,
+        ("config", "stop-gray") => gray::stop(visit).await,
         ("edit", "review") => editor::show(visit).await,
         ("edit", "publish") => editor::publish(visit).await,
         ("import", "import") => transfer::import(visit).await,
         ("clone", "choose") => transfer::form(visit, Value::UNDEFINED),
         ("clone", "clone") => transfer::clone(visit).await,
         ("service", action) => services::change(visit, action).await,
+        ("settings", "create") => settings::create(visit).await,
+        ("settings", "save") => settings::save(visit).await,
+        ("settings", "check") => settings::save_check(visit).await,
+        ("settings", "delete") => settings::delete(visit).await,
+        ("instance", "save") => instance::save(visit).await,
+        ("instance", "remove") => instance::remove(visit).await,
         ("namespaces", action) => namespaces::change(visit, action).await,
         ("users" | "roles" | "permissions", action) => access::change(visit, action).await,
         ("cluster", "backup") => cluster::backup(visit).await,

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use minijinja::{Value, context};
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::tasks;
 use tandem_naming::model::validate::{WEIGHT_MAX, group_of, name_of};
 use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
 
 use super::namespaces::in_registry;
-use super::{Outcome, Reply, ask_first, done, is_found};
+use super::{Outcome, Reply, ask_first, done, instance, is_found};
 use crate::exchange::Failure;
 use crate::host::{Client, InstanceChange};
 use crate::render::shortened;
@@ -24,14 +24,19 @@ pub(super) fn resource_of(id: &ServiceId) -> String {
 }
 
 /// The service that the parameters name, if the user has this permission for it.
-fn service(visit: &Visit<'_>, action: Action) -> Result<ServiceId, Failure> {
+pub(super) fn service(visit: &Visit<'_>, action: Action) -> Result<ServiceId, Failure> {
     let id = ServiceId::new(in_registry(visit.namespace()), visit.raw("service"));
     visit.need(&resource_of(&id), action).map(|()| id)
 }
 
-fn heading(visit: &Visit<'_>, id: &ServiceId) -> Value {
-    let at = format!("ns={}&service={}", encode(visit.namespace()), encode(&id.name));
-    context! { at, name => name_of(&id.name), group => group_of(&id.name) }
+/// The query that names a service.
+pub(super) fn at(visit: &Visit<'_>, id: &ServiceId) -> String {
+    format!("ns={}&service={}", encode(visit.namespace()), encode(&id.name))
+}
+
+pub(super) fn heading(visit: &Visit<'_>, id: &ServiceId) -> Value {
+    let (at, may_write) = (at(visit, id), visit.may(&resource_of(id), Action::Write));
+    context! { at, may_write, name => name_of(&id.name), group => group_of(&id.name) }
 }
 
 fn metadata(metadata: Option<&Metadata>) -> Value {
@@ -65,10 +70,12 @@ pub(super) fn list(visit: &Visit<'_>) -> Outcome {
         }
         context! { service => heading(visit, service.id()), instances, healthy, offline }
     });
-    Ok(Reply::Page("services", context! { list => visit.list(rows.collect(), found.len()) }))
+    let may_create =
+        visit.checked_user().is_none_or(|it| it.may_some(Kind::Service, Some(in_registry(namespace)), Action::Write));
+    Ok(Reply::Page("services", context! { list => visit.list(rows.collect(), found.len()), may_create }))
 }
 
-fn gone(visit: &Visit<'_>) -> Failure {
+pub(super) fn gone(visit: &Visit<'_>) -> Failure {
     visit.absent("This service or instance is not registered.", "该服务或实例未注册。")
 }
 
@@ -83,7 +90,7 @@ pub(super) fn instances(visit: &Visit<'_>) -> Outcome {
     let row = |it: &Instance| {
         context! {
             ip => it.ip.as_str(), port => it.port, cluster => it.cluster_name.as_str(), weight => it.weight.to_string(),
-            healthy => it.healthy, enabled => it.enabled, ephemeral => it.ephemeral, metadata => metadata(it.metadata.as_ref()),
+            name => instance::name(&it.key()), healthy => it.healthy, enabled => it.enabled, ephemeral => it.ephemeral, metadata => metadata(it.metadata.as_ref()),
         }
     };
     let page = tasks::wait(|| {
@@ -93,7 +100,7 @@ pub(super) fn instances(visit: &Visit<'_>) -> Outcome {
             (a.ip.len(), &a.ip, a.port, &a.cluster_name).cmp(&(b.ip.len(), &b.ip, b.port, &b.cluster_name))
         });
         context! {
-            service => heading(visit, &id), may_write => visit.may(&resource_of(&id), Action::Write),
+            service => heading(visit, &id),
             list => visit.list(visit.on_page(&all).map(|it| row(it)).collect(), all.len()),
             metadata => metadata(Some(&state.metadata)), threshold => state.protect_threshold.to_string(),
         }
