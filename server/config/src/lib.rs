@@ -13,7 +13,7 @@
 //! - [`releases`]: formal, beta and tag, and which one a client gets; [`labels`]: gray releases by labels
 //! - [`cache`]: all releases in memory
 //! - [`polls`], [`probe`], [`poll_time`]: clients that wait for changes
-//! - [`notices`]: tells other members
+//! - `change`: a write with what follows it; [`notices`]: tells other members
 //! - `sync`: finds changes without a message
 //! - `retention`: deletes old versions
 //! - [`transfer`], [`archive`]: many configurations at once
@@ -22,6 +22,7 @@
 pub mod aggregates;
 pub mod archive;
 pub mod cache;
+mod change;
 pub mod error;
 pub mod file_type;
 pub mod key;
@@ -60,6 +61,7 @@ use tokio::sync::Semaphore;
 use tracing::{debug, info};
 
 use self::cache::Cache;
+use self::change::Change;
 use self::error::ConfigError;
 use self::key::ConfigKey;
 use self::labels::Labels;
@@ -101,6 +103,8 @@ pub struct Configs {
     pub lists: Semaphore,
     /// Held while many configurations are written for one request.
     pub transfers: Semaphore,
+    /// The room for writes to a database server, bytes.
+    under_way: Arc<Semaphore>,
     /// Reads and publications since the start.
     calls: [AtomicU64; 2],
 }
@@ -155,6 +159,7 @@ impl Configs {
             tasks: tasks.clone(),
             lists: Semaphore::new(AT_ONCE),
             transfers: Semaphore::new(AT_ONCE),
+            under_way: Arc::new(Semaphore::new(change::UNDER_WAY_BYTES)),
             calls: Default::default(),
         });
         let last_change = if is_shared { Some(configs.store.last_change().await?) } else { None };
@@ -219,9 +224,10 @@ impl Configs {
     /// # Errors
     /// Those of the database.
     pub async fn remove(self: &Arc<Self>, key: &ConfigKey, source: &Source) -> Result<(), ConfigError> {
-        self.store.remove(key, source).await?;
-        self.changed(key, &Kind::Formal, source.now_ms).await;
-        Ok(())
+        let change = Change { key: key.clone(), kind: Kind::Formal, now_ms: source.now_ms, bytes: 0 };
+        let (store, key, source) = (self.store.clone(), key.clone(), source.clone());
+        let write = async move { store.remove(&key, &source).await.map(|()| true) };
+        Ok(self.change(change, Box::pin(write)).await.map(drop)?)
     }
 
     /// Removes the formal versions with these ids, as far as there are any.
@@ -246,9 +252,10 @@ impl Configs {
         special: &Special,
         now_ms: i64,
     ) -> Result<(), ConfigError> {
-        self.store.remove_special(key, special).await?;
-        self.changed(key, &special.kind(), now_ms).await;
-        Ok(())
+        let change = Change { key: key.clone(), kind: special.kind(), now_ms, bytes: 0 };
+        let (store, key, special) = (self.store.clone(), key.clone(), special.clone());
+        let write = async move { store.remove_special(&key, &special).await.map(|()| true) };
+        Ok(self.change(change, Box::pin(write)).await.map(drop)?)
     }
 
     /// The configurations of which a client has another version than it should.
@@ -263,16 +270,6 @@ impl Configs {
             None => md5.is_empty(),
         };
         probe.iter().filter(|(key, md5)| !is_current(key, md5)).map(|(key, _)| key.clone()).collect()
-    }
-
-    /// This node changed the database: other members are told, and listeners of this node hear of it before the client
-    /// does.
-    async fn changed(self: &Arc<Self>, key: &ConfigKey, kind: &Kind, now_ms: i64) {
-        let key = &self.store.normal(key);
-        if let Some(notices) = &self.notices {
-            notices.tell(key, kind, now_ms);
-        }
-        self.look(key).await;
     }
 
     /// Reads a configuration again, which may have changed. Later, if the database does not answer.

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use tandem_common::compat::{Behaviour, Parameter};
 use tandem_common::java;
 
+use super::change::Change;
 use super::error::ConfigError;
 use super::key::ConfigKey;
 use super::labels::{self, LabelRule};
@@ -116,19 +117,22 @@ impl Configs {
         }
         self.store.check_characters(formal)?;
         let key = self.store.normal(&publication.key());
-        let store = &self.store;
-        let is_done = match (&special, &publication.replaces) {
-            (None, None) => store.publish(&key, formal, source).await.map(|()| true)?,
-            (None, Some(md5)) => store.replace(&key, formal, md5, source).await?,
-            (Some(special), None) => store.publish_release(&key, special, formal, source).await.map(|()| true)?,
-            (Some(special), Some(md5)) => store.replace_release(&key, special, formal, Some(md5), source).await?,
+        let kind = special.as_ref().map_or(Kind::Formal, Special::kind);
+        let change = Change { key: key.clone(), kind, now_ms: source.now_ms, bytes: formal.content.len() };
+        let (store, formal, replaces, source) =
+            (self.store.clone(), formal.clone(), publication.replaces.clone(), source.clone());
+        let write = async move {
+            match (&special, replaces.as_deref()) {
+                (None, None) => store.publish(&key, &formal, &source).await.map(|()| true),
+                (None, Some(md5)) => store.replace(&key, &formal, md5, &source).await,
+                (Some(special), None) => store.publish_release(&key, special, &formal, &source).await.map(|()| true),
+                (Some(special), md5) => store.replace_release(&key, special, &formal, md5, &source).await,
+            }
         };
-        if !is_done {
+        if !self.change(change, Box::pin(write)).await? {
             return Err(ConfigError::Refused(STALE_MD5.to_owned()));
         }
-        let kind = special.map_or(Kind::Formal, |special| special.kind());
         self.calls[1].fetch_add(1, Ordering::Relaxed);
-        self.changed(&key, &kind, source.now_ms).await;
         Ok(())
     }
 }

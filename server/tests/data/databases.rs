@@ -3,10 +3,12 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use serde_json::json;
 use tandem_test_support::mariadb::{MariaDb, key_file};
 use tandem_test_support::postgres::Postgres;
 use tandem_test_support::process::ports;
 
+use super::clients::{Api, Sdk};
 use super::moving::on_mysql;
 use super::node::{Node, standalone_with};
 use super::relay::Relay;
@@ -64,6 +66,22 @@ fn writes_work_again_after_a_stall_and_after_a_restart() {
         node.until("a dump is noticed", |node| !health(node).0);
         assert!(node.is_ready() && !dump.is_finished());
     });
+}
+
+/// Otherwise its commit could pass without the notice that official members need.
+#[test]
+fn a_publication_whose_client_gives_up_runs_to_its_end() {
+    let Some(server) = MariaDb::start() else { return };
+    let node = standalone_with([on_mysql(&server, "nacos"), vec!["-Dtandem.grpc=true".to_owned()]].concat());
+    node.publish("app", "first");
+    let sdk = Sdk::connect(&Api { node: &node, token: String::new() }, "shop");
+    server.pause(true);
+    let publish = sdk.client.ask("ConfigPublishRequest", json!({"dataId": "app", "group": "G", "content": "second"}));
+    assert!(sdk.runtime.block_on(async { tokio::time::timeout(Duration::from_millis(500), publish).await }).is_err());
+    // The node has the cancellation before this request.
+    sdk.done("HealthCheckRequest", json!({}));
+    server.pause(false);
+    node.until_serves("app", "second");
 }
 
 #[test]
