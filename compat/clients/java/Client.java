@@ -262,8 +262,8 @@ public final class Client {
             return new Seen(without == null, without == null ? null : without.at);
         });
         long leaving = now();
-        step("deregister", () -> {
-            writer.deregisterInstance(service, group, "127.0.0.21", 7001);
+        // No deregistration before: the client 3.x may repeat it in the background, which removes the new instance.
+        step("register", () -> {
             writer.registerInstance(service, group, "127.0.0.23", 7003);
             return new Seen(true, null);
         });

@@ -90,8 +90,15 @@ impl Api {
     /// Registers or replaces a persistent instance over gRPC, or deregisters it. No connection holds such an instance.
     #[must_use]
     pub fn persistent_over_grpc(&self, instance: &Instance, is_removal: bool) -> Call {
+        self.persistent_with_health(instance, is_removal, true)
+    }
+
+    /// The same for an instance that starts with this health.
+    #[must_use]
+    pub fn persistent_with_health(&self, instance: &Instance, is_removal: bool, is_healthy: bool) -> Call {
         let mut request = self.instance_change(instance, 1, is_removal);
         request["instance"]["ephemeral"] = false.into();
+        request["instance"]["healthy"] = is_healthy.into();
         let message = Message::new("PersistentInstanceRequest", request.to_string());
         grpc_call(GrpcRequest { message, instance: None, is_removal })
     }

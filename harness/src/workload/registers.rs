@@ -288,7 +288,8 @@ fn rendered(api: &Api, service: &str, is_instance: bool, action: Action) -> Resu
         let instance = Instance { service: service.to_owned(), ip: IP.to_owned(), port, metadata: value };
         return match action {
             Action::Read => api.list(service, Expect::Any),
-            _ => Ok(api.persistent_over_grpc(&instance, action == Action::Remove)),
+            // Official 2.x members write the whole instance when its health changes, which can undo a concurrent write.
+            _ => Ok(api.persistent_with_health(&instance, action == Action::Remove, false)),
         };
     }
     let (context, mut query) = (api.context.as_str(), vec![("serviceName", service)]);
