@@ -1,5 +1,6 @@
 //! Tandem nodes as members of real Nacos 2.x and 3.x clusters, with authentication on.
 
+mod restore;
 mod there_and_back;
 
 use std::sync::{Arc, Mutex};
