@@ -49,8 +49,11 @@ function addLayer(form, area, mistake) {
   const layer = span("layer", "");
   layer.ariaHidden = "true";
   area.before(layer);
-  let lines = area.value.split("\n");
+  /** `null` after a change. @type {string[] | null} */
+  let lines = null;
+  let frame = 0;
   const paint = () => {
+    lines ??= area.value.split("\n");
     const height = Number.parseFloat(getComputedStyle(area).lineHeight);
     const first = Math.floor(area.scrollTop / height);
     const source = Object.hasOwn(TOKENS, typeOf(form)) && TOKENS[typeOf(form)];
@@ -66,12 +69,18 @@ function addLayer(form, area, mistake) {
     layer.style.setProperty("--top", `${first * height - area.scrollTop}px`);
     area.parentElement?.style.setProperty("--digits", String(String(lines.length).length));
   };
+  // An insertion of many lines has an event for each.
+  const paintSoon = () => {
+    cancelAnimationFrame(frame);
+    frame = requestAnimationFrame(paint);
+  };
   form.addEventListener("input", ({ target }) => {
-    if (target === area) [lines, mistake] = [area.value.split("\n"), 0];
-    paint();
+    if (target === area) [lines, mistake] = [null, 0];
+    paintSoon();
   });
-  area.addEventListener("scroll", paint);
-  new ResizeObserver(paint).observe(area);
+  area.addEventListener("scroll", paintSoon);
+  new ResizeObserver(paintSoon).observe(area);
+  paint();
 }
 
 /** Replaces a range as typing does, so that it can be undone. @param {HTMLTextAreaElement} area @param {number} start @param {number} end @param {string} text */

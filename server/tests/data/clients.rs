@@ -121,13 +121,18 @@ pub(super) struct Sdk {
 
 impl Sdk {
     pub(super) fn connect(api: &Api<'_>, app: &str) -> Self {
+        Self::with_labels(api, app, json!({}))
+    }
+
+    /// The labels are those on the wire, with their prefix `app_`.
+    pub(super) fn with_labels(api: &Api<'_>, app: &str, mut labels: Value) -> Self {
+        labels["AppName"] = app.into();
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let client = runtime.block_on(async {
             let mut client = grpc::Client::connect(api.node.port + 1000).await;
             client.headers.insert("accessToken".to_owned(), api.token.clone());
             client.headers.insert("app".to_owned(), app.to_owned());
-            let about =
-                json!({"clientVersion": "Nacos-Java-Client:v2.3.2", "labels": {"AppName": app}, "abilityTable": {}});
+            let about = json!({"clientVersion": "Nacos-Java-Client:v2.3.2", "labels": labels, "abilityTable": {}});
             client.set_up(about, true).await;
             client.told("SetupAckRequest").await;
             client

@@ -5,5 +5,6 @@ mod administrator;
 mod editing;
 mod pages;
 mod requests;
+mod services;
 mod sessions;
 mod tab;

@@ -30,6 +30,12 @@ fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
     api.node.until("the beta is published", |node| {
         node.call(&format!("POST /v1/cs/configs?{beta}"), &format!("betaIps: {text}"), b"").0 == 200
     });
+    let rule = format!("team={}", text.replace('=', ""));
+    let gray = [("namespaceId", "dev"), ("groupName", "DEFAULT_GROUP"), ("grayName", "canary"), ("grayRuleExp", &rule)];
+    api.done(
+        "POST /v3/admin/cs/config/gray",
+        &[&gray[..], &[named[2], ("content", &content.replace("20", "60"))]].concat(),
+    );
     for name in ["gateway.json", "logging.xml", "payment.properties"] {
         api.publish("dev", name, "a=1");
     }
@@ -39,6 +45,14 @@ fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
     let sdk = Sdk::connect(api, text);
     sdk.register("dev", "shop", "10.0.0.2", json!({"version": "2.4.1", "team": text}));
     sdk.subscribe("dev", "shop");
+    let checker = json!({"type": "HTTP", "path": text, "headers": text}).to_string();
+    let cluster = [
+        ("clusterName", "DEFAULT"),
+        ("checkPort", "80"),
+        ("useInstancePort4Check", "true"),
+        ("healthChecker", &checker),
+    ];
+    api.done("PUT /v1/ns/cluster", &[&cluster[..], &[("namespaceId", "dev"), ("serviceName", "shop")]].concat());
     sdk.listen("dev", "shop.yaml", content);
     sdk
 }
@@ -50,11 +64,17 @@ fn pages() -> Vec<(&'static str, String, bool)> {
         [("config", ""), ("edit", ""), ("review", "&from=promote"), ("history", "&version=2"), ("listeners", "")];
     let of_config = of_config
         .map(|(name, more)| (name, format!("{}?{config}{more}", name.replace("review", "edit")), name != "listeners"));
-    let of_service = ["service", "subscribers"].map(|name| (name, format!("{name}?{service}"), true));
+    let of_service = ["service", "subscribers", "settings"].map(|name| (name, format!("{name}?{service}"), true));
+    let further = [
+        ("new", "edit?ns=dev".to_owned(), false),
+        ("new-service", "settings?ns=dev".to_owned(), false),
+        ("instance", format!("instance?{service}&instance=DEFAULT/8080/10.0.0.2"), false),
+        ("gray", format!("edit?{config}&from=gray:canary"), true),
+    ];
     let lists = ["configs", "clone", "services", "namespaces", "users", "roles", "permissions", "clients"];
     let others = ["import", "cluster", "password"].map(|name| (name, format!("{name}?ns=dev"), false));
     let lists = lists.map(|name| (name, format!("{name}?ns=dev"), true));
-    [&lists[..], &of_config, &of_service, &others, &[("new", "edit?ns=dev".to_owned(), false)]].concat()
+    [&lists[..], &of_config, &of_service, &others, &further].concat()
 }
 
 #[test]
@@ -75,7 +95,8 @@ fn markup_stays_text_on_every_page() {
     check(tab.go("").log_in(MARKUP, "wrong"), true);
     tab.log_in("nacos", "secret").browser.resize(PHONE);
     let planted = encoded(
-        &["ns", "q", "g", "text", "dataId", "group", "service", "edit", "from", "page"].map(|name| (name, MARKUP)),
+        &["ns", "q", "g", "text", "dataId", "group", "service", "instance", "edit", "from", "page"]
+            .map(|name| (name, MARKUP)),
     );
     for (_, url, shows_it) in pages() {
         check(tab.go(&url).lacks("#error"), shows_it);
@@ -150,6 +171,8 @@ fn pictures(tab: &mut Tab, folder: &Path) {
             tab.go(&format!("{url}&lang={lang}&theme={theme}"));
             if name == "confirm" {
                 tab.act("delete-user");
+            } else if name == "gray" {
+                tab.fill(&[("rule", "AppName=shop-team")]).act("review");
             }
             for (device, size) in [("phone", PHONE), ("desktop", DESKTOP)] {
                 tab.browser.resize(size);
