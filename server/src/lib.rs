@@ -5,6 +5,7 @@
 //! - [`node`]: the wiring of all parts
 //! - [`http`]: the HTTP API, one file per official controller
 //! - [`grpc`]: the protocol of clients from 2.0 on
+//! - [`istio`]: the port for Istio
 //! - [`connections`]: what operators see of those clients
 //! - [`large_requests`]: which requests wait for each other
 //! - [`console`]: namespaces, and the static files of an official console
@@ -23,6 +24,7 @@ pub mod fuzz;
 pub mod grpc;
 pub mod home;
 pub mod http;
+pub mod istio;
 pub mod large_requests;
 pub mod node;
 #[doc(hidden)]

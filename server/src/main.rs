@@ -31,6 +31,7 @@ use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
 use tandem_server::http::https::Https;
 use tandem_server::http::server;
+use tandem_server::istio::Istio;
 use tandem_server::node::{Node, nacos2};
 use tandem_server::reload::Watch;
 use tandem_server::{cli_probe, home};
@@ -147,6 +148,9 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
         listen(settings.listen, port, origin)
     });
     let grpc_listener = grpc_listener.transpose()?;
+    let istio = watch.sources().istio()?.map(Istio::load).transpose()?;
+    let istio_listener = istio.as_ref().map(|it| listen(settings.listen, it.port(), "nacos.istio.mcp.server.port"));
+    let istio = istio.zip(istio_listener.transpose()?);
     let node = Node::with(settings, safeguards, compat);
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
@@ -165,6 +169,11 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     let serving_grpc = grpc_listener.map(|listener| {
         tokio::spawn(grpc::serve(listener, tls, Arc::clone(&node), closing_grpc.clone().cancelled_owned()))
     });
+    if let Some((istio, listener)) = istio {
+        // It ends before the clients of this node leave, so that Istio sees none of them go.
+        let serving = closing_grpc.clone().run_until_cancelled_owned(istio.serve(listener, Arc::clone(&node)));
+        node.tasks.spawn("port for Istio", serving.map(drop));
+    }
     // A node with damaged data may wait for the other members for long.
     if stopping.run_until_cancelled(node.start()).await.transpose()?.is_some() {
         tracing::info!(

@@ -289,10 +289,12 @@ impl Node {
     fn start_auth(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
         let logouts = Arc::new(access::SharedLogouts(self.this.clone()));
+        let directory = self.safeguards.ldap.clone();
         async move {
             let opened =
                 Auth::open(database, &settings, &tasks).await.context("users and permissions cannot be read")?;
             opened.share_logouts(logouts);
+            directory.into_iter().for_each(|directory| opened.use_directory(directory));
             // The place is still empty, because a node starts once.
             let _ = place.set(opened);
             Ok(())

@@ -10,6 +10,8 @@ pub mod mariadb;
 pub mod postgres;
 pub mod process;
 mod skip;
+#[cfg(feature = "programs")]
+pub mod slapd;
 pub mod sweep;
 pub mod wait;
 

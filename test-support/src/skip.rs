@@ -12,7 +12,7 @@ pub enum Need {
     Browser,
     /// Network namespaces.
     Namespaces,
-    /// MariaDB or PostgreSQL.
+    /// MariaDB, PostgreSQL or slapd.
     Database,
     /// A Docker engine with the server's image.
     Docker,

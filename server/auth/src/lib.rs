@@ -5,11 +5,14 @@
 //! - [`accounts`]: the permissions of each user, in memory
 //! - [`manage`]: changes and lists of users, roles and permissions; `new_user`: adds a user once
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
+//! - `ldap`: logins of the users of a [`directory`]
 //! - [`token`]: JSON Web Tokens; [`sessions`]: when they end
 //! - [`resource`]: names of what is guarded, and the patterns of permissions
 
 pub mod accounts;
+pub mod directory;
 mod guesses;
+mod ldap;
 pub mod manage;
 mod new_user;
 pub mod passwords;
@@ -19,11 +22,12 @@ pub mod token;
 
 use std::fmt;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use accounts::{ADMIN, Account, Accounts};
+use futures::FutureExt as _;
 use manage::ManageError;
 use parking_lot::RwLock;
 use passwords::{DEFAULT_HASH, Passwords};
@@ -45,8 +49,6 @@ const WARNING_PERIOD: Duration = Duration::from_secs(30);
 const RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// Name and first password of the user that every database has from the start.
 pub const DEFAULT_USER: &str = "nacos";
-/// Official nodes store each user of LDAP under a name with this beginning, and with the default password.
-const LDAP_PREFIX: &str = "LDAP_";
 /// Longer names are not looked up. The official table holds 50 characters.
 const NAME_BYTES_MAX: usize = 1024;
 
@@ -181,6 +183,7 @@ pub struct Auth {
     passwords: Passwords,
     tokens: RwLock<Tokens>,
     sessions: Sessions,
+    ldap: OnceLock<ldap::Logins>,
     /// Whether any caller must log in.
     is_enabled: AtomicBool,
     warning: Seldom,
@@ -201,6 +204,7 @@ impl Auth {
             passwords: Passwords::new(settings.limits.password_hashes),
             tokens: Tokens::new(own.key.clone(), own.valid_seconds).into(),
             sessions: Sessions::new(),
+            ldap: OnceLock::new(),
             is_enabled: (own.is_enabled || own.is_admin_enabled).into(),
             warning: Seldom::every(WARNING_PERIOD),
         });
@@ -295,16 +299,22 @@ impl Auth {
     }
 
     async fn log_in(&self, name: &str, password: &str, credentials: Credentials<'_>) -> Result<User, Denied> {
-        if name.len() > NAME_BYTES_MAX {
-            return Err(Denied::UnknownUser);
+        match self.ldap.get() {
+            _ if name.len() > NAME_BYTES_MAX => Err(Denied::UnknownUser),
+            // Boxed, so that other requests need no room for it.
+            Some(logins) => self.log_in_with(logins, (name, password), credentials).boxed().await,
+            None => self.log_in_locally(name, password, credentials).await,
         }
+    }
+
+    async fn log_in_locally(&self, name: &str, password: &str, credentials: Credentials<'_>) -> Result<User, Denied> {
         let account = self.accounts.get(name).await?;
         let hash = account.as_ref().map(|account| &*account.password);
         let is_right = self.passwords.is_right(name, hash, password, credentials.asker).await?;
         let account = account.filter(|_| is_right).ok_or(Denied::UnknownUser)?;
         // BCrypt repeats a password with a zero byte after it, so such repetitions are the same password.
         let is_default = password.split('\0').next() == Some(DEFAULT_USER);
-        let is_of_ldap = name.get(..LDAP_PREFIX.len()).is_some_and(|it| it.eq_ignore_ascii_case(LDAP_PREFIX));
+        let is_of_ldap = ldap::is_of_directory(name);
         let is_open = is_default && name == DEFAULT_USER && !credentials.is_operator;
         if is_default && is_of_ldap || is_open && self.is_enabled.load(Ordering::Relaxed) {
             if self.warning.is_due() {

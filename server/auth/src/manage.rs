@@ -215,6 +215,9 @@ impl Auth {
     pub async fn change_password(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
         let change = async {
             self.need_user(name).await?;
+            if self.has_directory() && super::ldap::is_of_directory(name) {
+                return Err(ManageError::Illegal(format!("the password of {name} is kept in the LDAP directory")));
+            }
             let hash = self.passwords.hash(usable(password)?, asker).await?;
             Ok(self.change(vec![password_of(name, &hash)]).await?)
         };

@@ -90,6 +90,21 @@ impl Passwords {
         Ok(is_right)
     }
 
+    /// A keyed digest of a login that a directory checks.
+    pub(crate) fn digest(&self, user: &str, password: &str) -> [u8; 32] {
+        self.seal(&format!("{}:{user}", user.len()), password)
+    }
+
+    /// Whether a password of this user that is known to be right passes without a turn.
+    pub(crate) fn is_trusted(&self, user: &str, asker: Asker) -> bool {
+        self.guesses.is_trusted(self.guesses.pair(user, asker.address))
+    }
+
+    /// Notes that a directory has accepted the password that [`Self::is_right`] has just counted as wrong.
+    pub(crate) fn accept(&self, user: &str, asker: Asker) {
+        self.guesses.accepted(self.guesses.pair(user, asker.address), true);
+    }
+
     /// The check of this password that is in progress, or a new one.
     fn shared_check(&self, user: &str, seal: [u8; 32]) -> Arc<OnceCell<bool>> {
         let mut checks = self.checks.lock();

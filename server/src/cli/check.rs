@@ -2,8 +2,11 @@
 
 use anyhow::ensure;
 use clap::Args;
+use tandem_auth::directory;
 use tandem_cluster::lookup;
 use tandem_common::settings::flags::Flags;
+use tandem_common::settings::ldap::LdapSettings;
+use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{LookupKind, Note, Settings};
 use tandem_database::servers::examine_with_layouts;
@@ -14,6 +17,7 @@ use super::{Environment, start_log};
 use crate::grpc::tls::Tls;
 use crate::home;
 use crate::http::https::Https;
+use crate::istio::Istio;
 use crate::node::compat::suggested_by_tables;
 use crate::node::nacos2;
 
@@ -50,9 +54,13 @@ impl Check {
         println!("Responds as:     Nacos {}", compat.version());
         println!("Authentication:  {}", settings.auth.scope());
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
-        let of_peers =
-            sources.safeguards()?.peer_tls.map(|tls| if tls.is_required() { "required" } else { "optional" });
+        let safeguards = sources.safeguards()?;
+        let of_peers = safeguards.peer_tls.as_ref().map(|tls| if tls.is_required() { "required" } else { "optional" });
         println!("TLS of members:  {}", of_peers.unwrap_or("off"));
+        if let Some(port) = sources.istio()?.map(Istio::load).transpose()? {
+            println!("Istio:           {port}");
+        }
+        let has_directory = safeguards.ldap.as_ref().is_none_or(try_directory);
         println!("Storage:         {}", settings.storage.kind());
         let examined = Handle::current().block_on(examine_with_layouts(&settings.storage))?;
         let (servers, layouts): (Vec<_>, Vec<_>) = examined.into_iter().unzip();
@@ -64,8 +72,28 @@ impl Check {
             println!("warning: {}", version.advice("tables"));
         }
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
-        cluster?.map_or(Ok(()), |cluster| membership(&cluster, &settings, &sources))
+        ensure!(has_directory, "no directory of nacos.core.auth.ldap.url can be used");
+        cluster?.map_or(Ok(()), |cluster| membership(&cluster, &settings, &safeguards))
     }
+}
+
+/// Says of each LDAP server whether it can be used. Returns whether any can.
+fn try_directory(ldap: &LdapSettings) -> bool {
+    println!("Directory:       users below {}", ldap.base.escape_debug());
+    let usable = ldap.urls.iter().filter(|url| {
+        let examined = Handle::current().block_on(directory::examine(ldap, url));
+        let finding = match &examined {
+            Ok(()) if url.scheme() == "ldap" && !ldap.starts_tls => {
+                "can be used, but gets passwords without TLS".to_owned()
+            }
+            Ok(()) if !ldap.verifies => "can be used, but its certificate is not verified".to_owned(),
+            Ok(()) => "can be used".to_owned(),
+            Err(why) => format!("cannot be used: {why}"),
+        };
+        println!("  {url}: {}", finding.replace(char::is_control, " "));
+        examined.is_ok()
+    });
+    usable.count() > 0
 }
 
 fn mode(settings: &Settings) -> anyhow::Result<String> {
@@ -86,7 +114,7 @@ fn mode(settings: &Settings) -> anyhow::Result<String> {
 }
 
 /// Says whether this node can join a cluster of Nacos 2.x or 3.x.
-fn membership(cluster: &Cluster, settings: &Settings, sources: &Sources) -> anyhow::Result<()> {
+fn membership(cluster: &Cluster, settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<()> {
     println!("Member of:       a cluster of Nacos {}", cluster.version);
     for member in &cluster.members {
         let kind = if member.is_tandem { "Tandem, as Nacos" } else { "Nacos" };
@@ -96,7 +124,7 @@ fn membership(cluster: &Cluster, settings: &Settings, sources: &Sources) -> anyh
             member.version.map_or("before 1.4".to_owned(), |it| it.to_string())
         );
     }
-    Handle::current().block_on(cluster.admit(settings, &sources.safeguards()?))?;
+    Handle::current().block_on(cluster.admit(settings, safeguards))?;
     match cluster.members.is_empty() {
         true => println!("  no other member responds"),
         false => println!("  this node can join"),

@@ -7,7 +7,7 @@ use super::moving::on_mysql;
 use super::node::{FORM, KEY, Node, standalone, standalone_with, text};
 
 /// Changes the tables that a node creates into those of a version.
-fn database_of(version: &str, server: &MariaDb) -> Vec<String> {
+pub(super) fn database_of(version: &str, server: &MariaDb) -> Vec<String> {
     let name = format!("v{}", version.replace('.', ""));
     let flags = on_mysql(server, &name);
     drop(standalone_with(flags.clone()));

@@ -38,11 +38,15 @@ static NOT_FOR_OWNERS: LazyLock<RegexSet> = LazyLock::new(|| {
 
 const GRPC_READS: [&str; 5] = ["ConfigQuery", "ConfigBatchListen", "ServiceQuery", "ServiceList", "SubscribeService"];
 const GRPC_WRITES: [&str; 5] = ["ConfigPublish", "Instance", "BatchInstance", "PersistentInstance", "ConfigRemove"];
-const CONSOLE_ACTIONS: [&str; 19] = [
+const CONSOLE_ACTIONS: [&str; 23] = [
     "export",
     "review",
     "publish",
     "stop-beta",
+    "stop-gray&gray=g",
+    "save&threshold=1&metadata=%7B%7D",
+    "check&kind=NONE",
+    "remove",
     "import",
     "clone",
     "online",
@@ -82,6 +86,7 @@ impl Aim {
             ("dataId", data_id),
             ("serviceName", if data_id.is_empty() { "" } else { &service }),
             ("service", &service),
+            ("instance", "DEFAULT/80/10.0.0.1"),
             ("dom", &service),
             ("Listening-Configs", &listened),
             ("key", &key),

@@ -11,7 +11,7 @@ use hmac::{Hmac, KeyInit, Mac as _};
 use sha2::{Sha256, Sha384, Sha512};
 
 use super::layers::{Layers, SettingsError};
-use super::{Note, compat, keys};
+use super::{Note, compat, keys, ldap};
 use crate::compat::{Behaviour, Version};
 
 /// The beginning of all keys.
@@ -176,9 +176,7 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 /// Reads all of it. No message repeats the key.
 pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
     let is_enabled = is_enabled(layers)?;
-    layers.parsed("nacos.core.auth.system.type", (), "nacos: this node has no LDAP and no plugins", |text| {
-        text.eq_ignore_ascii_case("nacos").then_some(())
-    })?;
+    ldap::is_chosen(layers)?;
     let key = key(layers)?;
     if let (Err(wrong), Some(found)) = (&key, layers.get(ENABLED)?.filter(|_| is_enabled)) {
         let said = format!("{ENABLED} is \"{}\" (from {})", found.value, found.origin);
@@ -309,7 +307,7 @@ mod tests {
         }
         let key = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
         assert!(read_with(&[(KEY, key), (ENABLED, "true")]).unwrap().is_enabled);
-        assert!(read_with(&[("nacos.core.auth.system.type", "ldap")]).is_err());
+        assert!(read_with(&[("nacos.core.auth.system.type", "oidc")]).is_err());
     }
 
     #[test]

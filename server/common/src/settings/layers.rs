@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock};
 use indexmap::IndexMap;
 use regex::Regex;
 
-use super::keys;
+use super::{keys, ldap};
 
 /// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,7 +101,9 @@ impl Layers {
 
     /// Sets a key. The value replaces those of earlier sources.
     pub fn set(&mut self, key: &str, value: impl Into<String>, origin: Origin) {
-        self.values.insert(canonical(key), (key.to_owned(), Found { value: value.into(), origin }));
+        let value = value.into();
+        let key = ldap::distinct(key, &value);
+        self.values.insert(canonical(key), (key.to_owned(), Found { value, origin }));
     }
 
     /// The keys in order of first appearance, in their original spelling, with their origins.

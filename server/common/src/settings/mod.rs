@@ -15,6 +15,7 @@
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
 //! - [`safeguards`]: TLS between members, the audit log, the bound on history
+//! - [`ldap`]: the directory of users; [`istio`]: the port for Istio
 //! - `compat`: the version of Nacos that the node stands in for
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
@@ -29,9 +30,11 @@ pub mod environment;
 mod files;
 pub mod flags;
 pub mod https;
+pub mod istio;
 pub mod jdbc;
 pub mod keys;
 pub mod layers;
+pub mod ldap;
 mod notes;
 pub mod properties;
 mod read;

@@ -163,7 +163,7 @@ fn a_critical_setting_that_is_not_honoured_prevents_the_start() {
         ("db.pasword=hidden", "", "write db.password"),
         ("spring.datasource.url=jdbc:mysql://h/d", "", "remove it"),
         ("spring.sql.init.platform=oracle", "", "mysql, postgresql, or derby"),
-        ("nacos.core.auth.system.type=ldap", "", "no LDAP"),
+        ("nacos.core.auth.system.type=oidc", "", "no OIDC"),
         ("nacos.core.auth.system.type=nacos\nnacos.plugin.auth.type=oidc", "", "no plugins"),
         ("nacos.plugin.auth.own.rule=x", "", "remove it"),
         ("nacos.plugin.datasource.db.urls=x", "", "remove it"),

@@ -34,8 +34,8 @@ Keys are those of Nacos 1.4 to 3.3, in every spelling that Spring accepts: case,
 
 - An invalid value prevents the start, with an error that names the key and its source.
 - So does an unknown key about storage, authentication or TLS. The log names every other key that has no effect.
-- A running node applies changes of `nacos.core.auth.*` in its files within 3 s, and logs the other changed keys. Only an explicit
-  `false` switches authentication off.
+- A running node applies changes of `nacos.core.auth.*` in its files within 3 s, except those about LDAP, and logs the other changed
+  keys. Only an explicit `false` switches authentication off.
 ";
 
 #[test]
@@ -104,7 +104,7 @@ fn refused(out: &mut String) {
     let attempts = [
         ("nacos.core.auth.enabled", "true"),
         ("nacos.functionMode", "config"),
-        ("nacos.core.auth.system.type", "ldap"),
+        ("nacos.core.auth.system.type", "oidc"),
     ];
     let attempts: Vec<_> = attempts.into_iter().chain(NOT_OFFERED.iter().map(|(key, _)| (*key, "true"))).collect();
     let home = Home::with(&[]);

@@ -1,11 +1,12 @@
-//! Settings that protect a cluster and its data: TLS between members, the trust in loopback, the audit log, and the
-//! bound on history.
+//! Settings that protect a cluster and its data: TLS between members, the trust in loopback, the directory of users, the
+//! audit log, and the bound on history.
 
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::layers::{Layers, SettingsError};
+use super::ldap::{self, LdapSettings};
 use crate::key_files::{Identity, KeyFile};
 use crate::peers::tls::PeerTls;
 use crate::telemetry::audit::AuditLog;
@@ -20,6 +21,8 @@ pub struct Safeguards {
     pub peer_tls: Option<Arc<PeerTls>>,
     /// `tandem.peer.trust-loopback=false`: a caller on this host is no operator.
     pub distrusts_loopback: bool,
+    /// The directory in which users are looked up. `None` for local users alone.
+    pub ldap: Option<LdapSettings>,
     /// `tandem.audit.*`.
     pub audit: AuditLog,
     /// `tandem.history.max-versions`: how many former versions of a configuration are kept. `None` for all.
@@ -35,6 +38,7 @@ pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsE
     Ok(Safeguards {
         peer_tls: peer_tls(layers)?.map(Arc::new),
         distrusts_loopback: !layers.switch("tandem.peer.trust-loopback", true)?,
+        ldap: ldap::read(layers)?,
         audit: match number("tandem.audit.max-size-mb", 100)? {
             0 => AuditLog::default(),
             mebibytes => AuditLog::new(folder, u64::from(mebibytes) << 20),

@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use super::auth::{self, Access};
 use super::files::Files;
 use super::flags::Flags;
+use super::istio::{self, IstioSettings};
 use super::keys::{self, Use};
 use super::layers::{Found, Layers, SettingsError, masked};
 use super::safeguards::{self, Safeguards};
-use super::{Settings, compat, environment, notes, read};
+use super::{Settings, compat, environment, ldap, notes, read};
 use crate::compat::Compat;
 
 /// All sources of one node at one moment.
@@ -51,6 +52,14 @@ impl Sources {
     /// As [`Settings::load`], also for an unusable certificate.
     pub fn safeguards(&self) -> Result<Safeguards, SettingsError> {
         safeguards::read(&self.home, &self.layers)
+    }
+
+    /// The port for Istio. `None` if it is off.
+    ///
+    /// # Errors
+    /// As [`Settings::load`].
+    pub fn istio(&self) -> Result<Option<IstioSettings>, SettingsError> {
+        istio::read(&self.layers)
     }
 
     /// The version of Nacos that the node stands in for.
@@ -95,7 +104,7 @@ impl Sources {
         let keys = self.layers.keys().chain(former.layers.keys()).map(|(key, _)| keys::main_name(key));
         let value = |sources: &Sources, key| sources.layers.text(key).ok().flatten();
         let mut changed: Vec<_> = keys.filter(|key| value(self, key) != value(former, key)).collect();
-        changed.retain(|key| !key.starts_with(auth::PREFIX));
+        changed.retain(|key| !key.starts_with(auth::PREFIX) || key.starts_with(ldap::PREFIX) || *key == ldap::TYPE);
         changed.sort_unstable();
         changed.dedup();
         changed

@@ -197,7 +197,7 @@ fn the_length_of_heads_is_a_size_as_spring_reads_it() {
 fn unknown_keys_are_named() {
     let home = Home::with(&[(
         "conf/application.properties",
-        "nacos.naming.expireInstanse=true\nother.key=1\nnacos.istio.mcp.server.enabled=false",
+        "nacos.naming.expireInstanse=true\nother.key=1\nnacos.istio.mcp.push.interval=1",
     )]);
     let notes = home.load(&[], ALONE).unwrap().notes;
     assert!(

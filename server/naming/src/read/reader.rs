@@ -6,6 +6,7 @@ use smol_str::SmolStr;
 use tokio::sync::watch;
 
 use super::service_info::{self, InfoQuery};
+use crate::changes::Changes;
 use crate::json::JsonBuffer;
 use crate::model::{Instance, Service, ServiceId};
 use crate::registry::Registry;
@@ -53,6 +54,11 @@ impl<'a> Reader<'a> {
     /// Changes whenever a service is created or removed.
     pub fn names_revision(self) -> watch::Receiver<u64> {
         self.0.names_revision()
+    }
+
+    /// The services that change from now on.
+    pub fn changes(self) -> Changes {
+        self.0.subscribe()
     }
 
     /// The instances that clients of Nacos 2.x get, and whether the protect threshold is reached. All are healthy then.

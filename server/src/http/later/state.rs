@@ -89,7 +89,7 @@ pub(super) fn state_of(node: &Node) -> Value {
         "function_mode": settings.function_mode,
         "server_port": settings.port.to_string(),
         "auth_enabled": node.needs_login().to_string(),
-        "auth_system_type": "nacos",
+        "auth_system_type": if node.auth().is_ok_and(|auth| auth.has_directory()) { "ldap" } else { "nacos" },
         "datasource_platform": match &settings.storage {
             StorageSettings::Embedded => String::new(),
             server => server.kind().to_lowercase(),

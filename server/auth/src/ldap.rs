@@ -1,0 +1,163 @@
+//! Logins of the users of a directory (docs/ldap.md). As in Nacos, each gets a local user with the prefix [`PREFIX`], which
+//! carries its roles.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tandem_common::budget::{Asker, Budget, Shares};
+use tandem_common::settings::ldap::LdapSettings;
+use tandem_common::telemetry::audit;
+use tandem_common::telemetry::logs::Seldom;
+use tandem_database::{DatabaseError, sql};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use super::directory::{self, Verdict};
+use super::{Auth, Denied, User};
+
+/// The beginning of the local name. Official nodes store such a user with the password `nacos`.
+const PREFIX: &str = "LDAP_";
+/// How long a right password counts without the directory. Some clients send theirs with every request.
+const REMEMBERED: Duration = Duration::from_secs(10);
+/// Logins that ask the directory at a time, and how long a further one waits.
+const AT_ONCE: Shares = Shares { all: 64, reserved: 0 };
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Maximum characters of a local name, as in the official table.
+const NAME_CHARS_MAX: usize = 50;
+const LOG_PERIOD: Duration = Duration::from_secs(1);
+
+/// Whether a local name is that of a user of a directory. MySQL ignores its case.
+pub(crate) fn is_of_directory(name: &str) -> bool {
+    name.get(..PREFIX.len()).is_some_and(|it| it.eq_ignore_ascii_case(PREFIX))
+}
+
+#[derive(Debug)]
+pub(crate) struct Logins {
+    settings: LdapSettings,
+    asking: Arc<Budget>,
+    /// The local name and the time of recent logins, by the digest of name and password.
+    recent: Mutex<HashMap<[u8; 32], (String, Instant)>>,
+    log: Seldom,
+}
+
+impl Auth {
+    /// Looks up users in a directory from now on, after the local ones. Only the first call counts.
+    pub fn use_directory(&self, settings: LdapSettings) {
+        let (asking, recent, log) = (Budget::new(AT_ONCE), Mutex::default(), Seldom::every(LOG_PERIOD));
+        self.ldap.get_or_init(|| Logins { settings, asking, recent, log });
+    }
+
+    /// Whether users are looked up in a directory.
+    pub fn has_directory(&self) -> bool {
+        self.ldap.get().is_some()
+    }
+
+    /// Logs in a local user, or else one of the directory.
+    pub(crate) async fn log_in_with(
+        &self,
+        logins: &Logins,
+        (name, password): (&str, &str),
+        credentials: super::Credentials<'_>,
+    ) -> Result<User, Denied> {
+        let name = &if logins.settings.is_case_sensitive { name.to_owned() } else { name.to_lowercase() };
+        // The local password of such a user would outlast its entry in the directory.
+        if is_of_directory(name) {
+            return Err(Denied::UnknownUser);
+        }
+        let (digest, asker) = (self.passwords.digest(name, password), credentials.asker);
+        let recent = logins.recent.lock().get(&digest).filter(|(_, at)| at.elapsed() < REMEMBERED).cloned();
+        if let Some((local, _)) = recent.filter(|_| self.passwords.is_trusted(name, asker)) {
+            return self.user_of_directory(local).await;
+        }
+        // That check also slows guesses.
+        match self.log_in_locally(name, password, credentials).await {
+            Err(Denied::UnknownUser) => {}
+            decided => return decided,
+        }
+        let roles = logins.ask(name, password, asker).await?;
+        self.passwords.accept(name, asker);
+        let local = self.local_user(name, asker).await?;
+        self.follow_groups(&logins.settings, &local, &roles).await?;
+        {
+            let mut recent = logins.recent.lock();
+            recent.retain(|_, (_, at)| at.elapsed() < REMEMBERED);
+            recent.insert(digest, (local.clone(), Instant::now()));
+        }
+        self.user_of_directory(local).await
+    }
+
+    async fn user_of_directory(&self, name: String) -> Result<User, Denied> {
+        let account = self.accounts.get(&name).await?.ok_or(Denied::UnknownUser)?;
+        Ok(User { name, token: None, is_open: false, account })
+    }
+
+    /// The name of the local user, which the first login creates. Nobody knows its password.
+    async fn local_user(&self, name: &str, asker: Asker) -> Result<String, Denied> {
+        let local = format!("{PREFIX}{name}");
+        if self.accounts.get(&local).await?.is_some() {
+            return Ok(local);
+        }
+        if local.chars().count() > NAME_CHARS_MAX {
+            return Err(Denied::Failed(format!("a name has at most {} characters", NAME_CHARS_MAX - PREFIX.len())));
+        }
+        let password = format!("{:032x}", rand::random::<u128>());
+        let hash = self.passwords.dated_hash(&password, self.accounts.was_deleted(&local), asker).await?;
+        if self.add_user(&local, &hash, None).await? {
+            audit::done("user.create", &local);
+            return Ok(local);
+        }
+        // Another member was first, or MySQL has the name in another case.
+        let found = self.database.query(sql("SELECT username FROM users WHERE username = ?").bind(local)).await?;
+        Ok(found.first().ok_or(Denied::UnknownUser)?.text("username")?.to_string())
+    }
+
+    /// Grants and revokes the roles that belong to groups. Other roles of the user stay.
+    async fn follow_groups(&self, settings: &LdapSettings, user: &str, roles: &[String]) -> Result<(), DatabaseError> {
+        if settings.groups.is_empty() {
+            return Ok(());
+        }
+        let held = self.database.query(sql("SELECT role FROM roles WHERE username = ?").bind(user)).await?;
+        let held = held.iter().map(|row| row.text("role")).collect::<Result<BTreeSet<_>, _>>()?;
+        for role in BTreeSet::from_iter(settings.groups.iter().map(|(role, _)| role)) {
+            let (action, text) = match (roles.contains(role), held.contains(role.as_str())) {
+                (true, false) => ("role.grant", "INSERT INTO roles (username, role) VALUES (?, ?)"),
+                (false, true) => ("role.revoke", "DELETE FROM roles WHERE username = ? AND role = ?"),
+                _ => continue,
+            };
+            match self.database.write(vec![sql(text).bind(user).bind(role)]).await {
+                Ok(_) => audit::done(action, format_args!("{role} of {user}, by its group")),
+                Err(DatabaseError::Duplicate(_)) => {}
+                Err(error) => return Err(error),
+            }
+            self.accounts.reload().await;
+        }
+        Ok(())
+    }
+}
+
+impl Logins {
+    /// The roles of a user with a right password. Only the log gets the cause of a failure.
+    async fn ask(&self, name: &str, password: &str, asker: Asker) -> Result<Vec<String>, Denied> {
+        let mut place = self.asking.open(asker);
+        if !place.grow_within(1, PATIENCE).await {
+            return Err(Denied::Failed("too many logins at once".to_owned()));
+        }
+        match directory::verify(&self.settings, name, password).await {
+            Ok(Verdict::Right(roles)) => Ok(roles),
+            Ok(Verdict::Wrong(why)) => {
+                if self.log.is_due() {
+                    info!(user = ?name, ?why, "the directory rejects a login");
+                }
+                Err(Denied::UnknownUser)
+            }
+            Err(why) => {
+                if self.log.is_due() {
+                    warn!(?why, "the directory cannot be asked, so only local users log in");
+                }
+                Err(Denied::Failed("the LDAP directory cannot be asked; the log of the node says why".to_owned()))
+            }
+        }
+    }
+}

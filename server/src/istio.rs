@@ -1,0 +1,75 @@
+//! Gives the port for Istio ([`tandem_istio`]) its certificates and the services of this node.
+
+use std::fmt;
+use std::sync::Arc;
+
+use anyhow::Result;
+use futures::future::BoxFuture;
+use tandem_common::key_files::KeyFile;
+use tandem_common::settings::istio::{IstioSettings, TLS};
+use tokio::net::TcpListener;
+use tokio_rustls::rustls::{RootCertStore, ServerConfig};
+
+use crate::node::Node;
+use crate::tls::Rules;
+
+/// The settings of the port, with the files that they name already read.
+#[derive(Debug)]
+pub struct Istio {
+    settings: IstioSettings,
+    tls: Option<Arc<ServerConfig>>,
+}
+
+impl Istio {
+    /// Reads the certificates and the key.
+    ///
+    /// # Errors
+    /// One sentence that names the unusable setting.
+    pub fn load(settings: IstioSettings) -> Result<Self> {
+        let Some(identity) = &settings.identity else { return Ok(Istio { settings, tls: None }) };
+        let client_issuers = settings.client_issuers.as_ref().map(issuers).transpose()?;
+        let rules = Rules { prefix: TLS, protocols: &[], ciphers: &[], client_issuers, needs_certificate: true };
+        let (chain, key) = identity.read()?;
+        let config = rules.config()?.with_single_cert(chain, key);
+        let mut config =
+            config.map_err(|error| identity.certificates.unusable(format!("its key does not fit: {error}")))?;
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        Ok(Istio { settings, tls: Some(Arc::new(config)) })
+    }
+
+    /// The number of the port.
+    pub fn port(&self) -> u16 {
+        self.settings.port
+    }
+
+    /// Serves until dropped.
+    pub fn serve(self, listener: TcpListener, node: Arc<Node>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            match node.needs_login() && self.settings.client_issuers.is_none() {
+                true => tracing::warn!("Istio gets the services at {self}, in spite of authentication: set {TLS}ca"),
+                false => tracing::info!("Istio gets the services at {self}"),
+            }
+            tandem_istio::serve(listener, self.tls, &self.settings, node.naming.read(), &|| node.serves_clients())
+                .await;
+        })
+    }
+}
+
+impl fmt::Display for Istio {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let access = match (&self.tls, &self.settings.client_issuers) {
+            (None, _) => "open to everybody",
+            (Some(_), None) => "with TLS, and open to everybody",
+            (Some(_), Some(_)) => "for clients with a certificate",
+        };
+        write!(formatter, "port {}, {access}", self.settings.port)
+    }
+}
+
+fn issuers(file: &KeyFile) -> Result<RootCertStore> {
+    let mut issuers = RootCertStore::empty();
+    for issuer in file.certificates()? {
+        issuers.add(issuer).map_err(|error| file.unusable(format!("a certificate in it is unusable: {error}")))?;
+    }
+    Ok(issuers)
+}
