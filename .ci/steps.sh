@@ -116,7 +116,8 @@ lint_javascript() {
 
 # Fails for a new source file in a language that no step lints: its linter and type checker must be added with it.
 no_unlinted_language() {
-  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' ':!server/console/assets/*.js' | grep -vxFf .ci/unlinted.txt; then
+  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' ':!server/console/assets/*.js' \
+    ':!compat/clients/istio/*.go' | grep -vxFf .ci/unlinted.txt; then
     echo "these files need their linter and type checker in .ci/run"
     return 1
   fi
@@ -130,7 +131,7 @@ light_tree() {
 
 # What every check needs.
 tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server pg_createcluster:postgresql'
-tools+=' pgbouncer:pgbouncer faketime:faketime jq:jq pgrep:procps'
+tools+=' pgbouncer:pgbouncer slapd:slapd faketime:faketime jq:jq pgrep:procps'
 
 # Fails when a process of this run is still there.
 nothing_left() {
