@@ -14,12 +14,14 @@ import java.util.Properties;
 /** Logins of the users in compat/cases/ldap: at the route that the official console uses, and by the Java client. */
 public final class Directory {
     private static final String REJECTED = "rejected";
+    /** The harness' header for members. It stands in for the administrator, whom a new Nacos 3 with LDAP lacks. */
+    private static final String[] IDENTITY = {"test-identity", "of-a-test-cluster"};
     /** Name, password, and the user that the server logs in. */
     private static final List<List<String>> LOGINS = List.of(
             List.of("ann", "ann-secret", "LDAP_ann"),
             List.of("bob", "bob-secret", "LDAP_bob"),
             List.of("a(b)*", "odd-secret", "LDAP_a(b)*"),
-            List.of("nacos", "nacos", "nacos"),
+            List.of("local", "local-secret", "local"),
             List.of("ann", "wrong", REJECTED),
             List.of("ann", "", REJECTED),
             List.of("an*", "ann-secret", REJECTED),
@@ -36,14 +38,16 @@ public final class Directory {
     }
 
     private static void run(String server) throws Exception {
+        String token = logIn(server, "nacos", "nacos", "accessToken");
+        once("a local user", 200, () -> Http.send("POST", server, "/v3/auth/user",
+                Map.of("accessToken", token, "username", "local", "password", "local-secret"), IDENTITY).statusCode());
         for (List<String> login : LOGINS) {
             once(login.toString(), login.get(2), () -> logIn(server, login.get(0), login.get(1), "username"));
         }
-        String token = logIn(server, "nacos", "nacos", "accessToken");
         once("a role for a user of the directory", 200, () -> Http.send("POST", server, "/v3/auth/role",
-                Map.of("accessToken", token, "role", "dev", "username", "LDAP_ann")).statusCode());
+                Map.of("accessToken", token, "role", "dev", "username", "LDAP_ann"), IDENTITY).statusCode());
         soon("and a permission", 200, () -> Http.send("POST", server, "/v3/auth/permission",
-                Map.of("accessToken", token, "role", "dev", "resource", "dev:*:*", "action", "rw")).statusCode());
+                Map.of("accessToken", token, "role", "dev", "resource", "dev:*:*", "action", "rw"), IDENTITY).statusCode());
         ConfigService ann = client(server, "ann", "ann-secret");
         soon("that user's client publishes", true, () -> ann.publishConfig("app", "ldap", "a=1"));
         soon("and reads", "a=1", () -> read(ann));

@@ -17,14 +17,17 @@ final class Http {
     private Http() {
     }
 
-    /** Sends a request with these parameters to a path below the context path. */
-    static HttpResponse<String> send(String method, String server, String path, Map<String, String> parameters)
-            throws IOException, InterruptedException {
+    /** Sends a request with these parameters, and perhaps the name and value of a header, to a path below the context path. */
+    static HttpResponse<String> send(String method, String server, String path, Map<String, String> parameters,
+            String... header) throws IOException, InterruptedException {
         String query = parameters.entrySet().stream()
                 .map(it -> it.getKey() + "=" + URLEncoder.encode(it.getValue(), StandardCharsets.UTF_8))
                 .collect(Collectors.joining("&"));
-        HttpRequest request = HttpRequest.newBuilder(URI.create("http://" + server + "/nacos" + path + "?" + query))
-                .method(method, HttpRequest.BodyPublishers.noBody()).build();
-        return CLIENT.send(request, HttpResponse.BodyHandlers.ofString());
+        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create("http://" + server + "/nacos" + path + "?" + query))
+                .method(method, HttpRequest.BodyPublishers.noBody());
+        if (header.length > 0) {
+            request.headers(header);
+        }
+        return CLIENT.send(request.build(), HttpResponse.BodyHandlers.ofString());
     }
 }

@@ -141,7 +141,7 @@ func changes(address string, node server) {
 	node.write("DELETE", "pay", "10.0.0.1", 1, nil)
 	step("a removal", func() bool { return store.Get(gvk.ServiceEntry, "pay.DEFAULT-GROUP.public", "public") == nil })
 	before := len(store.List(gvk.ServiceEntry, "public"))
-	odd := []string{"MY_G@@providers:a.B::", "订单", strings.Repeat("x", 300)}
+	odd := []string{"MY_G@@providers:a.B::", "-_.Odd.", strings.Repeat("x", 300)}
 	for _, service := range odd {
 		node.write("POST", service, "db.example.org", 0.001, map[string]string{"protocol": "dubbo", "a b": "c"})
 	}

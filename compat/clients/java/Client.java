@@ -258,8 +258,14 @@ public final class Client {
         long known = now();
         step("stayed", () -> {
             System.in.readAllBytes();
-            Told without = find(callbacks, known, Long.MAX_VALUE, hasFirst.negate());
-            return new Seen(without == null, without == null ? null : without.at);
+            List<Map<String, Object>> gaps = new ArrayList<>();
+            for (Told told : callbacks.toArray(new Told[0])) {
+                if (told.at >= known && !hasFirst.test(told.hosts)) {
+                    boolean lacks = told.hosts.stream().noneMatch(it -> Integer.valueOf(7001).equals(it.get("port")));
+                    gaps.add(Map.of("ago_ms", now() - told.at, "lacks", lacks));
+                }
+            }
+            return new Seen(gaps.isEmpty(), gaps);
         });
         long leaving = now();
         // No deregistration before: the client 3.x may repeat it in the background, which removes the new instance.

@@ -2,7 +2,6 @@
 
 use std::process::Command;
 
-use tandem::nemesis::{self, Action};
 use tandem_test_support::wait::eventually_ok;
 use tokio::task::block_in_place;
 
@@ -30,7 +29,9 @@ async fn official_nodes_join_a_restored_cluster(version: &str) {
     }
 
     run(&["restore", "backup", "--force", "--home", home.to_str().unwrap()]);
-    nemesis::apply(&mut mixed.cluster, &Action::Wipe { nodes: vec![0, 1] }).await.unwrap();
+    for official in &mixed.cluster.nodes[..TANDEM] {
+        std::fs::remove_dir_all(official.logs.as_ref().unwrap().with_file_name("data")).unwrap();
+    }
     for node in [TANDEM, 0, 1] {
         mixed.cluster.start_node(node).await.unwrap();
         eventually_ok(3 * WAIT, async || match mixed.ask(node, "GET /v1/ns/service", "serviceName=stored-0").await {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tandem::cluster::{LaunchOptions, Network, stderr_progress};
 use tandem::conformance::clients::{self, sdk::Sdk};
-use tandem::history::{Event, Look, Phase};
+use tandem::history::{Event, Phase};
 use tandem::nemesis::Clocks;
 use tandem::scenario::{self, Context, JudgedRun, Scenario, Shape};
 use tokio::task::block_in_place;
@@ -37,6 +37,19 @@ impl Java {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let steps = BufReader::new(child.stdout.take().unwrap()).lines();
         Java { service, child, steps, _home: home }
+    }
+
+    /// Ends the stay, and returns the notifications without the healthy instance. The history has begun at `began`.
+    fn gaps(&mut self, began: Instant) -> Vec<Gap> {
+        self.child.stdin.take();
+        let now = began.elapsed().as_micros() as u64;
+        let stayed: Value = serde_json::from_str(&block_in_place(|| self.steps.next()).unwrap().unwrap()).unwrap();
+        let gap = |seen: &Value| Gap {
+            reader: self.service.clone(),
+            at: now.saturating_sub(seen["ago_ms"].as_u64().unwrap() * 1_000),
+            lacks: seen["lacks"] == true,
+        };
+        stayed["saw"].as_array().unwrap_or_else(|| panic!("{stayed}")).iter().map(gap).collect()
     }
 
     /// Waits for so many steps, and returns those that have failed.
@@ -77,30 +90,41 @@ async fn operate(mixed: &Mixed, offline: &[(String, u16)], over: &CancellationTo
     seen.into_iter().map(line).collect()
 }
 
-/// The lists without `full` healthy instances: the number of those that official nodes cause, and all others. An official
-/// node that stops may withdraw its gRPC clients before they have moved. A starting node misses heartbeats meanwhile.
-fn short_lists(events: &[Event], full: u32) -> (usize, Vec<&Look>) {
+/// A list that lacked a live instance or called it unhealthy, at a time of the history.
+#[derive(Debug)]
+struct Gap {
+    reader: String,
+    at: u64,
+    lacks: bool,
+}
+
+/// The lists of the load without `full` healthy instances.
+fn gaps_of_load(events: &[Event], full: u32) -> impl Iterator<Item = Gap> {
+    let during = events.iter().skip_while(|it| !matches!(it, Event::Phase { phase: Phase::During, .. }));
+    during.filter_map(move |event| {
+        let Event::Look(look) = event else { return None };
+        let lacks = look.present.as_ref().is_some_and(|it| it.len() < full as usize);
+        (lacks || !look.unhealthy.is_empty()).then(|| Gap { reader: format!("{look:?}"), at: look.sent, lacks })
+    })
+}
+
+/// Whether an official node can have caused a gap. One that stops may withdraw its gRPC clients before they have moved.
+/// One that starts awaits heartbeats before its HTTP port is open.
+fn is_of_official(events: &[Event], gap: &Gap) -> bool {
     const SECOND: u64 = 1_000_000;
-    let (mut stops, mut starts, mut looks, mut last) = (Vec::new(), Vec::new(), Vec::new(), "");
-    for event in events.iter().skip_while(|it| !matches!(it, Event::Phase { phase: Phase::During, .. })) {
-        match event {
-            Event::Fault(fault) => {
-                last = &fault.what;
-                // The time of the fault is that of the new process.
-                let is_stop = fault.kind == "become" && last.ends_with("(nacos)");
-                stops.extend(is_stop.then(|| fault.at.saturating_sub(12 * SECOND)..fault.at + 3 * SECOND));
-            }
-            Event::Healed { at, .. } if last.starts_with("nacos takes") => starts.push(*at..at + 25 * SECOND),
-            Event::Look(look) => looks.push(look),
-            _ => {}
+    let mut last = "";
+    events.iter().any(|event| match event {
+        Event::Fault(fault) => {
+            last = &fault.what;
+            // The time of the fault is that of the new process.
+            let stop = fault.at.saturating_sub(12 * SECOND)..fault.at + 3 * SECOND;
+            gap.lacks && fault.kind == "become" && last.ends_with("(nacos)") && stop.contains(&gap.at)
         }
-    }
-    let lacks = |look: &Look| look.present.as_ref().is_some_and(|it| it.len() < full as usize);
-    looks.retain(|look| lacks(look) || !look.unhealthy.is_empty());
-    let is_of_official =
-        |look: &&Look| if lacks(look) { &stops } else { &starts }.iter().any(|it| it.contains(&look.sent));
-    let (of_official, others): (Vec<_>, _) = looks.into_iter().partition(is_of_official);
-    (of_official.len(), others)
+        Event::Healed { at, .. } => {
+            !gap.lacks && last.starts_with("nacos takes") && (*at..at + 25 * SECOND).contains(&gap.at)
+        }
+        _ => false,
+    })
 }
 
 /// Returns all that went wrong.
@@ -125,6 +149,7 @@ async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: 
     options.access.add_http_clients();
     let context =
         Context { tag: "t".into(), seed: 1, options: &options, stop: &over.child_token(), progress: progress.as_ref() };
+    let began = Instant::now();
     let replacing = async {
         let _over = over.clone().drop_guard();
         scenario::run(&mut cluster, &scenario, context).await.unwrap()
@@ -133,17 +158,17 @@ async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: 
 
     let judged = JudgedRun::of(Shape::Nacos, events).unwrap();
     wrong.extend((!judged.held()).then(|| judged.to_string()));
-    let (of_official, others) = short_lists(&judged.events, scenario.load.instances / scenario.load.services);
-    eprintln!(
-        "{of_official} lists lacked a live instance, or called it unhealthy, as an official node stopped or started"
-    );
-    wrong.extend(
-        others.first().map(|first| format!("{} lists lacked a healthy instance, first {first:?}", others.len())),
-    );
+    let mut gaps = Vec::from_iter(gaps_of_load(&judged.events, scenario.load.instances / scenario.load.services));
     for java in &mut programs {
-        java.child.stdin.take();
-        wrong.extend(java.failures(4));
+        gaps.extend(java.gaps(began));
+        wrong.extend(java.failures(3));
     }
+    let (of_official, others): (Vec<_>, _) = gaps.into_iter().partition(|gap| is_of_official(&judged.events, gap));
+    let count = of_official.len();
+    eprintln!("{count} lists lacked a live instance, or called it unhealthy, as an official node stopped or started");
+    wrong.extend(others.first().map(|Gap { reader, at, lacks }| {
+        format!("{} further lists, first at {at} µs (lacks: {lacks}): {reader}", others.len())
+    }));
     if wrong.is_empty() {
         mixed.has_kept("0").await;
     }
