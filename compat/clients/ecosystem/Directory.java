@@ -21,7 +21,6 @@ public final class Directory {
             List.of("ann", "ann-secret", "LDAP_ann"),
             List.of("bob", "bob-secret", "LDAP_bob"),
             List.of("a(b)*", "odd-secret", "LDAP_a(b)*"),
-            List.of("local", "local-secret", "local"),
             List.of("ann", "wrong", REJECTED),
             List.of("ann", "", REJECTED),
             List.of("an*", "ann-secret", REJECTED),
@@ -41,6 +40,7 @@ public final class Directory {
         String token = logIn(server, "nacos", "nacos", "accessToken");
         once("a local user", 200, () -> Http.send("POST", server, "/v3/auth/user",
                 Map.of("accessToken", token, "username", "local", "password", "local-secret"), IDENTITY).statusCode());
+        soon("logs in", "local", () -> logIn(server, "local", "local-secret", "username"));
         for (List<String> login : LOGINS) {
             once(login.toString(), login.get(2), () -> logIn(server, login.get(0), login.get(1), "username"));
         }

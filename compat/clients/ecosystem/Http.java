@@ -17,14 +17,14 @@ final class Http {
     private Http() {
     }
 
-    /** Sends a request with these parameters, and perhaps the name and value of a header, to a path below the context path. */
+    /** Sends these parameters, and perhaps the name and value of a header, to a path below the context path. */
     static HttpResponse<String> send(String method, String server, String path, Map<String, String> parameters,
             String... header) throws IOException, InterruptedException {
         String query = parameters.entrySet().stream()
                 .map(it -> it.getKey() + "=" + URLEncoder.encode(it.getValue(), StandardCharsets.UTF_8))
                 .collect(Collectors.joining("&"));
-        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create("http://" + server + "/nacos" + path + "?" + query))
-                .method(method, HttpRequest.BodyPublishers.noBody());
+        URI uri = URI.create("http://" + server + "/nacos" + path + "?" + query);
+        HttpRequest.Builder request = HttpRequest.newBuilder(uri).method(method, HttpRequest.BodyPublishers.noBody());
         if (header.length > 0) {
             request.headers(header);
         }
