@@ -75,7 +75,7 @@ pub struct Distro {
     receipts: Mutex<HashMap<ServiceId, Instant>>,
     /// Whether the lists of a peer are being loaded, at the start of the node.
     is_loading: watch::Sender<bool>,
-    /// Whether that is over, including further attempts. Before, the registry has only the lists that peers pushed.
+    /// Whether the first attempt at that is over. Before, the registry has only the lists that peers pushed.
     has_loaded: AtomicBool,
     /// Lists that moved to another Tandem node when the ring changed, until they have arrived there.
     ownership_transfer: ownership_transfer::OwnershipTransfer,
@@ -148,8 +148,8 @@ impl Distro {
         self.is_loading.send_replace(true);
         let (is_loaded, ()) = futures::future::join(load::first_attempt(self), clients::load(self)).await;
         self.is_loading.send_replace(false);
+        self.has_loaded.store(true, Ordering::Release);
         if is_loaded {
-            self.has_loaded.store(true, Ordering::Release);
             status.data_is_ready();
         } else {
             status.hold(true);

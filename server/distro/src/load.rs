@@ -4,7 +4,6 @@
 //! empty answer only when no peer has data, does not wait for a slow peer alone, and retries quickly.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -75,7 +74,6 @@ pub(super) async fn again(distro: Arc<Distro>, status: Arc<Status>) {
     if !is_loaded && !retry(&distro).await {
         tracing::warn!("no peer sent its lists; their checksums will repair that");
     }
-    distro.has_loaded.store(true, Ordering::Release);
     status.data_is_ready();
 }
 

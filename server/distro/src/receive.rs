@@ -288,7 +288,7 @@ impl Distro {
     }
 
     /// The response to a Tandem node that starts: all lists, or the part after this last line of the part before. A node
-    /// that has not loaded its own lists gives none, because the caller would take the few pushed ones for all.
+    /// that has not tried to load its own gives none, because the caller would take the few pushed ones for all.
     pub fn datums_for_starting_node(&self, after: Option<&str>) -> Vec<u8> {
         match after {
             _ if !self.has_loaded.load(Ordering::Acquire) => snapshot::BEGINNING.into(),
