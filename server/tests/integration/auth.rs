@@ -285,6 +285,7 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
         .iter()
         .chain(CLOSED_HERE)
         .chain(&[("GET", "/v1/core/ops/backup", Resource::Named("nacos/admin"), Action::Write)])
+        .chain(&[("GET", "/v1/cs/communication/tandem/listeners", Resource::Everything, Action::Read)])
         .map(|&(method, path, resource, action)| ((method, path), Guard { resource, action }))
         .collect();
     // The tests in `permissions` ask the routes of later versions.

@@ -30,7 +30,7 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
         "GET /v3/admin/core/(state|state/liveness|state/readiness|ops/readiness)",
         "POST /(v1/auth|v1/auth/users|v3/auth/user)/(login|admin)",
         // The console's login form and its files. Its pages ignore these tokens; `tests/data/console` asks with cookies.
-        "GET /(|index.html|console/|console/(login|console.css|console.js|icon.svg))",
+        "GET /(|index.html|console/|console/(login|console.css|console.js|editor.js|icon.svg))",
         // Figures about the node and its members, and the names of namespaces, as at official nodes.
         "GET /actuator/(health|info|prometheus)",
         "GET /v1/(cs/health|ns/health/server|ns/catalog/rt/service|console/server/state|core/ops/idInfo)",

@@ -49,7 +49,7 @@ const FOR_CLIENTS: [(&str, &str); 33] = [
     ("PUT", "/v1/console/namespaces"),
     ("DELETE", "/v1/console/namespaces"),
 ];
-const FOR_MEMBERS: [(&str, &str); 16] = [
+const FOR_MEMBERS: [(&str, &str); 17] = [
     // Clients may call these as well, one at a time.
     ("GET", "/v1/ns/service/subscribers"),
     ("GET", "/v1/ns/distro/datum"),
@@ -66,6 +66,7 @@ const FOR_MEMBERS: [(&str, &str); 16] = [
     ("POST", "/v1/core/cluster/report"),
     ("GET", "/v1/cs/communication/dataChange"),
     ("GET", "/v1/cs/communication/configWatchers"),
+    ("GET", "/v1/cs/communication/tandem/listeners"),
     ("GET", "/v1/cs/communication/watcherConfigs"),
 ];
 const FOR_OPERATORS: [(&str, &str); 24] = [
