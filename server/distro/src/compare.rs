@@ -20,9 +20,9 @@ use tandem_naming::changes::Change;
 use tandem_naming::datum::keys::ephemeral_service;
 use tandem_naming::model::{Service, ServiceId, ServiceState};
 
-use super::Distro;
 use super::merge::{Trust, merge};
 use super::receive::{PULL_KEYS_MAX, Sender};
+use super::{Distro, FirstLoad};
 
 /// Checksums of a Tandem peer do not count for lists that arrived within this time, because they may have been computed
 /// before.
@@ -46,7 +46,7 @@ impl Distro {
         }
         // The lists arrive already, and to pull them as well would double the time until clients are served. The next
         // checksums come in seconds.
-        if *self.is_loading.borrow() {
+        if *self.first_load.borrow() == FirstLoad::Running {
             return;
         }
         let message = (source.to_owned(), is_member);

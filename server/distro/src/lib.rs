@@ -23,7 +23,6 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -64,6 +63,14 @@ const CHANGES_WAIT_MAX: Duration = Duration::from_secs(3);
 const FLUSH_MAX: Duration = Duration::from_secs(3);
 const FLUSH_LOOK: Duration = Duration::from_millis(20);
 
+/// The first attempt to load the lists of a peer. Until it is over, the registry has only the lists that peers pushed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FirstLoad {
+    Ahead,
+    Running,
+    Over,
+}
+
 /// Replication of ephemeral instances.
 pub struct Distro {
     registry: Arc<Registry>,
@@ -73,10 +80,7 @@ pub struct Distro {
     switches: Arc<Switches>,
     /// When a list of each service last arrived from a peer.
     receipts: Mutex<HashMap<ServiceId, Instant>>,
-    /// Whether the lists of a peer are being loaded, at the start of the node.
-    is_loading: watch::Sender<bool>,
-    /// Whether the first attempt at that is over. Before, the registry has only the lists that peers pushed.
-    has_loaded: AtomicBool,
+    first_load: watch::Sender<FirstLoad>,
     /// Lists that moved to another Tandem node when the ring changed, until they have arrived there.
     ownership_transfer: ownership_transfer::OwnershipTransfer,
     /// Peers with a comparison of checksums in progress, and whether a member sent them. A second message of the same
@@ -123,8 +127,7 @@ impl Distro {
             settings,
             switches,
             receipts: Mutex::default(),
-            is_loading: watch::Sender::default(),
-            has_loaded: AtomicBool::new(false),
+            first_load: watch::Sender::new(FirstLoad::Ahead),
             ownership_transfer: ownership_transfer::OwnershipTransfer::default(),
             verifying: Mutex::default(),
             incoming: stream::incoming::Incoming::default(),
@@ -145,10 +148,9 @@ impl Distro {
         }
         // Subscribes to changes before anything is loaded, so that none is missed.
         tasks.keep("distro sync", sync::run(Arc::clone(self)));
-        self.is_loading.send_replace(true);
+        self.first_load.send_replace(FirstLoad::Running);
         let (is_loaded, ()) = futures::future::join(load::first_attempt(self), clients::load(self)).await;
-        self.is_loading.send_replace(false);
-        self.has_loaded.store(true, Ordering::Release);
+        self.first_load.send_replace(FirstLoad::Over);
         if is_loaded {
             status.data_is_ready();
         } else {
@@ -163,8 +165,8 @@ impl Distro {
     /// Waits until the lists of a peer are loaded, in limited time. Peers that see this node return offer it every list
     /// that it owns now. Once it has loaded them, a digest answers most offers; before, each would send the whole list.
     pub async fn loaded(&self) {
-        let mut is_loading = self.is_loading.subscribe();
-        let loaded = is_loading.wait_for(|is_loading| !is_loading);
+        let mut first_load = self.first_load.subscribe();
+        let loaded = first_load.wait_for(|it| *it != FirstLoad::Running);
         let _ = tokio::time::timeout(CHANGES_WAIT_MAX, loaded).await;
     }
 

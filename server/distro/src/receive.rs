@@ -6,7 +6,6 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use indexmap::IndexSet;
 use tandem_cluster::ability::Ability;
@@ -21,9 +20,9 @@ use tandem_naming::model::validate::{self, cluster_name_syntax, group_of};
 use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId, ServiceState};
 use tokio::time::Instant;
 
-use super::Distro;
 use super::merge::{Merged, Trust, merge, remove};
 use super::stream::snapshot;
+use super::{Distro, FirstLoad};
 
 /// Number of keys in one pull.
 pub(super) const PULL_KEYS_MAX: usize = 1000;
@@ -281,7 +280,7 @@ impl Distro {
 
     /// As [`Distro::all_datums`], in the form for Tandem nodes. Empty while this node loads its lists.
     pub fn all_datums_for_tandem(&self) -> Vec<u8> {
-        if *self.is_loading.borrow() {
+        if *self.first_load.borrow() == FirstLoad::Running {
             return snapshot::BEGINNING.into();
         }
         snapshot::write(&self.registry.services())
@@ -291,7 +290,7 @@ impl Distro {
     /// that has not tried to load its own gives none, because the caller would take the few pushed ones for all.
     pub fn datums_for_starting_node(&self, after: Option<&str>) -> Vec<u8> {
         match after {
-            _ if !self.has_loaded.load(Ordering::Acquire) => snapshot::BEGINNING.into(),
+            _ if *self.first_load.borrow() != FirstLoad::Over => snapshot::BEGINNING.into(),
             Some(after) => snapshot::write_part(&self.registry, after),
             None => self.all_datums_for_tandem(),
         }
