@@ -10,7 +10,7 @@ use smol_str::SmolStr;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::data::{Body, Operation, Request, Snapshot, Verification};
-use super::{COPY_MAX, Client, Distro, Due, Kind, REQUEST, http};
+use super::{COPY_MAX, Distro, Due, Kind, REQUEST, http};
 use crate::link::{CALL_MAX, CallError};
 
 /// Calls of one kind to one peer at a time. No two changes are about one client, because the last to arrive wins.
@@ -99,18 +99,22 @@ impl Distro {
         }
     }
 
-    /// An official member takes a verification for a heartbeat. So it also gets one for a client of another owner, if the
-    /// heartbeats of that client end at this node.
-    async fn verify_one(&self, peer: &str, id: SmolStr) {
-        let is_heard = |client: &Client| match &client.kind {
+    /// The revision of a client that a peer gets a verification for, and whether this node owns it. An official member takes
+    /// a verification for a heartbeat, so it also gets one for a client of another owner whose heartbeats end at this node.
+    fn verification_for(&self, peer: &str, id: &SmolStr) -> Option<(i64, bool)> {
+        let table = self.table.lock();
+        let client = table.clients.get(id)?;
+        let is_own = self.is_responsible(id, client);
+        let is_due = match &client.kind {
+            _ if is_own => true,
             Kind::Http(addressed) => !self.parts.members.is_tandem(peer) && self.has_heard(addressed, HEARD_WITHIN),
             Kind::Own | Kind::Copy => false,
         };
-        let due = |client: &Client| match self.is_responsible(&id, client) {
-            true => Some((client.revision, true)),
-            false => is_heard(client).then_some((client.revision, false)),
-        };
-        let due = self.table.lock().clients.get(&id).and_then(due);
+        is_due.then_some((client.revision, is_own))
+    }
+
+    async fn verify_one(&self, peer: &str, id: SmolStr) {
+        let due = self.verification_for(peer, &id);
         let Some((revision, is_own)) = due.filter(|_| self.parts.members.is_up(peer)) else { return };
         let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
         let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
