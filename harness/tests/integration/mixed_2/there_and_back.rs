@@ -19,6 +19,8 @@ use super::{INSTANCE, Mixed, PATIENT};
 
 /// The kinds that replace the official nodes, one for each run. With `nacos`, they replace each other.
 const RUNS: &str = "nacos tandem tandem tandem";
+/// In the times of a history.
+const SECOND: u64 = 1_000_000;
 
 /// An official client. The process ends with its standard input, also if the test is killed.
 struct Java {
@@ -109,19 +111,25 @@ fn gaps_of_load(events: &[Event], full: u32) -> impl Iterator<Item = Gap> {
 }
 
 /// Whether an official node can have caused a gap. One that stops may withdraw its gRPC clients before they have moved.
-/// One that starts awaits heartbeats before its HTTP port is open.
+/// One that starts awaits heartbeats before its HTTP port is open, and one that hangs misses them.
 fn is_of_official(events: &[Event], gap: &Gap) -> bool {
-    const SECOND: u64 = 1_000_000;
-    let mut last = "";
+    let (mut last, mut is_official) = ("", [true; 3]);
     events.iter().any(|event| match event {
         Event::Fault(fault) => {
             last = &fault.what;
+            if fault.kind == "become" {
+                is_official[fault.nodes[0]] = last.starts_with("nacos takes");
+            }
             // The time of the fault is that of the new process.
             let stop = fault.at.saturating_sub(12 * SECOND)..fault.at + 3 * SECOND;
             gap.lacks && fault.kind == "become" && last.ends_with("(nacos)") && stop.contains(&gap.at)
         }
         Event::Healed { at, .. } => {
             !gap.lacks && last.starts_with("nacos takes") && (*at..at + 25 * SECOND).contains(&gap.at)
+        }
+        Event::Look(look) => {
+            let hangs = is_official[look.node] && look.present.is_none() && look.done - look.sent > 4 * SECOND;
+            !gap.lacks && hangs && (look.done..look.done + 10 * SECOND).contains(&gap.at)
         }
         _ => false,
     })
@@ -165,7 +173,9 @@ async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: 
     }
     let (of_official, others): (Vec<_>, _) = gaps.into_iter().partition(|gap| is_of_official(&judged.events, gap));
     let count = of_official.len();
-    eprintln!("{count} lists lacked a live instance, or called it unhealthy, as an official node stopped or started");
+    eprintln!(
+        "{count} lists lacked a live instance, or called it unhealthy, as an official node stopped, started or hung"
+    );
     wrong.extend(others.first().map(|Gap { reader, at, lacks }| {
         format!("{} further lists, first at {at} µs (lacks: {lacks}): {reader}", others.len())
     }));
