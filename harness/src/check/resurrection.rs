@@ -6,7 +6,8 @@
 //!   shows it again without an excuse. Excused are changes that travel for up to the [settling
 //!   time](super::lifetimes::settling_time), and instances that an open request of the client may have registered,
 //!   until they expire. Also excused is an instance that the node shows for the first time while a fault slows its
-//!   connections, because the registration may have been under way for long.
+//!   connections, because the registration may have been under way for long. The same holds for an official node of
+//!   2.x or 3.x within a settling time after a pause: it reads what has waited, and remembers no removal.
 //! - The instance is *still there*: the last look at the node shows it without an excuse.
 //!
 //! If several nodes show the instance, the first one counts. In a mixed cluster, the violation *began at a Tandem node*
@@ -112,6 +113,14 @@ fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bo
     !by_official && (history.is_tandem(back.node) && had_by_tandem() || others().next().is_some() && was_told())
 }
 
+/// Whether an official node of 2.x or 3.x is reading the messages that came during its pause.
+fn catches_up(history: &HistoryIndex<'_>, node: usize, at: Us) -> bool {
+    let mut pauses = history.faults.iter().filter(|it| it.fault.kind == "pause" && it.involves(node));
+    pauses.any(|it| (it.over()..it.over() + history.settled).contains(&at))
+        && !history.is_tandem(node)
+        && history.header.later_version().is_some()
+}
+
 /// Measures how long a node still showed each departed instance of a service.
 fn service_shows(
     history: &HistoryIndex<'_>,
@@ -136,7 +145,9 @@ fn service_shows(
             let gone = position.checked_sub(1).filter(|_| expected < position).and_then(|it| looks.get(it));
             let is_late = || {
                 let first = !looks[..position].iter().any(|it| it.present.binary_search(local).is_ok());
-                first && history.faults.iter().any(|it| it.delays(node, look.sent))
+                first
+                    && (history.faults.iter().any(|it| it.delays(node, look.sent))
+                        || catches_up(history, node, look.sent))
             };
             let gone = gone.filter(|_| !is_late());
             let is_last = position + 1 == looks.len() && look.sent >= calm;

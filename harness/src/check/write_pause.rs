@@ -11,6 +11,9 @@ use crate::history::{Phase, Us};
 
 /// Kinds of faults that take no node out of service.
 const HARMLESS: [&str; 4] = ["transfer-leader", "snapshot", "touch-members", "clock"];
+/// An official follower of Nacos 2.x or 3.x sends writes to the former leader for up to this long after an election
+/// (compat/spec/members-2.md §5). Such nodes get it on top of the limit.
+const ROUTE_REFRESH: Us = 10_000_000;
 
 pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let begin = history.began(Phase::During)?;
@@ -34,8 +37,9 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         let Some((from, to)) = counted.max_by_key(|(from, to)| to.0 - from.0) else { continue };
         let longest = to.0 - from.0;
         finding.figures.push(Figure::new("longest pause of writes", "ms", vec![ms(longest)]).at(node));
-        let limit = history.header.writes_within_us;
-        if limit > 0 && longest > limit {
+        let is_late = !history.is_tandem(node) && history.header.later_version().is_some();
+        let limit = history.header.writes_within_us.saturating_add(if is_late { ROUTE_REFRESH } else { 0 });
+        if history.header.writes_within_us > 0 && longest > limit {
             finding.of_tandem += u64::from(history.is_tandem(node));
             finding.violated(history, || {
                 let (name, last) = (history.node_name(node), when(from.0, from.1));

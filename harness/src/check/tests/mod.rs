@@ -137,6 +137,23 @@ fn what_comes_late_down_a_narrow_line_is_not_back() {
 }
 
 #[test]
+fn what_waited_for_a_paused_official_node_is_not_back() {
+    // As above, with a pause of node 2.
+    let count = |target: &str, kind: &str, had_until: u64, shown_at: u64| {
+        let mut tale = Tale { fault: "pause", ..Tale::default() };
+        tale.header.target = target.to_owned();
+        tale.header.nodes = ["tandem", "nacos", kind].map(str::to_owned).to_vec();
+        tale.lies = vec![(2, 12, had_until, shown_at, false), (2, 12, shown_at, shown_at + 2, true)];
+        judged(&tale).finding(Check::NoResurrection).unwrap().count
+    };
+    assert_eq!(count("tandem+2xnacos@3.1.0", "nacos", 0, 42), 0);
+    assert_eq!(count("tandem+2xnacos@3.1.0", "nacos", 20, 42), 1, "it had it before");
+    assert_eq!(count("tandem+2xnacos@3.1.0", "nacos", 0, 46), 1, "it has read everything");
+    assert_eq!(count("tandem+nacos@3.1.0+tandem", "tandem", 0, 42), 1);
+    assert_eq!(count("tandem+2xnacos@1.4.1", "nacos", 0, 42), 1);
+}
+
+#[test]
 fn an_official_members_silence_says_nothing_of_the_others() {
     use crate::scenario::JudgedRun;
     use crate::scenario::Shape;

@@ -276,22 +276,32 @@ fn the_last_acknowledged_write_is_there_at_the_end_or_one_whose_outcome_is_open(
 #[test]
 fn a_pause_of_writes_counts_at_nodes_that_are_in_service() {
     // A write through each node in every second, except during the pause. Node 2 has a fault from 20 s to 40 s.
-    let longest = |paused: usize, from: u64, until: u64| {
+    let at_target = |target: &str, paused: usize, from: u64, until: u64| {
         let all = (0..3).flat_map(|node| (5..70).map(move |at| (node, at)));
         let made = all.filter(|(node, at)| *node != paused || !(from..until).contains(at));
         let persistent = made.map(|(node, at)| set(node, 1_000 * at + 20 * node as Us, 100 * at + node as Us));
         let mut tale = Tale { persistent: persistent.collect(), ..Tale::default() };
         tale.header.writes_within_us = 8 * S;
+        tale.header.target = target.to_owned();
+        if target.starts_with("nacos") {
+            tale.header.nodes[0] = "nacos".to_owned();
+        }
         let judgement = judged(&tale);
         let finding = judgement.finding(Check::WritePause).unwrap();
         (finding.verdict, finding.says().unwrap_or_default())
     };
+    let longest = |paused, from, until| at_target("3xtandem", paused, from, until);
     assert_eq!(longest(2, 20, 40).0, Verdict::Pass);
     assert_eq!(longest(1, 45, 50).0, Verdict::Pass);
     let (verdict, says) = longest(1, 22, 35);
     assert_eq!(verdict, Verdict::Fail);
     assert!(says.starts_with("node 1 (tandem) acknowledges no write for 14.000 s after 21.030 s (line "), "{says}");
     assert_eq!(longest(0, 60, 70).0, Verdict::Fail, "no write comes any more");
+
+    assert_eq!(at_target("nacos@2.3.2+2xtandem", 0, 22, 35).0, Verdict::Pass, "it learns of a new leader late");
+    assert_eq!(at_target("nacos@2.3.2+2xtandem", 0, 22, 42).0, Verdict::Fail);
+    assert_eq!(at_target("nacos@2.3.2+2xtandem", 1, 22, 35).0, Verdict::Fail);
+    assert_eq!(at_target("nacos@1.4.1+2xtandem", 0, 22, 35).0, Verdict::Fail);
 }
 
 #[test]
