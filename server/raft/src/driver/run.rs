@@ -28,6 +28,14 @@ const COMMANDS_MAX: usize = 1_024;
 /// Time between two attempts to transfer the leadership while the log cannot be written.
 const TRANSFER_RETRY: Duration = Duration::from_secs(1);
 
+/// How long a proposal waits for further ones, while so many are under way. All steps of a write cost less in a batch.
+fn commit_delay(under_way: usize) -> Duration {
+    match under_way {
+        ..4 => Duration::ZERO,
+        count => Duration::from_micros(150) * count.min(20) as u32,
+    }
+}
+
 type Answer<T> = oneshot::Sender<Result<T, RaftError>>;
 type ProposalAnswer = oneshot::Sender<Result<(Index, Applied), NotDone>>;
 
@@ -150,7 +158,12 @@ impl Core {
     pub(super) fn run(mut self, inbox: &mpsc::Receiver<Command>) {
         while !self.stop {
             match inbox.recv_timeout(self.until_due()) {
-                Ok(first) => self.take(std::iter::once(first).chain(inbox.try_iter().take(COMMANDS_MAX))),
+                Ok(first) => {
+                    if matches!(first, Command::Propose(..)) {
+                        std::thread::sleep(commit_delay(self.proposals.len()));
+                    }
+                    self.take(std::iter::once(first).chain(inbox.try_iter().take(COMMANDS_MAX)));
+                }
                 Err(mpsc::RecvTimeoutError::Timeout) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => return,
             }
