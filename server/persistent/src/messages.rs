@@ -58,7 +58,7 @@ pub struct Response {
     /// Naming does not use it for writes.
     #[prost(bytes = "vec", tag = "1")]
     pub data: Vec<u8>,
-    /// Reason of a failure.
+    /// Reason of a failure. After a transaction of the embedded database, its index in the log.
     #[prost(string, tag = "2")]
     pub err_msg: String,
     /// Whether the write was committed and applied.

@@ -65,7 +65,9 @@ impl Writer {
             Ok((index, answer)) => {
                 // Tandem members wait for this index. Official members get the answer of an official leader.
                 let data = expected.map_or_else(|| answer.to_vec(), |_| index.to_string().into_bytes());
-                Response { success: true, data, ..Response::default() }
+                // The data of a transaction are its outcome, so its index takes the field that a success leaves empty.
+                let err_msg = matches!(command, Command::Transaction(_)).then(|| index.to_string()).unwrap_or_default();
+                Response { success: true, data, err_msg }
             }
             Err(NotApplied::NotLogged(_)) => no_leader(),
             // The answer of an official leader that steps down.

@@ -95,9 +95,14 @@ impl Writer {
         };
         match answer.success {
             true => {
-                // The transaction is committed, and a read fails while the leader changes.
-                while self.consensus.read().await.is_err() {
-                    tokio::time::sleep(RETRY).await;
+                match answer.err_msg.parse() {
+                    Ok(index) => self.consensus.applied(index).await,
+                    // Leaders of earlier releases name no index. A read fails while the leader changes.
+                    Err(_) => {
+                        while self.consensus.read().await.is_err() {
+                            tokio::time::sleep(RETRY).await;
+                        }
+                    }
                 }
                 Ok(answer.data.into())
             }
