@@ -62,7 +62,7 @@ fn escape(part: &str, text: &mut String) {
 }
 
 fn unescape(part: &str) -> String {
-    part.replace("%2B", "+").replace("%25", "%")
+    if part.contains('%') { part.replace("%2B", "+").replace("%25", "%") } else { part.to_owned() }
 }
 
 #[cfg(test)]

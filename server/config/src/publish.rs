@@ -121,8 +121,10 @@ impl Configs {
         let change = Change { key: key.clone(), kind, now_ms: source.now_ms, bytes: formal.content.len() };
         let (store, formal, replaces, source) =
             (self.store.clone(), formal.clone(), publication.replaces.clone(), source.clone());
+        let is_known = self.cache.get(&key).is_some_and(|item| item.formal.is_some());
         let write = async move {
             match (&special, replaces.as_deref()) {
+                (None, None) if is_known => store.republish(&key, &formal, &source).await.map(|()| true),
                 (None, None) => store.publish(&key, &formal, &source).await.map(|()| true),
                 (None, Some(md5)) => store.replace(&key, &formal, md5, &source).await,
                 (Some(special), None) => store.publish_release(&key, special, &formal, &source).await.map(|()| true),

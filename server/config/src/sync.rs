@@ -66,8 +66,13 @@ impl Configs {
 
     /// Reads a configuration again and answers the polls that a change concerns.
     pub(super) async fn refresh(&self, key: &ConfigKey) -> Result<(), DatabaseError> {
+        self.refresh_since(key, self.moment()).await
+    }
+
+    /// The same, unless a read has begun at this moment or later.
+    async fn refresh_since(&self, key: &ConfigKey, asked: u64) -> Result<(), DatabaseError> {
         // Other members name a configuration as its publisher did.
-        let (key, asked) = (&self.store.normal(key), self.moment());
+        let key = &self.store.normal(key);
         let place = java::bucket(key.as_str(), self.reading.begun.len());
         let Some(begun) = self.reading.begun.get(place) else { return Ok(()) };
         let mut begun = begun.lock().await;
@@ -140,8 +145,11 @@ impl Configs {
     pub(super) async fn follow_log(self: Arc<Self>) {
         loop {
             let changed = self.store.changed().await;
-            for subject in &changed.subjects {
-                self.look(&ConfigKey::of_text(subject)).await;
+            let asked = self.moment();
+            for key in changed.subjects.iter().map(|subject| ConfigKey::of_text(subject)) {
+                if self.refresh_since(&key, asked).await.is_err() {
+                    self.look_later(key);
+                }
             }
             if changed.everything
                 && let Err(error) = self.compare().await

@@ -118,6 +118,29 @@ async fn an_update_keeps_what_it_does_not_name() {
 }
 
 #[tokio::test]
+async fn a_known_configuration_is_published_wherever_its_rows_are() {
+    for (tenants, after) in [(&["", "public"][..], "=new public=new"), (&["public"], "=new public=new"), (&[], "=new")]
+    {
+        let (home, configs) = configs().await;
+        configs.publish(&publication("a", "first"), &source(1)).await.unwrap();
+        let row = |tenant: &&str| {
+            let text = "INSERT INTO config_info (data_id, group_id, tenant_id, content, gmt_create, gmt_modified) \
+                        VALUES ('a', 'G', ?, 'old', 1, 1)";
+            tandem_database::sql(text).bind(*tenant)
+        };
+        let rows = [tandem_database::sql("DELETE FROM config_info")].into_iter().chain(tenants.iter().map(row));
+        home.database.write(rows.collect()).await.unwrap();
+
+        configs.publish(&publication("a", "new"), &source(2)).await.unwrap();
+        let text = "SELECT group_concat(tenant_id || '=' || content, ' ' ORDER BY tenant_id) AS rows, \
+                    min(gmt_modified) AS modified FROM config_info";
+        let found = home.database.query(tandem_database::sql(text)).await.unwrap();
+        assert_eq!((&*found[0].text("rows").unwrap(), found[0].integer("modified").unwrap()), (after, 2));
+        assert_eq!(read(&configs, "a", ANYBODY).await.as_deref(), Some("new"));
+    }
+}
+
+#[tokio::test]
 async fn a_pattern_stays_in_its_namespace() {
     let (_home, configs) = configs().await;
     for tenant in ["", "one", "two"] {

@@ -33,6 +33,8 @@ pub const NAMES: [&str; 13] = [
 ];
 /// The hash of the password `nacos`, which the official schemas give the first user.
 pub const FIRST_PASSWORD: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+/// Pages that are kept of a file. A replay changes the same ones again and again.
+const FILE_CACHE_KIB: i64 = 8 << 10;
 /// How long a server may take for one statement on a whole table.
 const SILENCE_MAX: Duration = Duration::from_secs(600);
 
@@ -84,6 +86,7 @@ impl Tables {
     /// If it cannot be opened, or is of a newer release.
     pub fn of_file(path: &Path) -> anyhow::Result<Self> {
         let connection = sqlite::open(path, "MEMORY").with_context(|| format!("cannot open {}", path.display()))?;
+        connection.pragma_update(None, "cache_size", -FILE_CACHE_KIB)?;
         Ok(Tables { connection: Connection::Sqlite(connection), check: None })
     }
 

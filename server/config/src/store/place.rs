@@ -9,6 +9,10 @@ use crate::error::ConfigError;
 use crate::key::ConfigKey;
 use crate::validate;
 
+/// The condition that a row of `config_info` has no twin under `public`.
+const NO_TWIN: &str = " AND NOT EXISTS (SELECT 1 FROM config_info twin WHERE twin.data_id = config_info.data_id \
+    AND twin.group_id = config_info.group_id AND twin.tenant_id = 'public')";
+
 /// The destination of a formal version.
 pub(super) struct Place {
     /// Its name for clients.
@@ -23,9 +27,15 @@ pub(super) struct Place {
     pub(super) twin: Option<ConfigKey>,
     /// Whether that row has another content, which the history must keep.
     pub(super) has_other_content: bool,
+    /// A further condition for an update, where the database was not asked.
+    pub(super) assumption: &'static str,
 }
 
 impl Place {
+    fn new(key: ConfigKey, stored: ConfigKey) -> Self {
+        Place { key, stored, exists: false, collision: None, twin: None, has_other_content: false, assumption: "" }
+    }
+
     /// The same place, unless a write would replace another configuration.
     pub(super) fn own(self) -> Result<Self, DatabaseError> {
         let Some(other) = &self.collision else { return Ok(self) };
@@ -76,8 +86,13 @@ impl Store {
     fn only_place(&self, key: &ConfigKey) -> Option<Place> {
         let [data_id, group, tenant] = key.parts();
         let [only] = self.layout().spellings(&tenant).try_into().ok()?;
-        let (key, stored) = (self.normal(key), ConfigKey::new(&data_id, &group, only));
-        Some(Place { key, stored, exists: false, collision: None, twin: None, has_other_content: false })
+        Some(Place::new(self.normal(key), ConfigKey::new(&data_id, &group, only)))
+    }
+
+    /// The place that nearly every configuration has in the embedded database. An update there matches nothing otherwise.
+    pub(super) fn usual_place(&self, key: &ConfigKey) -> Option<Place> {
+        let in_default_namespace = || Place { assumption: NO_TWIN, ..Place::new(self.normal(key), self.normal(key)) };
+        (!self.database.is_shared()).then(|| self.only_place(key).unwrap_or_else(in_default_namespace))
     }
 
     /// Asks the database for the place of a configuration.
@@ -106,7 +121,7 @@ impl Store {
             twin = twin.filter(|_| public.is_some());
         }
         let (exists, collision) = (found.is_some(), found.filter(|found| *found != key));
-        Ok(Place { key, stored, exists, collision, twin, has_other_content })
+        Ok(Place { exists, collision, twin, has_other_content, ..Place::new(key, stored) })
     }
 
     /// Removes the twin of a row, if it has one. With `is_copied`, a copy of the row takes its place.

@@ -52,16 +52,18 @@ impl Store {
         };
         let [data_id, group, namespace] = key.parts();
         let (counts, tenants) = layout.configs_in(&namespace);
-        let formal = format!("data_id = ? AND group_id = ? AND {counts}");
-        let mut selects = vec![select("config_info", 1, "''", "type", &formal)];
+        // A part for each tenant, because SQLite builds a temporary table to search a list.
+        let formal = select("config_info", 1, "''", "type", &format!("{KEY} AND {counts}"));
+        let mut selects = vec![formal; tenants.len()];
         if layout.has_beta_tables {
             selects.extend([
                 select("config_info_beta", 2, "beta_ips", "NULL", KEY),
                 select("config_info_tag", 3, "tag_id", "NULL", KEY),
             ]);
         }
-        let statement = sql(selects.join(" UNION ALL ")).bind(data_id).bind(group).bind_all(tenants);
-        let statement = (1..selects.len()).fold(statement, |statement, _| of_key(statement, key));
+        let of_tenant = |tenant| [&*data_id, &group, tenant].into_iter().chain(tenants.iter().copied());
+        let statement = sql(selects.join(" UNION ALL ")).bind_all(tenants.iter().copied().flat_map(of_tenant));
+        let statement = (tenants.len()..selects.len()).fold(statement, |statement, _| of_key(statement, key));
         let mut item = Item::default();
         for row in self.database.look_up(statement).await? {
             let Some(release) = self.release(key, &row, with_contents)? else { continue };

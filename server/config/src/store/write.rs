@@ -85,6 +85,19 @@ impl Store {
         Err(contested())
     }
 
+    /// As [`Store::publish`], for a configuration that probably exists.
+    pub(crate) async fn republish(
+        &self,
+        key: &ConfigKey,
+        formal: &Formal,
+        source: &Source,
+    ) -> Result<(), DatabaseError> {
+        match self.usual_place(key) {
+            Some(place) if self.update_at(&place, formal, None, source).await? => Ok(()),
+            _ => self.publish(key, formal, source).await,
+        }
+    }
+
     /// Publishes a formal version if the present one has this MD5, or if there is none. Returns whether it did.
     ///
     /// # Errors
@@ -125,13 +138,15 @@ impl Store {
         source: &Source,
     ) -> Result<bool, DatabaseError> {
         let (key, (.., forget_key)) = (&place.stored, self.key_column("config_info"));
-        let condition = format!("WHERE {KEY}{}", if present_md5.is_some() { " AND md5 = ?" } else { "" });
+        let condition =
+            format!("WHERE {KEY}{}{}", place.assumption, if present_md5.is_some() { " AND md5 = ?" } else { "" });
         let bind = |statement: Statement| of_key(statement, key).bind_all(present_md5);
-        let mut transaction = vec![lock(&condition, source, bind)];
+        // The embedded database executes one transaction at a time.
+        let mut transaction = Vec::from_iter(self.database.is_shared().then(|| lock(&condition, source, bind)));
         transaction.push(self.remember("U", &condition, source, bind));
         let text = format!(
             "UPDATE config_info SET content = ?, md5 = ?, src_ip = ?, src_user = ?, app_name = COALESCE(?, app_name), \
-             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ?{forget_key} {condition}"
+             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ?, gmt_modified = FROM_MILLIS(?){forget_key} {condition}"
         );
         let changed = sql(text)
             .bind(Arc::clone(&formal.content))
@@ -139,7 +154,8 @@ impl Store {
             .bind(self.layout().address(&source.address))
             .bind(source.user.clone())
             .bind(formal.app_name.clone())
-            .bind_all(formal.notes());
+            .bind_all(formal.notes())
+            .bind(source.now_ms);
         transaction.push(bind(changed));
         transaction.extend(self.key_of_written(key, formal)?);
         if formal.config_tags.is_some() {
