@@ -128,6 +128,13 @@ impl<'a> HistoryIndex<'a> {
         self.header.nodes.get(node).is_some_and(|kind| kind == "tandem")
     }
 
+    /// Whether this node is an official one of Nacos 2.x or 3.x.
+    pub(super) fn is_later_nacos(&self, node: usize) -> bool {
+        let version = self.header.target.split_once("nacos@").map(|(_, version)| version);
+        self.header.nodes.get(node).is_some_and(|kind| kind == "nacos")
+            && version.is_some_and(|it| !it.starts_with("1."))
+    }
+
     /// Whether this node was looked at since the given time, answered or not.
     pub(super) fn is_watched_since(&self, node: usize, since: Us) -> bool {
         let is_since = |looks: &Looks<'_>| {

@@ -116,9 +116,7 @@ fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bo
 /// Whether an official node of 2.x or 3.x is reading the messages that came during its pause.
 fn catches_up(history: &HistoryIndex<'_>, node: usize, at: Us) -> bool {
     let mut pauses = history.faults.iter().filter(|it| it.fault.kind == "pause" && it.involves(node));
-    pauses.any(|it| (it.over()..it.over() + history.settled).contains(&at))
-        && !history.is_tandem(node)
-        && history.header.later_version().is_some()
+    history.is_later_nacos(node) && pauses.any(|it| (it.over()..it.over() + history.settled).contains(&at))
 }
 
 /// Measures how long a node still showed each departed instance of a service.

@@ -37,8 +37,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         let Some((from, to)) = counted.max_by_key(|(from, to)| to.0 - from.0) else { continue };
         let longest = to.0 - from.0;
         finding.figures.push(Figure::new("longest pause of writes", "ms", vec![ms(longest)]).at(node));
-        let is_late = !history.is_tandem(node) && history.header.later_version().is_some();
-        let limit = history.header.writes_within_us.saturating_add(if is_late { ROUTE_REFRESH } else { 0 });
+        let extra = if history.is_later_nacos(node) { ROUTE_REFRESH } else { 0 };
+        let limit = history.header.writes_within_us.saturating_add(extra);
         if history.header.writes_within_us > 0 && longest > limit {
             finding.of_tandem += u64::from(history.is_tandem(node));
             finding.violated(history, || {

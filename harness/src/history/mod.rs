@@ -12,8 +12,6 @@ pub(crate) mod spans;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::spec::{Kind, TargetSpec};
-
 pub use file::{load, read, write};
 pub(crate) use recorder::Recorder;
 
@@ -112,14 +110,6 @@ pub struct Header {
     pub registers: u32,
     /// Maximum time without an acknowledged persistent write through a node without a fault; 0 without a limit.
     pub writes_within_us: Us,
-}
-
-impl Header {
-    /// The official nodes of the target, if they are of Nacos 2.x or 3.x.
-    pub(crate) fn later_version(&self) -> Option<Kind> {
-        let target: TargetSpec = self.target.parse().ok()?;
-        target.node_kinds().find(|kind| matches!(kind, Kind::Nacos(_)) && !kind.is_nacos_1()).cloned()
-    }
 }
 
 named! {

@@ -40,15 +40,12 @@ pub fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
 pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     let violated = |run: &JudgedRun| {
         let failed = run.judgement.findings.iter().filter(|it| it.verdict == Verdict::Fail);
-        (run.judgement.header.later_version(), failed.map(|it| it.check).collect::<Vec<_>>())
+        (run.later_version(), failed.map(|it| it.check).collect::<Vec<_>>())
     };
     let official: Vec<_> = runs.iter().filter(|it| it.shape == Shape::Nacos).map(|it| violated(it)).collect();
     let mut changed = Vec::new();
     for (position, run) in runs.iter_mut().enumerate() {
-        let Some((_, checks)) = official.iter().find(|(version, _)| *version == run.judgement.header.later_version())
-        else {
-            continue;
-        };
+        let Some((_, checks)) = official.iter().find(|(version, _)| *version == run.later_version()) else { continue };
         let before = (run.verdict(), run.is_shown_only());
         run.official_violations.clone_from(checks);
         changed.extend((before != (run.verdict(), run.is_shown_only())).then_some(position));

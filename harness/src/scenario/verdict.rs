@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result};
 
 use super::file::Shape;
 use crate::check::{Check, Finding, Judgement, Verdict, judge};
+use crate::cluster::spec::{Kind, TargetSpec};
 use crate::history::Event;
 use crate::results::{Fault, Outcome, TimelineSample};
 
@@ -56,18 +57,23 @@ impl JudgedRun {
 
     /// The reason why a finding does not count for the target, if any.
     fn excuse(&self, finding: &Finding) -> Option<&'static str> {
-        let later_version = self.judgement.header.later_version();
         // Only failures are excused, not checks without a verdict.
         // In Nacos 2.x, members of both kinds keep the clients of a dead member for three minutes.
-        let is_of_protocol = finding.check == Check::NoResurrection && later_version.is_some();
+        let is_of_protocol = finding.check == Check::NoResurrection && self.later_version().is_some();
         let is_of_others = finding.verdict == Verdict::Fail && (finding.of_tandem == 0 || is_of_protocol);
-        let flaw = match later_version {
+        let flaw = match self.later_version() {
             Some(_) => {
                 self.official_violations.contains(&finding.check).then_some("official nodes alone violate it too")
             }
             None => official_flaw(finding.check),
         };
         flaw.filter(|_| self.shape == Shape::Mixed && is_of_others)
+    }
+
+    /// The official nodes of the target, if they are of Nacos 2.x or 3.x.
+    pub(super) fn later_version(&self) -> Option<Kind> {
+        let target: TargetSpec = self.judgement.header.target.parse().ok()?;
+        target.node_kinds().find(|kind| matches!(kind, Kind::Nacos(_)) && !kind.is_nacos_1()).cloned()
     }
 
     /// The verdict on the findings that count, or on all demanded findings if none counts.
