@@ -53,7 +53,7 @@ pub async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>
 }
 
 /// The version that a node states, if any. Fails when it refuses the credentials.
-async fn version(node: &Node) -> Result<Option<String>> {
+pub(crate) async fn version(node: &Node) -> Result<Option<String>> {
     let client = node.client();
     for path in STATES {
         let call = Call::get(&node.context_path, path, &[])?.with_any_status();

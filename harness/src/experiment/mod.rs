@@ -73,6 +73,10 @@ pub(crate) enum NotMeasured {
     NoTime,
     #[error("one node has nobody to agree with")]
     SingleNode,
+    #[error(
+        "the nodes answer as Nacos {0}, and over HTTP v1 the operations expect the rules of 1.x: use --protocol grpc"
+    )]
+    LaterRules(String),
     #[error("{0}, so its writes would be too cheap")]
     NoFsync(String),
 }

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 
 use super::about::{About, Shape};
 use super::{Done, Experiment, NotMeasured, Observation, Session, keep_first};
-use crate::cluster::NodeKind;
+use crate::cluster::{NodeKind, remote};
 use crate::history;
 use crate::results::stats::Round;
 use crate::results::{Agreement, Outcome};
@@ -110,6 +110,12 @@ impl Experiment for AgreementPlan {
 /// When the cluster has a single node, a node cannot be read at all or the history cannot be written.
 async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
     ensure!(session.clients.len() > 1, NotMeasured::SingleNode);
+    if let Some(node) = session.cluster.nodes.first().filter(|_| plan.operations > 0)
+        && let Ok(Some(version)) = remote::version(node).await
+    {
+        // From 2.0 on, an update outlasts the next registration.
+        ensure!(!version.starts_with(['2', '3']), NotMeasured::LaterRules(version));
+    }
     let readers = session.readers();
     let tag = format!("{}-agree", session.tag);
     let mut namespaces = Vec::from([session.api().naming_namespace().to_owned()]);
