@@ -5,6 +5,7 @@ use super::configs::content_name;
 use super::finding::{Evidence, seconds};
 use super::lifetimes::{self, Lifetime};
 use super::looks::{self, Looks};
+use crate::cluster::spec::TargetSpec;
 use crate::history::{Action, Ended, Event, Fault, Header, OpKind, Outcome, Phase, Us};
 
 /// Line of the history file, from 1.
@@ -130,9 +131,8 @@ impl<'a> HistoryIndex<'a> {
 
     /// Whether this node is an official one of Nacos 2.x or 3.x.
     pub(super) fn is_later_nacos(&self, node: usize) -> bool {
-        let version = self.header.target.split_once("nacos@").map(|(_, version)| version);
         self.header.nodes.get(node).is_some_and(|kind| kind == "nacos")
-            && version.is_some_and(|it| !it.starts_with("1."))
+            && self.header.target.parse().is_ok_and(|it: TargetSpec| it.later_nacos().is_some())
     }
 
     /// Whether this node was looked at since the given time, answered or not.

@@ -9,7 +9,7 @@ use super::launch::Launcher;
 use super::mariadb::{MariaDb, PLATFORM};
 use super::network::Endpoint;
 use super::options::COMPAT;
-use super::spec::{Kind, is_first_generation};
+use super::spec::Kind;
 use super::{Cluster, LaunchOptions, NodeKind, TargetSpec};
 
 const MEMBER_OF: &str = "tandem.cluster.nacos";
@@ -19,8 +19,7 @@ const GROUP: &str = "naming_persistent_service_v2";
 
 /// Whether a target has several nodes, and real Nacos 2.x or 3.x among them.
 pub(crate) fn is_cluster(spec: &TargetSpec) -> bool {
-    let is_later = |kind: &Kind| matches!(kind, Kind::Nacos(Some(version)) if !is_first_generation(version));
-    spec.node_count() > 1 && spec.node_kinds().any(is_later)
+    spec.node_count() > 1 && spec.later_nacos().is_some()
 }
 
 /// Whether a target is such a cluster. Official nodes alone keep their embedded storage, unless a database is asked for.

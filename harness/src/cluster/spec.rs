@@ -185,6 +185,11 @@ impl TargetSpec {
     pub fn is_all_nacos(&self) -> bool {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Nacos(_)))
     }
+
+    /// The first nodes that are real Nacos 2.x or 3.x, if any.
+    pub(crate) fn later_nacos(&self) -> Option<&Kind> {
+        self.node_kinds().find(|kind| matches!(kind, Kind::Nacos(_)) && !kind.is_nacos_1())
+    }
 }
 
 /// Whether a version of Nacos is before 2.0.

@@ -73,7 +73,7 @@ impl JudgedRun {
     /// The official nodes of the target, if they are of Nacos 2.x or 3.x.
     pub(super) fn later_version(&self) -> Option<Kind> {
         let target: TargetSpec = self.judgement.header.target.parse().ok()?;
-        target.node_kinds().find(|kind| matches!(kind, Kind::Nacos(_)) && !kind.is_nacos_1()).cloned()
+        target.later_nacos().cloned()
     }
 
     /// The verdict on the findings that count, or on all demanded findings if none counts.
