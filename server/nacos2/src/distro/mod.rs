@@ -10,10 +10,12 @@
 //! - `data`: the messages
 //! - `send`: changes and verifications for each peer, and the snapshot at the start
 //! - `http`: follows the lists for clients without a connection, and judges their heartbeats
+//! - `moves`: connections whose client has moved to another member
 //! - here: the table, and what peers send
 
 pub(crate) mod data;
 mod http;
+mod moves;
 mod send;
 
 use std::collections::{HashMap, HashSet};
@@ -27,9 +29,9 @@ use serde_json::{Value, json};
 use smol_str::SmolStr;
 use tandem_common::clock;
 use tandem_naming::clients::Clients;
-use tandem_naming::model::{Instance, ServiceId};
+use tandem_naming::model::ServiceId;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use self::data::{Body, ClientData, Operation, Request, Snapshot, Verification};
 use crate::Parts;
@@ -40,10 +42,6 @@ pub(crate) const REQUEST: &str = "DistroDataRequest";
 /// A copy ends this long after its last verification, as in official members.
 const COPY_MAX: Duration = Duration::from_secs(180);
 const TICK: Duration = Duration::from_secs(1);
-/// How long a node that stops waits for its clients to register elsewhere. Official clients need up to 3 s, and official
-/// members another second to tell.
-const MOVE_MAX: Duration = Duration::from_secs(8);
-const MOVE_LOOK: Duration = Duration::from_millis(100);
 
 pub(crate) struct Distro {
     parts: Parts,
@@ -213,7 +211,8 @@ impl Distro {
             // A peer takes the first snapshot, even an empty one.
             Operation::Snapshot if table.ended.is_some() => return Err(Rejection(500, "not loaded yet".to_owned())),
             Operation::Snapshot => {
-                let client_sync_data_list = table.clients.values().map(|client| &client.data).collect();
+                let clients = table.clients.values().filter(|client| !self.is_withheld(&table, client));
+                let client_sync_data_list = clients.map(|client| &client.data).collect();
                 Body::new(data_operation, "SNAPSHOT", &serde_json::to_vec(&Snapshot { client_sync_data_list })?)
             }
             Operation::Query => {
@@ -248,31 +247,5 @@ impl Distro {
             Some(Kind::Http(_)) => drop(self.list(table, id, Vec::new())),
         }
         table.clients.remove(id);
-    }
-
-    /// Ends the connections of this node whose clients have registered elsewhere. Peers would keep them for minutes,
-    /// also after such a client has deregistered. Call it when no client is connected any more.
-    pub(crate) async fn hand_over(&self) {
-        let has_moved = |id: &SmolStr| {
-            let is_elsewhere = |service: &ServiceId, held: &Instance| {
-                let others = |record: &Instance| record.registrations().any(|it| it.connection() != Some(id));
-                self.parts.registry.get(service).is_some_and(|it| it.read().record(&held.key()).is_some_and(others))
-            };
-            self.clients().held_by(id).iter().all(|(service, all)| all.iter().all(|it| is_elsewhere(service, &it[0])))
-        };
-        let begun = Instant::now();
-        while begun.elapsed() < MOVE_MAX {
-            let (own, is_sent): (Vec<_>, _) = {
-                let Table { clients, due, .. } = &*self.table.lock();
-                let own = clients.iter().filter(|(_, client)| matches!(client.kind, Kind::Own));
-                let is_sent = due.iter().all(|(peer, due)| due.is_empty() || !self.parts.members.is_up(peer));
-                (own.map(|(id, _)| id.clone()).collect(), is_sent)
-            };
-            if own.is_empty() && is_sent {
-                return;
-            }
-            own.iter().filter(|id| has_moved(id)).for_each(|id| self.clients().end(id));
-            sleep(MOVE_LOOK).await;
-        }
     }
 }

@@ -1,0 +1,85 @@
+//! Connections whose client has moved to another member.
+//!
+//! An official member removes the override of an address a minute after any connection with that instance has ended
+//! (compat/spec/members-2.md §5). Once the last Tandem node has left, nobody writes it again. So official members must not
+//! see such a connection end while it has instances.
+
+use std::time::Duration;
+
+use smol_str::SmolStr;
+use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tokio::time::{Instant, sleep};
+
+use super::data::ClientData;
+use super::{Client, Distro, Kind, Table};
+
+/// How long a node that stops waits for its clients to register elsewhere. Official clients need up to 3 s, and official
+/// members another second to tell.
+const MOVE_MAX: Duration = Duration::from_secs(8);
+const MOVE_LOOK: Duration = Duration::from_millis(100);
+/// A copy has missed three verifications after this time.
+const STALE_AFTER: Duration = Duration::from_secs(15);
+
+type Addresses = Vec<(ServiceId, InstanceKey)>;
+
+impl Client {
+    fn is_stale(&self) -> bool {
+        matches!(self.kind, Kind::Copy) && self.renewed.elapsed() > STALE_AFTER
+    }
+
+    fn addresses(&self) -> Addresses {
+        let services = serde_json::from_str(self.data.get()).map(|it: ClientData| it.services("")).unwrap_or_default();
+        services.iter().flat_map(|(service, all)| all.iter().map(|it| (service.clone(), it.key()))).collect()
+    }
+}
+
+impl Distro {
+    /// Whether each address is registered over HTTP, or by a connection that counts.
+    fn are_held(&self, table: &Table, addresses: &Addresses, counts: impl Fn(&Client) -> bool) -> bool {
+        let is_counted = |id: &SmolStr| table.clients.get(id).is_some_and(&counts);
+        let is_held = |record: &Instance| record.registrations().any(|it| it.connection().is_none_or(is_counted));
+        addresses.iter().all(|(service, address)| {
+            self.parts.registry.get(service).is_some_and(|it| it.read().record(address).is_some_and(is_held))
+        })
+    }
+
+    /// Whether a copy stays out of snapshots: its member is gone, its client has moved, and its end would cost an override.
+    /// Other stale copies go in, so that all members list the same.
+    pub(super) fn is_withheld(&self, table: &Table, client: &Client) -> bool {
+        client.is_stale() && {
+            let addresses = client.addresses();
+            let has_override = |(service, address): &(_, _)| {
+                self.parts.registry.overrides(service).is_some_and(|all| all.contains_key(address))
+            };
+            addresses.iter().any(has_override) && self.are_held(table, &addresses, |it| !it.is_stale())
+        }
+    }
+
+    /// Empties the connections of this node whose clients have registered elsewhere. Peers would list their instances for
+    /// minutes, also after such a client has deregistered. Call it when no client is connected any more.
+    pub(crate) async fn hand_over(&self) {
+        let own = |(id, client): (&SmolStr, &Client)| {
+            matches!(client.kind, Kind::Own).then(|| (id.clone(), client.addresses()))
+        };
+        let mut staying: Vec<_> = self.table.lock().clients.iter().filter_map(own).collect();
+        let is_elsewhere = |client: &Client| matches!(client.kind, Kind::Copy) && !client.is_stale();
+        let begun = Instant::now();
+        while begun.elapsed() < MOVE_MAX {
+            {
+                let table = &mut *self.table.lock();
+                staying.retain(|(id, _)| table.clients.contains_key(id));
+                let moved: Vec<_> = staying.extract_if(.., |it| self.are_held(table, &it.1, is_elsewhere)).collect();
+                for (id, _) in moved {
+                    let empty = table.begin(&id);
+                    table.insert(&empty, Kind::Own);
+                    self.announce(table, &id);
+                }
+                let is_sent = table.due.iter().all(|(peer, due)| due.is_empty() || !self.parts.members.is_up(peer));
+                if staying.is_empty() && is_sent {
+                    return;
+                }
+            }
+            sleep(MOVE_LOOK).await;
+        }
+    }
+}
