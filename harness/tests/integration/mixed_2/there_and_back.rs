@@ -21,6 +21,8 @@ use super::{INSTANCE, Mixed, PATIENT};
 const RUNS: &str = "nacos tandem tandem tandem";
 /// In the times of a history.
 const SECOND: u64 = 1_000_000;
+/// An official node keeps the copy of a lost connection for 180 s, and removes the overrides of its instances 60 s later.
+const OVERRIDES_END: Duration = Duration::from_secs(240);
 
 /// An official client. The process ends with its standard input, also if the test is killed.
 struct Java {
@@ -111,21 +113,20 @@ fn gaps_of_load(events: &[Event], full: u32) -> impl Iterator<Item = Gap> {
 }
 
 /// Whether an official node can have caused a gap. One that stops may withdraw its gRPC clients before they have moved.
-/// One that starts awaits heartbeats before its HTTP port is open, and one that hangs misses them.
+/// One that starts owns clients before its HTTP port is open, and one that hangs misses their heartbeats.
 fn is_of_official(events: &[Event], gap: &Gap) -> bool {
-    let (mut last, mut is_official) = ("", [true; 3]);
+    let (mut newest, mut is_official) = (None, [true; 3]);
     events.iter().any(|event| match event {
-        Event::Fault(fault) => {
-            last = &fault.what;
-            if fault.kind == "become" {
-                is_official[fault.nodes[0]] = last.starts_with("nacos takes");
-            }
+        Event::Fault(fault) if fault.kind == "become" => {
+            newest = Some(fault.nodes[0]);
+            is_official[fault.nodes[0]] = fault.what.starts_with("nacos takes");
             // The time of the fault is that of the new process.
             let stop = fault.at.saturating_sub(12 * SECOND)..fault.at + 3 * SECOND;
-            gap.lacks && fault.kind == "become" && last.ends_with("(nacos)") && stop.contains(&gap.at)
+            gap.lacks && fault.what.ends_with("(nacos)") && stop.contains(&gap.at)
         }
-        Event::Healed { at, .. } => {
-            !gap.lacks && last.starts_with("nacos takes") && (*at..at + 25 * SECOND).contains(&gap.at)
+        Event::Op(op) => {
+            let is_closed = op.tries.iter().any(|it| it.unreached && Some(it.node) == newest && is_official[it.node]);
+            !gap.lacks && is_closed && (op.sent..op.sent + 20 * SECOND).contains(&gap.at)
         }
         Event::Look(look) => {
             let hangs = is_official[look.node] && look.present.is_none() && look.done - look.sent > 4 * SECOND;
@@ -135,8 +136,21 @@ fn is_of_official(events: &[Event], gap: &Gap) -> bool {
     })
 }
 
-/// Returns all that went wrong.
-async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: Network) -> Vec<String> {
+/// Waits until official nodes have forgotten all former connections, and checks that the second instances are still offline.
+async fn stay_offline(mixed: &Mixed, programs: &[Java]) {
+    tokio::time::sleep(OVERRIDES_END).await;
+    for Java { service, .. } in programs {
+        // Official nodes make a list anew only after a change.
+        let third = format!("serviceName={service}&ip=127.0.0.24&port=7004");
+        mixed.write(0, &format!("POST {INSTANCE}"), &third).await;
+        mixed.until_listed(service, "7001*1.0 7004*1.0").await;
+        mixed.write(0, &format!("DELETE {INSTANCE}"), &third).await;
+        mixed.until_listed(service, "7001*1.0").await;
+    }
+}
+
+/// Returns all that went wrong. The last run stays for some minutes more.
+async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: Network, is_last: bool) -> Vec<String> {
     let mut mixed = Mixed::start(&format!("3xnacos@{version}"), LaunchOptions { network, ..crate::options() }).await;
     mixed.writes_at(0, "0").await;
     mixed.write(0, &format!("POST {INSTANCE}"), &format!("serviceName=busy&ip=127.0.0.1&port=1&{PATIENT}")).await;
@@ -160,7 +174,11 @@ async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: 
     let began = Instant::now();
     let replacing = async {
         let _over = over.clone().drop_guard();
-        scenario::run(&mut cluster, &scenario, context).await.unwrap()
+        let events = scenario::run(&mut cluster, &scenario, context).await.unwrap();
+        if is_last && kind != "nacos" {
+            stay_offline(&mixed, &programs).await;
+        }
+        events
     };
     let (events, mut wrong) = tokio::join!(replacing, operate(&mixed, &offline, &over));
 
@@ -194,11 +212,13 @@ async fn run(version: &str, kind: &str, programs: [(Sdk, Command); 2], network: 
 
 async fn there_and_back(version: &'static str) {
     let _permit = crate::reference().await.unwrap();
-    for kind in std::env::var("TANDEM_THERE_AND_BACK").as_deref().unwrap_or(RUNS).split(' ').map(str::to_owned) {
+    let runs = std::env::var("TANDEM_THERE_AND_BACK").unwrap_or_else(|_| RUNS.to_owned());
+    for (number, kind) in (1..).zip(runs.split(' ').map(str::to_owned)) {
+        let is_last = number == runs.split(' ').count();
         let install = |sdk| (sdk, block_in_place(|| clients::command(sdk, &crate::options())).unwrap());
         let (programs, with) = ([Sdk::Java, Sdk::Java3].map(install), kind.clone());
         let inside = async move |side| {
-            Ok(run(version, &with, programs, Network::Own { side, seed: 1, clocks: Clocks::Real }).await)
+            Ok(run(version, &with, programs, Network::Own { side, seed: 1, clocks: Clocks::Real }, is_last).await)
         };
         let wrong = tandem::network::inside(inside).await.unwrap();
         eprintln!("Nacos {version}, replaced by {kind} and back: {wrong:#?}");
