@@ -148,7 +148,8 @@ async fn push(distro: &Distro, peer: &str) {
         let bytes = body.len();
         match distro.client.clients::<Receipt>(peer, CLIENT_CHANGES, body).await {
             Ok(receipt) => {
-                if std::mem::take(&mut failures) > 0 {
+                // The lists of HTTP clients share these gauges, so they are not reset by every push.
+                if std::mem::take(&mut failures) > 0 || sent == 0 {
                     metrics::sync_backlog(peer, 0, Duration::ZERO);
                 }
                 metrics::sync_sent(peer, bytes, part.instances());

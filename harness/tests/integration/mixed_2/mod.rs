@@ -285,8 +285,16 @@ async fn writes_reach_the_other_kind(target: &str) {
     }
     // A search of the tables every 30 s would hide a notice that has no effect.
     options.properties.insert("dumpChangeOn".to_owned(), "false".to_owned());
+    options.properties.insert("management.endpoints.web.exposure.include".to_owned(), "prometheus".to_owned());
     let mixed = Mixed::start(target, options).await;
     tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"), mixed.moves_offline(2, 0));
+    let (_, metrics) = mixed.ask(2, "GET /actuator/prometheus", "").await;
+    for name in ["latency_seconds_count", "lag_seconds", "queue_services"] {
+        assert!(
+            metrics.contains(&format!("tandem_sync_{name}{{peer=\"{}\"}}", mixed.cluster.nodes[0].address)),
+            "{name}"
+        );
+    }
     mixed.cluster.shutdown().await.unwrap();
 }
 

@@ -7,6 +7,7 @@ use futures::{StreamExt as _, stream};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use smol_str::SmolStr;
+use tandem_common::telemetry::metrics;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::data::{Body, Operation, Request, Snapshot, Verification};
@@ -35,6 +36,7 @@ impl Distro {
 
     pub(crate) fn forget(&self, peer: &str) {
         self.table.lock().due.remove(peer);
+        metrics::sync_backlog(peer, 0, Duration::ZERO);
     }
 
     async fn call(&self, peer: &str, request: Request) -> Result<IgnoredAny, CallError> {
@@ -46,6 +48,8 @@ impl Distro {
         loop {
             has_changed.mark_unchanged();
             let due = self.table.lock().due.get(peer).cloned().unwrap_or_default();
+            let oldest = due.values().map(|change| change.since.elapsed()).max();
+            metrics::sync_backlog(peer, due.len(), oldest.unwrap_or_default());
             if due.is_empty() {
                 // The sender lives as long as this table.
                 let _ = has_changed.changed().await;
@@ -76,8 +80,12 @@ impl Distro {
             Some(client) => Request::new(Operation::Change, &id, client.data.get().as_bytes()),
             None => Request::new(Operation::Delete, &id, &[]),
         };
-        if !is_outdated && (!self.parts.members.is_up(peer) || self.call(peer, request).await.is_err()) {
-            return false;
+        if !is_outdated {
+            if !self.parts.members.is_up(peer) || self.call(peer, request).await.is_err() {
+                metrics::sync_failed(peer);
+                return false;
+            }
+            metrics::synced(peer, change.since.elapsed());
         }
         let table = &mut *self.table.lock();
         if let Some(due) = table.due.get_mut(peer).filter(|due| due.get(&id) == Some(&change)) {
