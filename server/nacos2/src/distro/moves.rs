@@ -1,8 +1,8 @@
-//! Connections whose client has moved to another member.
+//! Handles old connections of clients that have reconnected to another member.
 //!
 //! An official member removes the override of an address a minute after any connection with that instance has ended
-//! (compat/spec/members-2.md §5). Once the last Tandem node has left, nobody writes it again. So official members must not
-//! see such a connection end while it has instances.
+//! (compat/spec/members-2.md §5). Only Tandem nodes restore the override. So an old connection must be empty before it
+//! ends at an official member.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ impl Distro {
         })
     }
 
-    /// Whether a copy stays out of snapshots: its member is gone, its client has moved, and its end would cost an override.
+    /// Whether a copy stays out of snapshots: it is stale, newer connections hold its instances, and one has an override.
     /// Other stale copies go in, so that all members list the same.
     pub(super) fn is_withheld(&self, table: &Table, client: &Client) -> bool {
         client.is_stale() && {
@@ -55,8 +55,8 @@ impl Distro {
         }
     }
 
-    /// Empties the connections of this node whose clients have registered elsewhere. Peers would list their instances for
-    /// minutes, also after such a client has deregistered. Call it when no client is connected any more.
+    /// Empties each own connection once its instances are registered at another member. Peers would otherwise list them for
+    /// minutes, also after a deregistration. Call it when no client is connected any more.
     pub(crate) async fn hand_over(&self) {
         let own = |(id, client): (&SmolStr, &Client)| {
             matches!(client.kind, Kind::Own).then(|| (id.clone(), client.addresses()))
