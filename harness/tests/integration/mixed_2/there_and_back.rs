@@ -1,6 +1,6 @@
 //! The scenario `there-and-back`, with official Java clients and offline instances.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, BufReader, Lines};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -99,21 +99,29 @@ async fn operate(mixed: &Mixed, offline: &[(String, u16)], over: &CancellationTo
 struct Gap {
     reader: String,
     at: u64,
+    /// An instance that turned unhealthy first has expired, and does not count here.
     lacks: bool,
 }
 
 /// The lists of the load without `full` healthy instances.
 fn gaps_of_load(events: &[Event], full: u32) -> impl Iterator<Item = Gap> {
     let during = events.iter().skip_while(|it| !matches!(it, Event::Phase { phase: Phase::During, .. }));
+    let mut expiring = BTreeSet::new();
     during.filter_map(move |event| {
+        if matches!(event, Event::Fault(fault) if fault.kind == "become") {
+            expiring.clear();
+        }
         let Event::Look(look) = event else { return None };
-        let lacks = look.present.as_ref().is_some_and(|it| it.len() < full as usize);
-        (lacks || !look.unhealthy.is_empty()).then(|| Gap { reader: format!("{look:?}"), at: look.sent, lacks })
+        let present = look.present.as_ref()?;
+        expiring.extend(look.unhealthy.iter().map(|it| (look.service, *it)));
+        let lacks = (0..full).any(|it| !present.contains(&it) && !expiring.contains(&(look.service, it)));
+        let is_gap = present.len() < full as usize || !look.unhealthy.is_empty();
+        is_gap.then(|| Gap { reader: format!("{look:?}"), at: look.sent, lacks })
     })
 }
 
 /// Whether an official node can have caused a gap. One that stops may withdraw its gRPC clients before they have moved.
-/// One that starts owns clients before its HTTP port is open, and one that hangs misses their heartbeats.
+/// One that starts owns clients before its HTTP port is open, and lets them expire. One that hangs misses their heartbeats.
 fn is_of_official(events: &[Event], gap: &Gap) -> bool {
     let (mut newest, mut is_official) = (None, [true; 3]);
     events.iter().any(|event| match event {
