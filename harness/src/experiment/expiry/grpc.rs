@@ -29,8 +29,8 @@ struct Death {
 
 const DEATHS: [Death; 2] = [
     Death { name: "closed", change: "connection closed → gone", hangs: false, within: 5 },
-    // Official nodes ask after 20 to 23 s of silence, and wait 5 s for the response.
-    Death { name: "silent", change: "connection silent → gone", hangs: true, within: 33 },
+    // Official nodes close the connection after at most 33 s.
+    Death { name: "silent", change: "connection silent → gone", hangs: true, within: 38 },
 ];
 
 /// About this many clients die in each way.
