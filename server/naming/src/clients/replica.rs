@@ -13,10 +13,13 @@ use super::lists::Lists;
 use super::log::Log;
 use super::publication::Publication;
 
-/// Ticks without a pulse until the instances of a holder are unhealthy, and until they are removed. These are the times of
-/// instances without heartbeats.
-const SILENT_TICKS: u32 = 15;
-const GONE_TICKS: u32 = 30;
+/// A holder can still be reachable when its pulse is this old: the holder's tick, the pull and this node's tick each come
+/// once a second, at moments of their own.
+const LAG_TICKS: u32 = 3;
+/// Ticks without a pulse until the instances of a holder are unhealthy, and until they are removed. That is never sooner than
+/// for instances without heartbeats.
+const SILENT_TICKS: u32 = 15 + LAG_TICKS;
+const GONE_TICKS: u32 = 30 + LAG_TICKS;
 /// A holder that is gone is remembered for this long, so that a late message does not bring its instances back.
 const FORGOTTEN_TICKS: u32 = 600;
 /// Nodes tick at different moments. Adopting smaller differences would make an age grow faster than time.

@@ -132,6 +132,10 @@ fn instances_of_a_silent_holder_turn_unhealthy_and_go_until_it_returns() {
     register(&holder, "c", &[1]);
     pull(&other, &holder);
     let late = holder.changes(0);
+    // The worst phase: the last pull brings no new pulse, and the link breaks just before the next one.
+    ticks(&other, 1);
+    pull(&other, &holder);
+    ticks(&other, 2);
     for (count, expected) in [(14, vec![1]), (1, vec![-1]), (14, vec![-1]), (1, vec![])] {
         ticks(&other, count);
         assert_eq!(listed(&other), expected);
