@@ -15,6 +15,7 @@
 mod calls;
 mod client;
 mod conversation;
+mod intake;
 mod outbox;
 mod patterns;
 mod requests;

@@ -24,9 +24,10 @@ use tracing::{debug, warn};
 
 use super::calls::{Admission, Calls, STREAMS_MAX};
 use super::client::Client;
+use super::intake::{Intake, Portioned};
 use super::patterns::Patterns;
 use super::silence::Clients;
-use super::tls::{self, Stream, Tls};
+use super::tls::{self, Tls};
 use super::turns::TurnsByAddress;
 use super::{conversation, requests};
 use crate::node::Node;
@@ -103,7 +104,8 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
         return;
     };
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
-    let Some(connection) = Box::pin(begin(stream, peer, &server, &stop)).await else { return };
+    let intake = Intake::default();
+    let Some(connection) = Box::pin(begin(stream, peer, &intake, &server, &stop)).await else { return };
     let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.patterns), server.turns.of(peer.ip()), peer);
     server.clients.insert(&client);
     let moved = async {
@@ -114,7 +116,7 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     // A task of its own, so that a call does not poll the other two branches.
     let exchange = tokio::spawn({
         let client = Arc::clone(&client);
-        async move { client.turns.run(pin!(exchange(connection, &client))).await }
+        async move { client.turns.run(pin!(exchange(connection, &intake, &client))).await }
     });
     tokio::select! {
         _ = AbortOnDropHandle::new(exchange) => {}
@@ -129,28 +131,36 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
 async fn begin(
     stream: TcpStream,
     peer: SocketAddr,
+    intake: &Intake,
     server: &Server,
     stop: &CancellationToken,
-) -> Option<Box<Connection<Stream, Bytes>>> {
+) -> Option<Box<Connection<Portioned<tls::Stream>, Bytes>>> {
     let handshakes = async {
         let stream = tls::accept(stream, server.tls.as_ref()).await?;
         let mut http2 = h2::server::Builder::new();
         http2.max_concurrent_streams(STREAMS_MAX).header_table_size(HEADER_TABLE_BYTES);
         http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
-        anyhow::Ok(Box::new(http2.handshake(stream).await?))
+        anyhow::Ok(Box::new(http2.handshake(intake.limit(stream)).await?))
     };
     let begun = stop.run_until_cancelled(timeout(server.node.settings.limits.idle, handshakes)).await?;
     begun.unwrap_or_else(|late| Err(late.into())).inspect_err(|error| debug!(%peer, %error, "handshake failed")).ok()
 }
 
 /// Serves the calls of a client until its connection ends.
-async fn exchange(mut connection: Box<Connection<Stream, Bytes>>, client: &Arc<Client>) {
+async fn exchange(
+    mut connection: Box<Connection<Portioned<tls::Stream>, Bytes>>,
+    intake: &Intake,
+    client: &Arc<Client>,
+) {
     let (mut calls, mut stream) = (Calls::new(client), None);
     loop {
         let mut has_waited = false;
         let next = poll_fn(|context| {
             let polled = connection.poll_accept(context);
-            has_waited |= polled.is_pending();
+            if polled.is_pending() {
+                has_waited = true;
+                intake.allow_more(context);
+            }
             polled
         });
         let Some(call) = next.await else { return };
