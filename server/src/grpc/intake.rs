@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A portion ends with the read that reaches this size. One read of `h2` takes about twice as much.
+/// Bytes after which reading stops. The last read may exceed this, because the buffer of `h2` is larger.
 const PORTION_BYTES: usize = 4 * 1024;
 
 /// The bytes of the current portion.
@@ -31,7 +31,7 @@ impl Intake {
     }
 }
 
-/// A stream whose reads are pending at the end of a portion.
+/// Wraps a stream. Reads return `Pending` at the end of a portion.
 pub(super) struct Portioned<S> {
     stream: S,
     read: Arc<AtomicUsize>,

@@ -103,8 +103,8 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     let Some(_place) = server.node.budgets.connections.take(server.node.asker(peer.ip()), 1) else {
         return;
     };
-    // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
     let intake = Intake::default();
+    // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
     let Some(connection) = Box::pin(begin(stream, peer, &intake, &server, &stop)).await else { return };
     let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.patterns), server.turns.of(peer.ip()), peer);
     server.clients.insert(&client);
