@@ -154,13 +154,13 @@ fn the_plot_of_the_readmes_is_that_of_the_published_run() {
         distributions.enumerate().map(|(colour, distribution)| plot::Line { colour, distribution }).collect();
     let curves = plot::curves(&lines, "ms", &group.title(), plot::Size::Wide).unwrap();
     let name = |(name, it): (String, plotters::style::RGBColor)| {
-        format!(r#"<tspan dx="24" fill="rgb({},{},{})">● {name}</tspan>"#, it.0, it.1, it.2)
+        format!(r#"<tspan dx="18" fill="rgb({},{},{})">● {name}</tspan>"#, it.0, it.1, it.2)
     };
     let (title, names): (_, String) =
         (group.title(), headings(results).into_iter().zip(plot::PALETTE).map(name).collect());
     let svg = format!(
         r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 860 400"><rect width="860" height="400" fill="white"/>
-<text x="62" y="22" font-family="sans-serif" font-size="15">{title}{names}</text>
+<text x="62" y="22" font-family="sans-serif" font-size="13">{title}{names}</text>
 {curves}</svg>
 "#
     );
