@@ -14,7 +14,7 @@ use super::play::Pace;
 use super::recording::{CASES_FILE, Recordings, WITH_FILE};
 use super::runner::{Options, conformance, run, run_all};
 use crate::cluster::{Cluster, Node, NodeKind, remote_node};
-use crate::results::{CaseResult, Outcome};
+use crate::results::{CaseResult, Level, Outcome};
 
 /// Starts a server that answers every request with 200. `answer` creates the body from the number of earlier requests
 /// and the request line.
@@ -229,6 +229,26 @@ async fn a_recorded_answer_counts_when_the_reference_gives_another_one() {
         let results = run(&cluster_cases(""), &subject, Some(&reference), &recordings, &options()).await;
         assert_eq!(outcomes(&results, "mine")[1], ("A2".to_owned(), outcome), "{results:?}");
         assert_eq!(outcomes(&results, "nacos")[1].1, Outcome::Fail, "the reference is held to its recording");
+    }
+}
+
+#[tokio::test]
+async fn an_answer_is_judged_by_the_closer_one_of_the_reference_and_its_recording() {
+    let recordings = recordings(&[("A1", "old", "old"), ("A2", "[\"new\"]", "[\"new\"]")]);
+    let (reference, _reference) = server(|_, _| "[\"old\"]".to_owned()).await;
+    let reference = cluster_of(NodeKind::Nacos, "nacos", &[reference.as_str()]);
+    for (answers, expected, is_equivalent) in [
+        ((|_, _| "[ \"new\" ]".to_owned()) as fn(usize, &str) -> String, "[\"new\"]", true),
+        (|_, _| "[ \"old\" ]".to_owned(), "[\"old\"]", true),
+        (|_, _| "[\"bad\"]".to_owned(), "[\"old\"]", false),
+    ] {
+        let (address, _server) = server(answers).await;
+        let subject = cluster_of(NodeKind::Tandem, "mine", &[address.as_str()]);
+        let results = run(&cluster_cases(""), &subject, Some(&reference), &recordings, &options()).await;
+        let result = results.iter().find(|it| it.target == "mine" && it.id == "A2").expect("A2");
+        assert_eq!((result.outcome, result.is_alike(Level::Meaning)), (Outcome::Fail, is_equivalent), "{result:?}");
+        assert_eq!(result.expected.as_ref().map(|it| it.body.as_str()), Some(expected));
+        assert!(result.reason.contains("the reference itself did not answer as recorded"), "{result:?}");
     }
 }
 

@@ -77,9 +77,6 @@ impl Expected {
         result.differs = levels(expected, observed, &self.rules);
         result.expected = Some(expected.answer.to_result());
         result.observed = Some(observed.answer.to_result());
-        if result.outcome == Outcome::Fail && self.recorded.is_some() {
-            result.reason.push_str("; the reference itself did not answer as recorded");
-        }
         result
     }
 }
@@ -146,12 +143,15 @@ impl Verdict<'_> {
         let mut result = self.compare(expected, &expected.answer, observed, older, place)?;
         if result.outcome == Outcome::Fail && expected.recorded.is_some() {
             let again = self.compare(expected, &expected.recorded, observed, older, place);
-            if let Some(mut again) = again.filter(|it| it.outcome != Outcome::Fail) {
-                let note = "as recorded, unlike the reference in this run";
-                again.reason =
-                    if again.reason.is_empty() { note.to_owned() } else { format!("{} ({note})", again.reason) };
+            if let Some(again) = again.filter(|it| is_closer(it, &result)) {
                 result = again;
             }
+            let note = "as recorded, unlike the reference in this run";
+            result.reason = match (result.outcome, result.reason.as_str()) {
+                (Outcome::Fail, reason) => format!("{reason}; the reference itself did not answer as recorded"),
+                (_, "") => note.to_owned(),
+                (_, reason) => format!("{reason} ({note})"),
+            };
         }
         if expected.answer().is_some_and(|it| meaning::is_failure(it.status)) {
             result.tags.push(REFUSED.to_owned());
@@ -236,6 +236,12 @@ impl Verdict<'_> {
             ..open_result(self.case, self.case.result_id(self.topology), self.target)
         })
     }
+}
+
+/// Whether a comparison ended better than a failed one. Beside 2.x and 3.x most equivalent answers fail in text or headers.
+fn is_closer(result: &CaseResult, failed: &CaseResult) -> bool {
+    result.outcome != Outcome::Fail
+        || [Level::Meaning, Level::Text].into_iter().any(|level| result.is_alike(level) && !failed.is_alike(level))
 }
 
 /// A result of a case without a verdict.
