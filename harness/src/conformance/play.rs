@@ -69,6 +69,11 @@ impl Pace {
         Self { deadline: Duration::ZERO, hurried: Duration::ZERO, ..self }
     }
 
+    /// Limits for a single real Nacos. 2.3.2 can show a write to a configuration one or two whole seconds late.
+    pub(super) fn of_nacos(self) -> Self {
+        Self { deadline: Duration::from_secs(5), ..self }
+    }
+
     /// Limits for real Nacos of another version, with many permanent differences. Long waits for them would let the
     /// instances of the sequence expire and cause false differences.
     pub fn of_another_version(self) -> Self {

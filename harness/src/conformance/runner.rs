@@ -206,10 +206,12 @@ impl<'a> Sequence<'a> {
             Topology::Standalone => Pace::standalone(),
             Topology::Cluster3 => Pace::cluster(),
         };
-        let is_tandem = cluster.nodes.iter().any(|node| node.kind == NodeKind::Tandem);
+        let has = |kind| cluster.nodes.iter().any(|node| node.kind == kind);
+        let is_tandem = has(NodeKind::Tandem);
         let usual = match topology {
             _ if options.informative.contains(&cluster.target) => usual.of_another_version(),
             Topology::Standalone if is_tandem => usual.at_once(),
+            Topology::Standalone if has(NodeKind::Nacos) => usual.of_nacos(),
             _ => usual,
         };
         Self {

@@ -1,6 +1,7 @@
 //! Tests the verdicts with small servers of known behaviour.
 
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -250,6 +251,17 @@ async fn an_answer_is_judged_by_the_closer_one_of_the_reference_and_its_recordin
         assert_eq!(result.expected.as_ref().map(|it| it.body.as_str()), Some(expected));
         assert!(result.reason.contains("the reference itself did not answer as recorded"), "{result:?}");
     }
+}
+
+#[tokio::test]
+async fn real_nacos_may_show_a_write_more_than_two_seconds_late() {
+    static FIRST_READ: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let recordings = recordings(&[("A1", "new", "new")]);
+    let (address, _server) =
+        server(|_, _| if FIRST_READ.elapsed() < Duration::from_millis(2300) { "old" } else { "new" }.to_owned()).await;
+    let nacos = cluster_of(NodeKind::Nacos, "nacos", &[address.as_str()]);
+    let results = run(&cluster_cases(""), &nacos, None, &recordings, &Options::default()).await;
+    assert_eq!(outcomes(&results, "nacos")[0], ("A1".to_owned(), Outcome::Pass), "{results:?}");
 }
 
 #[tokio::test]
