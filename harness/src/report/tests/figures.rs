@@ -171,7 +171,9 @@ fn the_plot_of_the_readmes_is_that_of_the_published_run() {
 fn the_compatibility_report_is_that_of_the_published_runs() {
     let (mut tables, mut reasons) = (String::new(), String::new());
     by_version(&RUNS).iter().for_each(|it| markdown::by_api(&mut tables, it));
-    markdown::by_level(&mut reasons, published("conform", "nacos@2.3.2"));
+    let mut of_tandem = published("conform", "nacos@2.3.2").clone();
+    of_tandem.conformance.as_mut().unwrap().cases.retain(|it| it.target != "rnacos");
+    markdown::by_level(&mut reasons, &of_tandem);
     compare_parts("compat/reports/compatibility.md", &[tables, reasons]);
 }
 
