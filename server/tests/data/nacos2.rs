@@ -4,7 +4,8 @@ use serde_json::Value;
 use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
-use super::node::{Node, list_members, standalone, start_cluster, text};
+use super::node::{Node, PROGRAM, list_members, standalone, start_cluster, text};
+use super::upgrade::former_program;
 
 const INSTANCE: &str = "/v1/ns/instance";
 const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
@@ -86,6 +87,28 @@ fn data_outlasts_kills_reaches_an_empty_node_and_restores() {
     restored.run(&["restore", text(&file)]);
     restored.start().until_ready();
     until_filled(&[restored]);
+}
+
+#[test]
+#[ignore = "needs the program of a former release with the present format"]
+fn members_of_both_kinds_of_cluster_change_to_this_release_and_back() {
+    let Some(server) = MariaDb::start() else { return };
+    let of_nacos_2 = [on_mysql(&server, "nacos2"), vec![STATED.to_owned()]].concat();
+    for flags in [of_nacos_2, vec!["-Dtandem.compat=2.3".to_owned()]] {
+        let mut nodes: [Node; 3] =
+            std::array::from_fn(|_| Node { flags: flags.clone(), program: former_program(), ..Node::new() });
+        start_cluster(&mut nodes);
+        let replace = |node: &mut Node, program| {
+            node.program = program;
+            node.start().until_ready();
+        };
+        fill(&nodes[0], 1);
+        nodes.iter_mut().for_each(|node| replace(node, PROGRAM.into()));
+        fill(&nodes[1], 2);
+        until_filled(&nodes);
+        nodes.iter_mut().for_each(|node| replace(node, former_program()));
+        until_filled(&nodes);
+    }
 }
 
 /// Empties all members but the first, and starts them after it.

@@ -1,5 +1,6 @@
 //! A rolling upgrade with authentication, from the program in `TANDEM_FORMER_SERVER`.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread;
 
@@ -24,11 +25,13 @@ fn application(ports: [u16; 3], token: &str, name: &str, is_done: &AtomicBool) -
     acknowledged.collect()
 }
 
+pub(super) fn former_program() -> PathBuf {
+    std::env::var_os("TANDEM_FORMER_SERVER").unwrap_or_else(|| panic!("TANDEM_FORMER_SERVER is not set")).into()
+}
+
 fn upgrade(key: &str) {
-    let former = std::env::var_os("TANDEM_FORMER_SERVER").unwrap_or_else(|| panic!("TANDEM_FORMER_SERVER is not set"));
     let flags = closing(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={key}")]);
-    let mut nodes =
-        std::array::from_fn(|_| Node { flags: flags.clone(), program: former.clone().into(), ..Node::new() });
+    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), program: former_program(), ..Node::new() });
     start_cluster(&mut nodes);
     let (ports, is_done) = (nodes.each_ref().map(|node| node.port), &AtomicBool::new(false));
     let admin = Api::admin(&nodes[0]);
