@@ -1,4 +1,4 @@
-//! A node that speaks Nacos 1.4's own protocols and joins official clusters as an ordinary member. Its parts are crates of
+//! A node that speaks Nacos' own protocols and joins official clusters as an ordinary member. Its parts are crates of
 //! their own, in the folders beside this one.
 //!
 //! # Layout

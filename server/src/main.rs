@@ -10,6 +10,7 @@
 //!    persistent data, or because its members turned out to run Nacos 2.x, starts again in the same process.
 
 use std::collections::BTreeMap;
+use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
@@ -21,7 +22,7 @@ use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tandem_common::compat::Compat;
 use tandem_common::listener;
-use tandem_common::settings::flags::Flags;
+use tandem_common::settings::flags::{Flags, settings_help};
 use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{Endpoint, Settings};
@@ -60,7 +61,12 @@ const MALLOC_SETTINGS: [(&str, &str); 2] = [
 ];
 
 fn main() -> ExitCode {
-    let CommandLine { flags, command, .. } = tandem_cli::parse_or_exit(std::env::args_os());
+    let CommandLine { flags, help_settings, command, .. } = tandem_cli::parse_or_exit(std::env::args_os());
+    if help_settings {
+        // A reader that has gone, as in `| head`, is no error.
+        let _ = writeln!(std::io::stdout(), "{}", settings_help());
+        return ExitCode::SUCCESS;
+    }
     // Names or values that are not text are not meant for this program.
     let environment: BTreeMap<_, _> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))

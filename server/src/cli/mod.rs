@@ -41,6 +41,9 @@ pub struct CommandLine {
     /// The flags of a node.
     #[command(flatten)]
     pub flags: Flags,
+    /// Print every property and environment variable
+    #[arg(long)]
+    pub help_settings: bool,
     /// What to do instead of running a node.
     #[command(subcommand)]
     pub command: Option<AnyCommand>,

@@ -1,4 +1,4 @@
-//! The program's output about itself: version, completions, and colours.
+//! The program's output about itself: version, help, completions, and colours.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -21,6 +21,20 @@ fn output(arguments: &[&str]) -> String {
 fn the_version_names_the_commit() {
     let commit = tandem_cli::COMMIT;
     assert_eq!(output(&["--version"]), format!("tandem-server {} ({commit:.7})\n", env!("CARGO_PKG_VERSION")));
+}
+
+#[test]
+fn the_help_fits_two_screens_and_points_to_the_settings() {
+    let help = program().arg("--help").env("COLUMNS", "80").output().unwrap().stdout;
+    let help = String::from_utf8(help).unwrap();
+    assert!(help.lines().count() <= 2 * 24 && help.lines().all(|line| line.len() <= 80), "{help}");
+    for word in ["2.x", "3.x", "LDAP", "--help-settings", "--context-path", "reset-password"] {
+        assert!(help.contains(word), "{word} in {help}");
+    }
+    let settings = output(&["--help-settings"]);
+    for line in ["NACOS_AUTH_SYSTEM_TYPE: nacos or ldap", "nacos.core.auth.ldap.url: ", "tandem.cluster.nacos: "] {
+        assert!(settings.contains(line), "{line} in {settings}");
+    }
 }
 
 #[test]

@@ -51,7 +51,7 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("NACOS_AUTH_ENABLE", Key("nacos.core.auth.enabled"), "enable authentication"),
     ("NACOS_AUTH_ADMIN_ENABLE", Key("nacos.core.auth.admin.enabled"), "enable authentication for operators"),
     ("NACOS_AUTH_CONSOLE_ENABLE", Key("nacos.core.auth.console.enabled"), "the same"),
-    ("NACOS_AUTH_SYSTEM_TYPE", Key("nacos.core.auth.system.type"), "only nacos is supported"),
+    ("NACOS_AUTH_SYSTEM_TYPE", Key("nacos.core.auth.system.type"), "nacos or ldap"),
     ("NACOS_AUTH_TOKEN_EXPIRE_SECONDS", Key("nacos.core.auth.default.token.expire.seconds"), "token lifetime, s"),
     ("NACOS_AUTH_TOKEN", Key("nacos.core.auth.default.token.secret.key"), "token signing key"),
     ("NACOS_AUTH_CACHE_ENABLE", Key("nacos.core.auth.caching.enabled"), "false reads users for every request"),
@@ -289,7 +289,7 @@ pub(super) fn table() -> impl Iterator<Item = Variable> {
     })
 }
 
-/// The table for `--help`.
+/// The table for `--help-settings`.
 pub fn help() -> String {
     let line = |(name, effect, help): &(&str, Effect, &str)| match effect {
         Ignored(_) => None,

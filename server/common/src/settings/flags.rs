@@ -5,12 +5,15 @@ use clap::Parser;
 use super::layers::{Layers, Origin, SettingsError};
 use super::{environment, keys};
 
-/// A Nacos node for HTTP and gRPC clients: standalone, in a cluster of its own, or as a member of a Nacos 1.4 cluster.
-///
-/// Takes the official node's own configuration. Later sources win: built-in defaults, HOME/conf/application.yml,
-/// application.properties and custom.properties, environment variables, flags.
+const ABOUT_SETTINGS: &str = "\
+A node takes the settings of an official one, such as those for MySQL, authentication, LDAP and TLS. Later sources win: \
+defaults, the files in HOME/conf, environment variables, flags. `tandem-server --help-settings` lists every setting.";
+
+// A second paragraph here would make clap give each flag three lines.
+/// A Nacos node for HTTP and gRPC clients: standalone, in a cluster of its own, or as a member of an official cluster of
+/// Nacos 1.4, 2.x or 3.x.
 #[derive(Debug, Clone, Default, Parser)]
-#[command(name = "tandem-server", version, disable_help_subcommand = true, after_long_help = after_help())]
+#[command(name = "tandem-server", version, disable_help_subcommand = true, after_help = ABOUT_SETTINGS)]
 pub struct Flags {
     /// Directory with conf/ and data/
     #[arg(long, value_name = "DIR")]
@@ -95,7 +98,8 @@ pub fn definition(word: &str) -> Option<(&str, &str)> {
     (!key.is_empty()).then_some((key, value))
 }
 
-fn after_help() -> String {
+/// The text of `--help-settings`: every variable and property that has an effect.
+pub fn settings_help() -> String {
     let line = |(key, usage): &(&str, keys::Use)| match usage {
         keys::Use::Honoured(help) if !key.ends_with(['.', '[']) => Some(format!("  {key}: {help}\n")),
         _ => None,

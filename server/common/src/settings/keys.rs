@@ -3,7 +3,7 @@
 /// The effect of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Use {
-    /// The key has its official effect. The text is its line in `--help`.
+    /// The key has its official effect. The text is its line in `--help-settings`.
     Honoured(&'static str),
     /// The key is accepted without effect, for this reason.
     Ignored(&'static str),
@@ -19,14 +19,14 @@ const CONSENSUS: &str = "not needed by Tandem's Raft implementation";
 const AGENT: &str = "no User-Agent bypasses authentication";
 const ISTIO: &str = "this node serves every change at once, and only as ServiceEntry";
 const SPRING: &str = "official nodes read it only without nacos.core.auth.system.type";
-const OTHER_AUTH: &str = "applies only to another nacos.core.auth.system.type, which is rejected";
+const OTHER_AUTH: &str = "applies only to the nacos.core.auth.system.type oidc, which is rejected";
 const AT_ONCE: &str = "changes are replicated without delay";
 const JVM: &str = "applies only to the Java runtime";
 const FIXED: &str = "this node has a fixed value or needs none";
 const TOMCAT: &str = "applies only to Tomcat and Spring";
 const MODULE: &str = "belongs to a module this node does not have";
 
-/// The keys in the order of `--help`. A name that ends with `.` or `[` stands for all keys with this beginning.
+/// The keys in the order of `--help-settings`. A name that ends with `.` or `[` stands for all keys with this beginning.
 pub const KEYS: &[(&str, Use)] = &[
     (
         "tandem.compat",
@@ -150,7 +150,10 @@ pub const KEYS: &[(&str, Use)] = &[
         ),
     ),
     ("nacos.core.auth.console.enabled", Honoured("the same")),
-    ("nacos.core.auth.system.type", Honoured("only nacos is supported [nacos]")),
+    (
+        "nacos.core.auth.system.type",
+        Honoured("nacos, or ldap to accept the users of an LDAP directory as well [nacos]"),
+    ),
     (
         "nacos.core.auth.default.token.secret.key",
         Honoured("token signing key in Base64, identical on all members; generate one with `openssl rand -base64 32`"),

@@ -27,7 +27,7 @@ Later sources win:
 3. Environment variables.
 4. Flags.
 
-`tandem-server check` prints the result, with the source of each value.
+`tandem-server check` prints the result, with the source of each value. `tandem-server --help-settings` lists the keys and variables.
 
 Keys are those of Nacos 1.4 to 3.3, in every spelling that Spring accepts: case, `-` and `_` do not matter, and `db.url[0]` is
 `db.url.0`. Files may be UTF-8, UTF-16 or Latin-1, with any line ends, and have at most 4 MiB.
@@ -86,7 +86,7 @@ fn flags(out: &mut String) {
     table(out, "Flags", &["flag", "value", "meaning"], rows.collect());
 }
 
-/// The default is in brackets at the end of the text for `--help`.
+/// The default is in brackets at the end of the text for `--help-settings`.
 fn honoured(out: &mut String, title: &str, wanted: fn(&str) -> bool) {
     let rows = KEYS.iter().filter(|(key, _)| wanted(key)).filter_map(|(key, usage)| {
         let Use::Honoured(help) = usage else { return None };

@@ -264,6 +264,7 @@ fn prometheus_is_shut_unless_exposed() {
 #[test]
 fn help_names_every_honoured_key_and_variable() {
     let mut help = <Flags as clap::CommandFactory>::command().render_long_help().to_string();
+    help.push_str(&super::flags::settings_help());
     help.retain(|c| !c.is_whitespace());
     for name in ["--context-path", "NACOS_SERVERS", "nacos.naming.expireInstance", "JVM_XMS", "server.port"] {
         assert!(help.contains(name), "{name}");
