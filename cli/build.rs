@@ -5,8 +5,12 @@ use std::path::Path;
 
 fn main() {
     println!("cargo:rerun-if-env-changed=TANDEM_COMMIT");
-    let commit = std::env::var("TANDEM_COMMIT").ok().filter(|it| !it.is_empty());
-    let commit = commit.or_else(of_package).or_else(of_checkout).unwrap_or_else(|| "unknown".to_owned());
+    let commit = match std::env::var("TANDEM_COMMIT").unwrap_or_default().as_str() {
+        // A stamp that follows the checkout would compile both programs and their tests again after every commit.
+        "" if std::env::var("PROFILE").is_ok_and(|it| it == "debug") => "dev".to_owned(),
+        "" | "HEAD" => of_package().or_else(of_checkout).unwrap_or_else(|| "unknown".to_owned()),
+        given => given.to_owned(),
+    };
     let commit = commit.trim();
     println!("cargo:rustc-env=COMMIT={commit}");
     println!("cargo:rustc-env=SHORT_COMMIT={}", commit.get(..7).unwrap_or(commit));

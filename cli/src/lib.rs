@@ -9,6 +9,7 @@ use clap::{Arg, Command, Parser, value_parser};
 use clap_complete::Shell;
 
 /// The commit that the program was built from, or `unknown`. `TANDEM_COMMIT` sets it for a build without `.git`.
+/// It is `dev` in cargo's profile of that name, unless that variable has a commit or `HEAD`.
 pub const COMMIT: &str = env!("COMMIT");
 
 /// What `--version` prints after the name of the program.
