@@ -208,8 +208,8 @@ impl Nacos {
     }
 
     /// Whether this node uses the first compiler of Java alone. A node without peers in a cluster never does: it elects
-    /// itself at once, answers 503 for ever if its parts do not listen by then (compat/spec/reference-targets.md §5), and a
-    /// quick start could make that more likely.
+    /// itself at once, answers 503 for ever if its state machine is not ready by then (compat/spec/reference-targets.md §5),
+    /// and a quick start could make that more likely.
     fn is_quick(&self, seat: &Seat) -> bool {
         self.quick_java && (seat.standalone || seat.members.len() > 1)
     }

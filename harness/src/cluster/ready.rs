@@ -9,6 +9,8 @@ use reqwest::Client;
 use serde_json::Value;
 
 use super::access::FIRST_USER;
+use super::spec::is_first_generation;
+use super::wait::has_jraft;
 use super::{Node, NodeKind};
 use crate::client::text::excerpt;
 use crate::client::{Call, ClientError};
@@ -19,6 +21,9 @@ const MEMBERS_PATH_3: &str = "/v3/admin/core/cluster/node/list";
 
 /// The state of the naming module in every version.
 const METRICS_PATH: &str = "/v1/ns/operator/metrics";
+
+/// What a node of Nacos 1.4 lacks for good after its lost election notice (`compat/spec/reference-targets.md` §5).
+pub(super) const UNANNOUNCED_LEADER: &str = "has not announced itself as the leader of persistent data";
 
 /// Timeout of a request to a starting node.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -69,6 +74,9 @@ impl Prober {
     /// storage of a real node has no leader (`has_storage` is false), the node never reports that it is ready, but its
     /// naming module works (`compat/spec/membership.md` §8).
     pub(crate) async fn check(&self, node: &Node, members: &BTreeSet<String>, has_storage: bool) -> Result<(), String> {
+        if members.len() == 1 && has_jraft(node) && is_first_generation(&node.version) {
+            self.leader_announced(node).await?;
+        }
         self.metrics_up(node).await?;
         match (node.kind, node.version.as_str()) {
             (NodeKind::Url, _) => Ok(()),
@@ -146,6 +154,17 @@ impl Prober {
             (500, body) if body.contains("old raft protocol already stop") => Ok(()),
             _ => Err("still speaks the old raft protocol".to_owned()),
         }
+    }
+
+    /// Returns `Ok` if a node without peers has told its naming module of its election. Otherwise that module is up for
+    /// some seconds, and then answers 503 for ever.
+    async fn leader_announced(&self, node: &Node) -> Result<(), String> {
+        if self.get_json(node, "/v1/console/server/state").await?["standalone_mode"] == "standalone" {
+            return Ok(());
+        }
+        let own = self.get_json(node, "/v1/core/cluster/self").await?;
+        let group = &own["data"]["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
+        if group["leader"].is_string() { Ok(()) } else { Err(UNANNOUNCED_LEADER.to_owned()) }
     }
 
     async fn metrics_up(&self, node: &Node) -> Result<(), String> {

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 
+use super::ready::UNANNOUNCED_LEADER;
 use super::spec::is_first_generation;
-use super::{Cluster, HangWatch, Node, NodeKind, Progress, hang, is_of_jraft};
+use super::{Cluster, HangWatch, LaunchOptions, Node, NodeKind, Progress, hang, is_of_jraft};
 
 /// Time limit for the switch of official nodes to JRaft. They switch within 5 s of knowing every member's version.
 const SWITCH_LIMIT: Duration = Duration::from_secs(60);
@@ -18,6 +19,12 @@ const START_RETRIES_MAX: u32 = 9;
 /// (`compat/spec/reference-targets.md` §11).
 const NO_LEADER: &str = "dumpservice bean construction";
 
+/// How long a node without peers may listen before it announces its election, which it has won seconds earlier.
+const ANNOUNCEMENT_LIMIT: Duration = Duration::from_secs(5);
+
+/// Ends the description of the launch of a node whose start was repeated, so that results and reports show it.
+const STARTED_AGAIN: &str = ", started again after a failed start";
+
 /// Lines of output in the error about a node that ended.
 const LAST_LINES: usize = 15;
 
@@ -26,7 +33,51 @@ pub(super) fn has_jraft(node: &Node) -> bool {
     node.kind == NodeKind::Nacos && is_of_jraft(&node.version)
 }
 
+/// The error of a cluster whose nodes all run, but did not become usable in time.
+#[derive(Debug, thiserror::Error)]
+#[error("{cluster} was not usable within {} s ({})", waited.as_secs(), describe(missing))]
+struct NotUsable {
+    cluster: String,
+    waited: Duration,
+    /// The address of each unusable node, and what that node lacks.
+    missing: Vec<(String, String)>,
+}
+
+fn describe(missing: &[(String, String)]) -> String {
+    missing.iter().map(|(address, why)| format!("{address}: {why}")).collect::<Vec<_>>().join("; ")
+}
+
 impl Cluster {
+    /// Waits for the first start of the nodes at these addresses. A real node that hangs is started once more, unless another
+    /// kind of node exists that could be the cause. Returns the time that the first attempt has then cost.
+    pub(super) async fn wait_first_start(
+        &mut self,
+        group: &BTreeSet<String>,
+        options: &LaunchOptions,
+    ) -> anyhow::Result<Duration> {
+        let (begun, limit, progress) = (Instant::now(), options.ready_timeout, options.progress.as_ref());
+        let Err(error) = self.wait_members(group, limit, progress).await else { return Ok(Duration::ZERO) };
+        let may_repeat = self.nodes.iter().all(|it| it.kind == NodeKind::Nacos && !it.launch.ends_with(STARTED_AGAIN));
+        let Some(hang) = error.downcast_ref::<NotUsable>().filter(|_| may_repeat) else { return Err(error) };
+        for (address, why) in &hang.missing {
+            let i = self.nodes.iter().position(|node| node.address == *address).context("an unknown node hangs")?;
+            self.stop_node(i).await?;
+            self.start_again(i, &format!("hangs in its start ({why})"), progress).await?;
+        }
+        let lost = begun.elapsed();
+        self.wait_members(group, limit, progress).await.context("the second start failed too")?;
+        Ok(lost)
+    }
+
+    /// Repeats the failed start of a real node that is stopped, and says so on the screen and in the description of the node.
+    async fn start_again(&mut self, i: usize, why: &str, progress: &dyn Progress) -> anyhow::Result<()> {
+        progress.line(&format!("{} of {} {why}; it is started again", self.node(i)?.address, self.target));
+        if let Some(node) = self.nodes.get_mut(i).filter(|node| !node.launch.ends_with(STARTED_AGAIN)) {
+            node.launch.push_str(STARTED_AGAIN);
+        }
+        self.start_node(i).await
+    }
+
     /// Waits until every node is usable, as after the start, and returns how long this took. Fails when a process ends,
     /// or at the time limit. The error names what was missing.
     pub async fn wait_ready(&mut self, limit: Duration, progress: &dyn Progress) -> anyhow::Result<Duration> {
@@ -42,6 +93,7 @@ impl Cluster {
     ) -> anyhow::Result<Duration> {
         let begun = Instant::now();
         let (mut hung, mut retries) = (HangWatch::default(), 0);
+        let mut patience = limit;
         let interval = self.poll_interval();
         let is_whole = *group == self.members;
         let what = if is_whole { self.target.clone() } else { format!("a part of {}", self.target) };
@@ -50,36 +102,36 @@ impl Cluster {
             let nodes: Vec<&Node> =
                 self.nodes.iter().filter(|node| is_whole || group.contains(&node.address)).collect();
             let checks = nodes.iter().map(|node| self.prober.check(node, group, has_storage));
-            let mut missing: Vec<String> = futures::future::join_all(checks)
+            let mut missing: Vec<(String, String)> = futures::future::join_all(checks)
                 .await
                 .into_iter()
                 .zip(&nodes)
-                .filter_map(|(check, node)| Some(format!("{}: {}", node.address, check.err()?)))
+                .filter_map(|(check, node)| Some((node.address.clone(), check.err()?)))
                 .collect();
             if missing.is_empty()
                 && let Some(node) = nodes.first().filter(|_| is_whole && self.needs_persistent_probe())
                 && let Err(error) = self.prober.persistent_write(node).await
             {
-                missing.push(format!("{}: {error}", node.address));
+                missing.push((node.address.clone(), error));
             }
-            let Some(first) = missing.first() else { return Ok(begun.elapsed()) };
+            let Some((first, why)) = missing.first() else { return Ok(begun.elapsed()) };
             let up = nodes.len().saturating_sub(missing.len());
-            progress.status(&format!("{what}: {up} of {} nodes usable ({first})", nodes.len()));
+            progress.status(&format!("{what}: {up} of {} nodes usable ({first}: {why})", nodes.len()));
             if let Some((i, how, output)) = self.ended().await {
                 if retries >= START_RETRIES_MAX || !output.contains(NO_LEADER) {
                     let lines: Vec<&str> = output.lines().collect();
                     let said = lines[lines.len().saturating_sub(LAST_LINES)..].join("\n");
                     bail!("{} at {} ended by itself ({how}):\n{said}", self.target, self.node(i)?.address);
                 }
-                progress
-                    .line(&format!("node {i} of {} found no leader in its start; it is started again", self.target));
                 retries += 1;
                 self.stop_node(i).await?;
-                self.start_node(i).await?;
+                self.start_again(i, "found no leader in its start", progress).await?;
                 continue;
             }
-            if begun.elapsed() > limit {
-                bail!("{what} was not usable within {} s ({})", limit.as_secs(), missing.join("; "));
+            patience =
+                if why == UNANNOUNCED_LEADER { patience.min(begun.elapsed() + ANNOUNCEMENT_LIMIT) } else { limit };
+            if begun.elapsed() > patience {
+                bail!(NotUsable { cluster: what, waited: patience, missing });
             }
             if hung.is_due(begun.elapsed()) {
                 let all: Vec<usize> = (0..self.nodes.len()).collect();
@@ -108,9 +160,8 @@ impl Cluster {
                 runtime.cpu_seconds().await.map_or(hang::Start::Silent, |seconds| watch.by_cpu_time(i, seconds))
             };
             if watch.hangs(i, start) {
-                progress.line(&format!("{} hangs in its start; it is killed and started again", node.address));
                 self.kill_node(i).await?;
-                self.start_node(i).await?;
+                self.start_again(i, "hangs in its start", progress).await?;
             }
         }
         Ok(())
