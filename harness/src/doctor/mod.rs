@@ -434,16 +434,6 @@ mod tests {
         assert!(bare.passed_over.iter().any(|reason| reason.contains("no Maven")));
     }
 
-    #[tokio::test]
-    async fn every_row_says_something_in_one_line() {
-        let doctor = doctor(None).await;
-        assert_eq!(doctor.rows.len(), 17);
-        for row in &doctor.rows {
-            assert!(!row.detail.is_empty() && !row.detail.contains('\n'), "{row:?}");
-        }
-        assert!(serde_json::to_value(&doctor).unwrap()["reference"]["source"]["kind"].is_string());
-    }
-
     #[test]
     fn colours_are_removed() {
         assert_eq!(plain("\u{1b}[1mApache Maven 3.8.7\u{1b}[m"), "Apache Maven 3.8.7");

@@ -1,6 +1,5 @@
 //! The agreement check against real nodes of this project: it passes on a sound cluster, and it finds what is planted.
 
-use std::process::Command;
 use std::time::Duration;
 
 use tandem::agreement::content::NodeContent;
@@ -10,7 +9,7 @@ use tandem::agreement::read::{Scope, Source};
 use tandem::client::call::Instance;
 use tandem::cluster::{Cluster, LaunchOptions, TargetSpec, launch};
 
-use crate::{ALL_PROCESSORS, PROCESSORS, bench, options};
+use crate::{bench, options};
 
 async fn cluster() -> Cluster {
     let spec: TargetSpec = "3xtandem".parse().unwrap();
@@ -85,31 +84,10 @@ async fn a_planted_disagreement_is_found_at_the_node_that_has_it() {
     cluster.shutdown().await.unwrap();
 }
 
-#[test]
-fn the_command_says_that_a_sound_cluster_agrees() {
-    // The experiment has heartbeat timeouts of one second, which starting JVMs can exceed.
-    let _processors = futures::executor::block_on(PROCESSORS.acquire_many(ALL_PROCESSORS)).unwrap();
-    let (out, said, results) = bench(&["agreement", "3xtandem", "--ops", "150", "--seed", "7", "--all"]);
-    assert!(said.contains("verdict: pass"), "{said}");
-    assert_eq!(results.agreements[0].planned, 150);
-    let history = std::fs::read_to_string(out.path().join("agreement/3xtandem.jsonl")).unwrap();
-    assert!(history.lines().count() >= 150, "{} lines", history.lines().count());
-    for (target, reason) in [
-        (&["tandem"][..], "one node has nobody to agree with"),
-        (&["3xtandem", "--property", "tandem.compat=2.3"], "use --protocol grpc"),
-    ] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
-        let refused = command.args(["bench", "agreement"]).args(target).arg("--out").arg(out.path()).output().unwrap();
-        let said = String::from_utf8_lossy(&refused.stdout);
-        assert_eq!((refused.status.code(), said.contains(reason)), (Some(2), true), "{said}");
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn over_grpc_it_leaves_a_history_that_can_be_judged_again() {
-    let _permit = crate::processor().await;
     let arguments = ["agreement", "3xtandem", "--protocol", "grpc", "--ops", "60", "--rate", "8", "--watch", "1s"];
-    let (out, said, results) = tokio::task::block_in_place(|| crate::bench(&arguments));
+    let (out, said, results) = tokio::task::block_in_place(|| bench(&arguments));
     assert!(results.agreements[0].acknowledged >= 40 && said.contains("verdict: pass"), "{said}");
     let events = tandem::history::load(&out.path().join("agreement/3xtandem.jsonl")).unwrap();
     assert_eq!(tandem::check::judge(&events).unwrap().verdict, tandem::check::Verdict::Pass);

@@ -8,8 +8,6 @@ use std::process::Command;
 use tandem::network;
 use tandem_test_support::{Need, skip};
 
-use crate::processor;
-
 /// Short enough for a test: a kill, then a partition that lasts less than any official window.
 ///
 /// The first client leaves 3 s after the kill. Ephemeral writes are replicated after their acknowledgement, so an owner
@@ -49,7 +47,6 @@ fn a_scenario_is_run_recorded_and_judged() {
     if let Err(why) = network::check() {
         return skip(Need::Namespaces, why);
     }
-    let _processor = futures::executor::block_on(processor());
     let dir = tempfile::tempdir().unwrap();
     let (file, out) = (dir.path().join("short.toml"), dir.path().join("out"));
     std::fs::write(&file, SCENARIO).unwrap();
@@ -116,7 +113,6 @@ checks = ["no-lost-write", "linearizable-writes"]
 
 #[test]
 fn acknowledged_writes_survive_kills_at_any_moment() {
-    let _processor = futures::executor::block_on(processor());
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("kills.toml");
     std::fs::write(&file, KILLS).unwrap();

@@ -1,28 +1,10 @@
 //! Generated sequences at running servers: a planted difference is found and shrunk, and equal servers do not differ.
 
-use std::time::Duration;
-
-use tandem::cluster::{Cluster, LaunchOptions, Mode, TargetSpec, launch};
+use tandem::cluster::Cluster;
 use tandem::conformance::case::CaseSet;
 use tandem::conformance::random::session::{Options, run};
 
-/// Generous, for a machine that is busy with other tests.
-const PATIENCE: Duration = Duration::from_secs(120);
-
-pub(crate) async fn started(spec: &str) -> Cluster {
-    let options = LaunchOptions {
-        ready_timeout: PATIENCE,
-        single_mode: Mode::Standalone,
-        heap_mb: Some(384),
-        ..crate::options()
-    };
-    let spec: TargetSpec = spec.parse().unwrap();
-    launch(&spec, &options).await.unwrap()
-}
-
-pub(crate) fn plan(operations: u64) -> Options {
-    Options { seed: 11, operations, plain: false, sequences: None, out: None, progress: None }
-}
+use crate::common::{plan, started};
 
 async fn switch(cluster: &Cluster, entry: &str, value: &str) {
     let url = format!("{}/v1/ns/operator/switches?entry={entry}&value={value}", cluster.node(0).unwrap().base_url());

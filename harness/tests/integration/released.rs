@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use flate2::read::GzDecoder;
 use tempfile::TempDir;
 
-use crate::{processor, results_in};
+use crate::results_in;
 
 fn tandem(folder: &Path, line: &str) -> (Output, String, String) {
     let done = Command::new(env!("CARGO_BIN_EXE_tandem")).args(line.split(' ')).current_dir(folder).output().unwrap();
@@ -80,9 +80,8 @@ fn released_scenarios_are_read() {
     assert_eq!(said.lines().filter(|it| it.contains(" (about ")).count(), names.len());
 }
 
-#[tokio::test]
-async fn agree_prints_and_writes_only_its_verdicts_after_one_hint() {
-    let _permit = processor().await;
+#[test]
+fn agree_prints_and_writes_only_its_verdicts_after_one_hint() {
     let folder = tempfile::tempdir().unwrap();
     let (done, said, complained) = tandem(folder.path(), "agree --target 3xtandem --ops 0 --json --out .");
     assert!(done.status.success(), "{said}{complained}");
@@ -92,11 +91,12 @@ async fn agree_prints_and_writes_only_its_verdicts_after_one_hint() {
     assert_eq!(complained.lines().filter(|it| it.contains("is now")).count(), 1, "{complained}");
 }
 
-#[tokio::test]
-async fn persist_kills_a_node_as_often_as_told() {
-    let _permit = processor().await;
+#[test]
+fn persist_kills_a_node_as_often_as_told() {
+    let times = "--set times.before=1 --set times.after=1 --set times.final=1";
     let folder = tempfile::tempdir().unwrap();
-    let (done, said, complained) = tandem(folder.path(), "persist kills --kills 3 --target tandem --out .");
+    let (done, said, complained) =
+        tandem(folder.path(), &format!("persist kills --kills 3 --target tandem {times} --out ."));
     assert!(done.status.success(), "{said}{complained}");
     assert_eq!(results_in(folder.path()).faults.len(), 1);
     let history = std::fs::read_to_string(folder.path().join("history/kills-under-writes-tandem.jsonl")).unwrap();

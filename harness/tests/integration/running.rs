@@ -19,7 +19,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::{processor, results_in};
+use crate::results_in;
 
 const PASSWORD: &str = "s3cret+@/pw";
 
@@ -114,7 +114,6 @@ async fn tls_proxy(node: &str, files: &Path) -> (String, JoinSet<()>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn benchmarks_log_in_over_tls_with_each_protocol_and_show_no_secret() {
-    let _processor = processor().await;
     let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/cases/grpc/tls");
     let (cluster, user, certificate) = (guarded().await, User::new(), tls.join("certificate.pem"));
     let ((address, _proxy), certificate) = (tls_proxy(&cluster.nodes[0].address, &tls).await, certificate.display());

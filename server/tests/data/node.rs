@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 use std::{fmt, fs};
 
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
@@ -18,7 +18,6 @@ pub(super) const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
 pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 
 pub(super) struct Node {
-    pub(super) _counted: Arc<()>,
     /// Before the home, so that it ends before that is removed.
     pub(super) process: Option<Process>,
     pub(super) home: TempDir,
@@ -100,27 +99,11 @@ pub(super) fn standalone_with(flags: Vec<String>) -> Node {
     node
 }
 
-/// Every [`Node`] holds a reference.
-static NODES: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
-
-/// Waits until no other test has a node, which is when the others have ended.
-pub(super) fn until_alone() {
-    until_ok(30 * PATIENCE, || (Arc::strong_count(&NODES) == 1).then_some(()).ok_or("the other tests have ended"));
-}
-
 impl Node {
     pub(super) fn new() -> Self {
         let [port] = ports();
         let (home, program) = (tempfile::tempdir().unwrap(), PROGRAM.into());
-        Node {
-            _counted: Arc::clone(&NODES),
-            process: None,
-            home,
-            port,
-            flags: Vec::new(),
-            program,
-            address: "127.0.0.1",
-        }
+        Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1" }
     }
 
     pub(super) fn with(flags: &[&str]) -> Self {

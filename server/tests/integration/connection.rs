@@ -86,7 +86,7 @@ fn masked(text: &str, begin: &str, end: &str, instead: &str) -> String {
 async fn compare(address: &str, expected: impl Fn(&Case) -> &str) {
     let next = exchange(address, NEXT.as_bytes()).await;
     assert!(next.ends_with("Connection: close\r\n\r\nOK"), "{next}");
-    let wrong = join_all(cases().into_iter().map(async |case| {
+    let difference = async |case: Case| {
         let answer = exchange(address, &[&case.request, NEXT.as_bytes()].concat()).await;
         let answer = match answer.strip_suffix(&next) {
             Some(answer) => format!("{answer} {{open}}"),
@@ -94,8 +94,13 @@ async fn compare(address: &str, expected: impl Fn(&Case) -> &str) {
         };
         let answer = answer.replace('\\', "\\\\").replace('\r', "\\r").replace('\n', "\\n");
         (answer != expected(&case)).then(|| format!("{}\n< {}\n! {answer}\n", case.name, expected(&case)))
-    }));
-    let wrong: Vec<String> = wrong.await.into_iter().flatten().collect();
+    };
+    // Tomcat may answer an illegal target without a head when the connection object that it reuses served HTTP/0.9 before.
+    let (last, first): (Vec<_>, Vec<_>) = cases().into_iter().partition(|case| case.name.contains("HTTP/0.9"));
+    let mut wrong = Vec::new();
+    for cases in [first, last] {
+        wrong.extend(join_all(cases.into_iter().map(&difference)).await.into_iter().flatten());
+    }
     assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
 }
 
@@ -106,10 +111,8 @@ async fn answers_are_those_of_the_table() {
     compare(&address, |case| case.tandem.as_ref().unwrap_or(&case.nacos)).await;
 }
 
-/// Tomcat may answer an illegal target without a head when the connection object that it reuses served HTTP/0.9 before.
-/// Then run this again.
 #[tokio::test]
-#[ignore = "needs a real Nacos 1.4.1 at $NACOS, such as 127.0.0.1:8848"]
+#[ignore = "needs a newly started real Nacos 1.4.1 at $NACOS, such as 127.0.0.1:8848; .ci/nightly runs it"]
 async fn the_table_is_that_of_real_nacos() {
     compare(&std::env::var("NACOS").unwrap(), |case| &case.nacos).await;
 }

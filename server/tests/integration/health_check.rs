@@ -21,12 +21,15 @@ const CHANGE_MAX: Duration = Duration::from_secs(25);
 
 async fn server() -> Server {
     let server = Server::start(true).await;
-    // The shortest bounds an operator may set.
+    // Short intervals between checks.
     server.node.switches.change(|switches| {
         switches.tcp_health_params.max = 3_000;
         switches.tcp_health_params.min = 500;
         switches.mysql_health_params.max = 1_000;
         switches.mysql_health_params.min = 500;
+        // An interval of HTTP checks then follows the last response time at once, within these bounds.
+        switches.http_health_params.factor = 0.0;
+        switches.http_health_params.max = 1_000;
     });
     server
 }

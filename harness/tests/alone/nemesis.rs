@@ -13,7 +13,7 @@ use tandem::network::{self, ClientSide, Endpoint, Rule};
 use tandem_test_support::wait::eventually_ok;
 use tandem_test_support::{Need, skip};
 
-use crate::{ALL_PROCESSORS, PROCESSORS};
+use crate::alone;
 
 /// Generous, for a machine that is busy with other tests.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -29,8 +29,8 @@ where
     if let Err(why) = network::check() {
         return skip(Need::Namespaces, why);
     }
+    let _alone = alone();
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let _processors = runtime.block_on(PROCESSORS.acquire_many(ALL_PROCESSORS)).unwrap();
     runtime.block_on(network::inside(test)).unwrap();
 }
 

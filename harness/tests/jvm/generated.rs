@@ -3,7 +3,7 @@
 use tandem::cluster::NodeKind;
 use tandem::conformance::random::session::run;
 
-use crate::generated::{plan, started};
+use crate::common::{plan, started};
 use crate::reference;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,15 +1,14 @@
-//! The search for the capacity, at a cluster of this project.
-//!
-//! A program of its own, so that it runs alone: the benchmark fails if other tests delay two heartbeats by 100 ms.
-
-#![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
+//! The search for the capacity, at a cluster of this project. The benchmark fails if two heartbeats are 100 ms late.
 
 use std::process::Command;
 
 use tandem::results::Results;
 
+use crate::alone;
+
 /// Runs `tandem bench capacity` with a limit of 1000 open files. Returns its exit code, its output and its results.
 fn capacity(flags: &str) -> (Option<i32>, String, Results) {
+    let _alone = alone();
     let out = tempfile::tempdir().unwrap();
     let line = format!(r#"ulimit -n 1000 && exec "$0" bench capacity {flags} --out "$1""#);
     let done = Command::new("sh").args(["-c", &line, env!("CARGO_BIN_EXE_tandem")]).arg(out.path()).output().unwrap();
