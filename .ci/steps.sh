@@ -1,15 +1,22 @@
-# What .ci/run and .ci/nightly share: caches, missing tools, and steps with a time limit. Sourced from the root.
+# What .ci/quick, .ci/run and .ci/nightly share: caches, missing tools, and steps with a time limit. Sourced from the root.
 
 # Caches stay out of the tree, so that a checkout is never mistaken for a used one.
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/tandem-ci
 mkdir -p "$cache"
-export CARGO_TARGET_DIR="$cache/target" CARGO_TERM_COLOR=never
-# Cargo tells changed files by their time alone, and would take programs of another checkout for those of this one.
-if [[ $(cat "$cache/checkout" 2>/dev/null) != "$PWD" ]]; then
-  cargo clean --quiet --workspace
-  cargo clean --quiet --workspace --release
-  pwd >"$cache/checkout"
-fi
+export CARGO_TERM_COLOR=never
+
+# Prepares a run on a machine of its own. It builds in the cache, and only once, so incremental data would only cost time.
+use_whole_machine() {
+  export CARGO_TARGET_DIR="$cache/target" CARGO_INCREMENTAL=0
+  # Cargo tells changed files by their time alone, and would take programs of another checkout for those of this one.
+  if [[ $(cat "$cache/checkout" 2>/dev/null) != "$PWD" ]]; then
+    cargo clean --quiet --workspace
+    cargo clean --quiet --workspace --release
+    pwd >"$cache/checkout"
+  fi
+  # Where a check needs real Nacos, a browser, namespaces, a database or libfaketime, their absence is a failure and not a skip.
+  export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1 TANDEM_REQUIRE_DATABASE=1 TANDEM_REQUIRE_FAKETIME=1
+}
 
 # Everything a run starts lives below TMPDIR, so that leftovers can be told from other people's processes.
 out=$(mktemp -d)
@@ -30,9 +37,6 @@ finish() {
   rm -rf "$out"
 }
 trap finish EXIT
-
-# Where a check needs real Nacos, a browser, namespaces, a database or libfaketime, their absence is a failure and not a skip.
-export TANDEM_REQUIRE_REFERENCE=1 TANDEM_REQUIRE_BROWSER=1 TANDEM_REQUIRE_NAMESPACES=1 TANDEM_REQUIRE_DATABASE=1 TANDEM_REQUIRE_FAKETIME=1
 
 # step MINUTES TITLE COMMAND...: runs a command within a time limit and says how long it took. A failure ends the script.
 step() {
@@ -95,6 +99,10 @@ install_promtool() (
     install -D usr/bin/promtool "$cache/tools/bin/promtool"
 )
 
+lint_rust() {
+  cargo clippy --locked --workspace --lib --bins --test '*' --tests --bench '*' -- -D warnings
+}
+
 # Lints the shell scripts that were added since the last commit without this check. The others stay as they are.
 lint_scripts() {
   local file scripts=()
@@ -140,4 +148,4 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing install_built install_promtool light_tree lint_scripts lint_javascript no_unlinted_language nothing_left
+export -f install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript no_unlinted_language nothing_left

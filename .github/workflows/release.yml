@@ -1,4 +1,5 @@
 # A tag such as v0.1.0 publishes a release: archives and Debian packages for amd64 and arm64, and the image.
+# It uses no cache, so that nothing from another run gets into a release.
 name: release
 
 on:

@@ -21,6 +21,12 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cargo/registry
+            target
+          key: site-${{ hashFiles('rust-toolchain.toml', 'Cargo.lock', 'Cargo.toml') }}
       - run: cargo tandem report compat/reports/runs/*.json.gz --publish compat/reports/site
       - uses: actions/upload-pages-artifact@v4
         with:
