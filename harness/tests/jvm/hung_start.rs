@@ -37,7 +37,8 @@ struct Debugger {
 impl Debugger {
     fn listen(port: u16) -> std::io::Result<Self> {
         let mut command = Command::new("jdb");
-        command.args(["-J-Duser.language=en", "-listen", &format!("127.0.0.1:{port}")]);
+        let connector = format!("com.sun.jdi.SocketListen:localAddress=127.0.0.1,port={port}");
+        command.args(["-J-Duser.language=en", "-connect", &connector]);
         let mut process = Process(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?);
         let mut debugger = Debugger { output: BufReader::new(process.0.stdout.take().unwrap()).lines(), process };
         debugger.read_until("Listening at");
