@@ -9,8 +9,6 @@ use reqwest::Client;
 use serde_json::Value;
 
 use super::access::FIRST_USER;
-use super::spec::is_first_generation;
-use super::wait::has_jraft;
 use super::{Node, NodeKind};
 use crate::client::text::excerpt;
 use crate::client::{Call, ClientError};
@@ -22,7 +20,7 @@ const MEMBERS_PATH_3: &str = "/v3/admin/core/cluster/node/list";
 /// The state of the naming module in every version.
 const METRICS_PATH: &str = "/v1/ns/operator/metrics";
 
-/// What a node of Nacos 1.4 lacks for good after its lost election notice (`compat/spec/reference-targets.md` §5).
+/// The finding at a node of Nacos 1.4 that has missed its own election (`compat/spec/reference-targets.md` §5).
 pub(super) const UNANNOUNCED_LEADER: &str = "has not announced itself as the leader of persistent data";
 
 /// Timeout of a request to a starting node.
@@ -43,8 +41,13 @@ const PROBE_SERVICE: &str = "tandem-ready-probe";
 const DEFAULT_LOGIN: &str = "username=nacos&password=nacos";
 
 impl Node {
+    /// Whether it is real Nacos with a version that begins so.
+    fn is_nacos(&self, version: &str) -> bool {
+        self.kind == NodeKind::Nacos && self.version.trim_start_matches('v').starts_with(version)
+    }
+
     pub(super) fn is_nacos_3(&self) -> bool {
-        self.kind == NodeKind::Nacos && self.version.trim_start_matches('v').starts_with("3.")
+        self.is_nacos("3.")
     }
 
     /// The route of its member list.
@@ -74,7 +77,7 @@ impl Prober {
     /// storage of a real node has no leader (`has_storage` is false), the node never reports that it is ready, but its
     /// naming module works (`compat/spec/membership.md` §8).
     pub(crate) async fn check(&self, node: &Node, members: &BTreeSet<String>, has_storage: bool) -> Result<(), String> {
-        if members.len() == 1 && has_jraft(node) && is_first_generation(&node.version) {
+        if members.len() == 1 && node.is_nacos("1.4.") {
             self.leader_announced(node).await?;
         }
         self.metrics_up(node).await?;

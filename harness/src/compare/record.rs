@@ -75,7 +75,15 @@ impl Record {
     pub fn target(&mut self, cluster: &Cluster) {
         let started = cluster.described();
         match self.found.targets.iter_mut().find(|it| it.target == cluster.target) {
-            Some(known) => known.ready_ms.extend(started.ready_ms),
+            Some(known) => {
+                known.ready_ms.extend(started.ready_ms);
+                // A node whose start was repeated in this round says so at the end of its description.
+                for (known, node) in known.nodes.iter_mut().zip(started.nodes) {
+                    if node.launch.starts_with(&known.launch) {
+                        known.launch = node.launch;
+                    }
+                }
+            }
             None => self.found.targets.push(started),
         }
     }

@@ -61,7 +61,7 @@ impl Debugger {
         thread::sleep(HOLD);
     }
 
-    /// Decides the race in both Raft groups. That of naming is created first.
+    /// Decides the race in both Raft groups. The group of naming is created first.
     fn decide_race(mut self, naming_hangs: bool) {
         self.read_until("VM Started");
         self.hold_in(if naming_hangs { "setNode" } else { "onLeaderStart" });
@@ -72,7 +72,7 @@ impl Debugger {
     }
 }
 
-/// What a benchmark did at a node that is alone in its cluster.
+/// The outcome of a benchmark at a node that is alone in its cluster.
 struct Run {
     folder: TempDir,
     has_passed: bool,
