@@ -5,7 +5,7 @@ use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
 use super::node::{Node, PROGRAM, list_members, standalone, start_cluster, text};
-use super::upgrade::former_program;
+use super::upgrade::{former_cluster, former_program, restart_with};
 
 const INSTANCE: &str = "/v1/ns/instance";
 const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
@@ -91,24 +91,15 @@ fn data_outlasts_kills_reaches_an_empty_node_and_restores() {
 
 #[test]
 #[ignore = "needs the program of a former release with the present format"]
-fn members_of_both_kinds_of_cluster_change_to_this_release_and_back() {
+fn its_members_are_upgraded_and_go_back() {
     let Some(server) = MariaDb::start() else { return };
-    let of_nacos_2 = [on_mysql(&server, "nacos2"), vec![STATED.to_owned()]].concat();
-    for flags in [of_nacos_2, vec!["-Dtandem.compat=2.3".to_owned()]] {
-        let mut nodes: [Node; 3] =
-            std::array::from_fn(|_| Node { flags: flags.clone(), program: former_program(), ..Node::new() });
-        start_cluster(&mut nodes);
-        let replace = |node: &mut Node, program| {
-            node.program = program;
-            node.start().until_ready();
-        };
-        fill(&nodes[0], 1);
-        nodes.iter_mut().for_each(|node| replace(node, PROGRAM.into()));
-        fill(&nodes[1], 2);
-        until_filled(&nodes);
-        nodes.iter_mut().for_each(|node| replace(node, former_program()));
-        until_filled(&nodes);
-    }
+    let mut nodes = former_cluster(&[on_mysql(&server, "nacos2"), vec![STATED.to_owned()]].concat());
+    fill(&nodes[0], 1);
+    restart_with(&mut nodes, PROGRAM);
+    fill(&nodes[1], 2);
+    until_filled(&nodes);
+    restart_with(&mut nodes, former_program());
+    until_filled(&nodes);
 }
 
 /// Empties all members but the first, and starts them after it.

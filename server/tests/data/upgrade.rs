@@ -1,6 +1,6 @@
 //! A rolling upgrade with authentication, from the program in `TANDEM_FORMER_SERVER`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread;
 
@@ -29,10 +29,23 @@ pub(super) fn former_program() -> PathBuf {
     std::env::var_os("TANDEM_FORMER_SERVER").unwrap_or_else(|| panic!("TANDEM_FORMER_SERVER is not set")).into()
 }
 
+pub(super) fn former_cluster(flags: &[String]) -> [Node; 3] {
+    let mut nodes = std::array::from_fn(|_| Node { flags: flags.to_vec(), program: former_program(), ..Node::new() });
+    start_cluster(&mut nodes);
+    nodes
+}
+
+/// Replaces the program of one node after the other.
+pub(super) fn restart_with(nodes: &mut [Node], program: impl AsRef<Path>) {
+    for node in nodes {
+        node.program = program.as_ref().to_owned();
+        node.start().until_ready();
+    }
+}
+
 fn upgrade(key: &str) {
     let flags = closing(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={key}")]);
-    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), program: former_program(), ..Node::new() });
-    start_cluster(&mut nodes);
+    let mut nodes = former_cluster(&flags);
     let (ports, is_done) = (nodes.each_ref().map(|node| node.port), &AtomicBool::new(false));
     let admin = Api::admin(&nodes[0]);
     let mut tokens = vec![admin.add_user("app", &["dev:*:*"]).token, admin.token];

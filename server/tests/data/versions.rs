@@ -15,7 +15,8 @@ use tandem_raft::{Entry, Payload};
 use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
-use super::node::{Node, cluster, copy, files, list_members, standalone, text};
+use super::node::{Node, PROGRAM, cluster, copy, files, list_members, standalone, text};
+use super::upgrade::{former_cluster, former_program, restart_with};
 
 /// A request, and what the former release answered.
 #[derive(Deserialize)]
@@ -88,6 +89,19 @@ fn the_folder_of_a_former_member_of_nacos_2_opens_whole() {
     member.run(&["backup", text(&backup)]);
     restored.run(&["restore", text(&backup)]);
     fixture.is_served_by(&mut restored);
+}
+
+#[test]
+#[ignore = "needs the program of a former release with the present format"]
+fn a_cluster_is_upgraded_and_goes_back() {
+    let mut nodes = former_cluster(&[]);
+    nodes[0].fill(0);
+    restart_with(&mut nodes, PROGRAM);
+    nodes[1].fill(1);
+    let right = nodes[1].answers(0..2);
+    assert!(right.iter().all(|(status, _)| *status == 200), "{right:?}");
+    restart_with(&mut nodes, former_program());
+    nodes.iter().for_each(|node| node.until("it has everything", |node| node.answers(0..2) == right));
 }
 
 #[test]
