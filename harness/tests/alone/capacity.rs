@@ -5,6 +5,7 @@ use std::process::Command;
 use tandem::results::Results;
 
 use crate::alone;
+use crate::common::results_in;
 
 /// Runs `tandem bench capacity` with a limit of 1000 open files. Returns its exit code, its output and its results.
 fn capacity(flags: &str) -> (Option<i32>, String, Results) {
@@ -15,7 +16,7 @@ fn capacity(flags: &str) -> (Option<i32>, String, Results) {
     (
         done.status.code(),
         String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned(),
-        serde_json::from_slice(&std::fs::read(out.path().join("results.json")).unwrap()).unwrap(),
+        results_in(out.path()),
     )
 }
 

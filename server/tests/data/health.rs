@@ -6,18 +6,12 @@ use tandem_test_support::process::ports;
 
 use super::clients::{Api, Sdk};
 use super::moving::on_mysql;
-use super::node::{Node, files, standalone_with, start_cluster};
+use super::node::{Node, cluster_with, files, standalone_with, start_cluster};
 use super::relay::Relay;
 
 const GRPC: &str = "-Dtandem.grpc=true";
 /// The readiness probe of the chart and the image.
 const PROBE: &str = "/v1/console/health/readiness?exclude=database";
-
-fn cluster_with(flags: &[&str]) -> [Node; 3] {
-    let mut nodes = std::array::from_fn(|_| Node::with(flags));
-    start_cluster(&mut nodes);
-    nodes
-}
 
 fn anybody(node: &Node) -> Api<'_> {
     Api { node, token: String::new() }

@@ -81,7 +81,11 @@ pub(super) fn start_cluster(nodes: &mut [Node]) {
 }
 
 pub(super) fn cluster() -> [Node; 3] {
-    let mut nodes = std::array::from_fn(|_| Node::new());
+    cluster_with(&[])
+}
+
+pub(super) fn cluster_with(flags: &[&str]) -> [Node; 3] {
+    let mut nodes = std::array::from_fn(|_| Node::with(flags));
     start_cluster(&mut nodes);
     nodes
 }

@@ -6,7 +6,7 @@ use tandem_common::limits::CONTENT_BYTES_MAX;
 use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
-use super::node::{Node, standalone, start_cluster};
+use super::node::{Node, cluster_with, standalone};
 
 fn takes_10_mib_and_no_more(writer: &Node, readers: &[Node]) {
     // A form and JSON both make more of a quotation mark.
@@ -22,10 +22,10 @@ fn takes_10_mib_and_no_more(writer: &Node, readers: &[Node]) {
 #[test]
 fn an_embedded_cluster_takes_10_mib_and_no_more() {
     // Unoptimised nodes take seconds for this write on a busy machine.
-    let timeouts = ["rpc_request_timeout_ms=60000", "election_timeout_ms=3000"];
-    let flags = Vec::from(timeouts.map(|it| format!("-Dnacos.core.protocol.raft.data.{it}")));
-    let mut nodes = [(); 3].map(|()| Node { flags: flags.clone(), ..Node::new() });
-    start_cluster(&mut nodes);
+    let nodes = cluster_with(&[
+        "-Dnacos.core.protocol.raft.data.rpc_request_timeout_ms=60000",
+        "-Dnacos.core.protocol.raft.data.election_timeout_ms=3000",
+    ]);
     let follower =
         nodes.iter().find(|node| node.metric(r#"nacos_monitor{module="naming",name="leaderStatus"}"#) == Some(0.0));
     takes_10_mib_and_no_more(follower.unwrap(), &nodes);
