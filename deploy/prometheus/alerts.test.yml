@@ -96,6 +96,16 @@ tests:
             exp_annotations: {summary: "a responds as another version of Nacos than a member"}
   - interval: 1m
     input_series:
+      - {series: 'tandem_alarm{instance="a",name="other_settings"}', values: 0 1x9}
+    alert_rule_test:
+      - {alertname: TandemOtherSettings, eval_time: 3m}
+      - alertname: TandemOtherSettings
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {instance: a, name: other_settings, severity: critical}
+            exp_annotations: {summary: "a differs from a member in a way that opens or splits the cluster"}
+  - interval: 1m
+    input_series:
       - {series: 'tandem_alarm{instance="a",name="disk_low"}', values: 0 1 0 1x9}
     alert_rule_test:
       - {alertname: TandemDiskLow, eval_time: 2m}

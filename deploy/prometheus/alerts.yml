@@ -48,6 +48,11 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} responds as another version of Nacos than a member"}
+      - alert: TandemOtherSettings
+        expr: tandem_alarm{name="other_settings"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} differs from a member in a way that opens or splits the cluster"}
       - alert: TandemDiskLow
         expr: tandem_alarm{name="disk_low"} == 1
         for: 5m

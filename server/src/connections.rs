@@ -2,7 +2,12 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Weak;
 
+use tandem_cluster::conf_syntax::{self, Entry};
+use tandem_nacos2::balance::{Balancer, LoadMetrics};
+
+use crate::http::operators::host_load;
 use crate::node::Node;
 
 /// A client that has set up its connection.
@@ -35,5 +40,32 @@ impl Node {
     /// The present connections of gRPC clients.
     pub fn connected(&self) -> Vec<Connection> {
         self.connections.get().map(|connections| connections.all()).unwrap_or_default()
+    }
+
+    /// Asks a client to connect again, to this member if one is given.
+    pub(crate) fn reset_connection(&self, id: &str, to: Option<&Entry>) {
+        self.connections.get().map(|all| all.reset(id, to.map(|to| (to.host.as_str(), to.port))));
+    }
+
+    /// Asks all clients but `count` to move.
+    pub(crate) fn shed_connections(&self, count: usize, to: Option<&Entry>) {
+        self.connected().iter().skip(count).for_each(|connection| self.reset_connection(&connection.id, to));
+    }
+}
+
+/// The connections of a node, for the members of a cluster of Nacos 2.x or 3.x.
+pub(crate) struct Balancing(pub(crate) Weak<Node>);
+
+impl Balancer for Balancing {
+    fn metrics(&self) -> LoadMetrics {
+        let (count, mut metrics) = (self.0.upgrade().map_or(0, |node| node.connected().len()), LoadMetrics::default());
+        (metrics.sdk_con_count, metrics.con_count) = (count.to_string(), count.to_string());
+        (metrics.load, metrics.cpu) = (host_load::load().to_string(), host_load::cpu().to_string());
+        metrics
+    }
+
+    fn shed(&self, count: usize, to: Option<&str>) {
+        let to = to.and_then(|to| conf_syntax::parse_entry(to).ok());
+        self.0.upgrade().inspect(|node| node.shed_connections(count, to.as_ref()));
     }
 }

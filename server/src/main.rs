@@ -20,6 +20,7 @@ use std::time::Duration;
 use anyhow::Context;
 use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tandem_cluster::lookup;
 use tandem_common::compat::Compat;
 use tandem_common::listener;
 use tandem_common::settings::flags::{Flags, settings_help};
@@ -27,6 +28,7 @@ use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
+use tandem_nacos2::comparison;
 use tandem_server::cli::CommandLine;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
@@ -99,8 +101,14 @@ fn start(flags: &Flags, mut environment: BTreeMap<String, String>) -> anyhow::Re
     let mut settings = watch.sources().settings()?;
     let (safeguards, compat) = (watch.sources().safeguards()?, watch.sources().compat()?);
     logs::start(&settings.log);
-    if let Some(cluster) = cluster {
+    lookup::take_listed_name(&mut settings);
+    if let Some(cluster) = &cluster {
         early.block_on(cluster.admit(&settings, &safeguards))?;
+    }
+    let differences = early.block_on(comparison::differences(&settings, &safeguards, cluster.as_ref()));
+    comparison::admit(&differences)?;
+    differences.iter().for_each(|difference| tracing::warn!("{}", difference.text));
+    if let Some(cluster) = cluster {
         cluster.remember(&settings.home)?;
         cluster.caveats().iter().for_each(|caveat| tracing::warn!("{caveat}"));
     }
@@ -191,7 +199,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
             responds_as = %node.compat().version(),
             member_of = node.compat().member_of().map(tracing::field::display),
             storage = node.settings.storage.kind(),
-            authentication = node.settings.auth.scope(),
+            authentication = node.settings.auth.scope_with(node.safeguards().open_side),
             home = %node.settings.home.display(),
             "serving"
         );

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tandem_auth::Auth;
 use tandem_cluster::callers::Callers;
 use tandem_cluster::leave::Departures;
@@ -36,7 +37,7 @@ use tandem_common::compat::Compat;
 use tandem_common::limits::Budgets;
 use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::auth::Access;
+use tandem_common::settings::auth::{Access, OperatorSide};
 use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{Settings, discovery};
@@ -87,6 +88,10 @@ pub struct Node {
     health: Health,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
+    /// The side of operators that is exempt from that.
+    open_side: Mutex<Option<OperatorSide>>,
+    /// The settings of authentication, if they have changed since the start.
+    changed_access: Mutex<Option<Access>>,
     /// Takes writes to instances, from every protocol.
     pub naming: Arc<NamingService>,
     sessions: Arc<Sessions>,
@@ -126,6 +131,8 @@ pub struct Node {
     pub persistent: OnceLock<Arc<GroupMember>>,
     /// In its place: this node as a member of a Nacos 2.x or 3.x cluster.
     membership: OnceLock<Arc<tandem_nacos2::Membership>>,
+    /// What it knows about the settings of the other members there.
+    watch: OnceLock<Arc<tandem_nacos2::watch::Watch>>,
     /// Configurations, namespaces, users and permissions, once it is open.
     database: OnceLock<Arc<Database>>,
     /// Users and permissions, once they are read.
@@ -187,6 +194,8 @@ impl Node {
         let naming = Arc::new(NamingService::new(&settings, parts).responding_as(compat.clone()));
         Arc::new_cyclic(|this| Node {
             this: this.clone(),
+            open_side: safeguards.open_side.into(),
+            changed_access: Mutex::default(),
             safeguards,
             compat,
             health: Health::new(&members),
@@ -209,6 +218,7 @@ impl Node {
             before_jraft,
             persistent: OnceLock::new(),
             membership: OnceLock::new(),
+            watch: OnceLock::new(),
             database: OnceLock::new(),
             auth: Arc::default(),
             console: OnceLock::new(),
@@ -258,7 +268,7 @@ impl Node {
         if !self.settings.standalone {
             self.start_reporter();
         }
-        let database = Database::open(&self.settings, &self.tasks).await?;
+        let database = Database::open_beside(&self.settings, &self.tasks, self.compat.stated()).await?;
         if self.database.set(Arc::clone(&database)).is_err() {
             anyhow::bail!("this node was started twice");
         }
@@ -289,10 +299,11 @@ impl Node {
     fn start_auth(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
         let logouts = Arc::new(access::SharedLogouts(self.this.clone()));
-        let directory = self.safeguards.ldap.clone();
+        let (directory, allowed) = (self.safeguards.ldap.clone(), self.safeguards.allowed.clone());
         async move {
-            let opened =
-                Auth::open(database, &settings, &tasks).await.context("users and permissions cannot be read")?;
+            let opened = Auth::open_allowing(database, &settings, &allowed, &tasks)
+                .await
+                .context("users and permissions cannot be read")?;
             opened.share_logouts(logouts);
             directory.into_iter().for_each(|directory| opened.use_directory(directory));
             // The place is still empty, because a node starts once.
@@ -374,7 +385,23 @@ impl Node {
 
     /// Whether callers must log in at least for the APIs of operators.
     pub fn needs_operator_login(&self) -> bool {
-        self.logins.iter().any(|is_on| is_on.load(Ordering::Relaxed))
+        self.needs_login_at(Some(OperatorSide::Api))
+    }
+
+    /// Whether callers must log in at this side of operators. Without a side: at either of them.
+    pub(crate) fn needs_login_at(&self, side: Option<OperatorSide>) -> bool {
+        self.needs_login()
+            || self.logins[1].load(Ordering::Relaxed) && (side.is_none() || *self.open_side.lock() != side)
+    }
+
+    /// Exempts one side of operators from the login, or none.
+    pub(crate) fn open_side(&self, side: Option<OperatorSide>) {
+        *self.open_side.lock() = side;
+    }
+
+    /// The settings that protect the cluster and its data, as they were at the start.
+    pub fn safeguards(&self) -> &Safeguards {
+        &self.safeguards
     }
 
     /// Applies changed settings of authentication.
@@ -390,7 +417,9 @@ impl Node {
         self.membership.get().inspect(|membership| membership.set_identity(access.identity.clone()));
         self.callers.set_key_public(access.auth.key.is_public());
         self.callers.set_identities(access.identities());
-        self.audit().within("settings", None, || audit::done("auth.settings", access.auth.scope()));
+        self.audit()
+            .within("settings", None, || audit::done("auth.settings", access.auth.scope_with(*self.open_side.lock())));
+        *self.changed_access.lock() = Some(access.clone());
         self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
         self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
         if let Some(auth) = self.auth.get() {

@@ -66,6 +66,7 @@ impl Watch {
             match Sources::read(&self.flags, self.environment.clone()) {
                 Ok(sources) => {
                     access = self.next_access(&sources, access);
+                    node.open_side(sources.access().ok().and_then(|_| sources.open_side()));
                     node.reconfigure(&access).await;
                 }
                 Err(error) => error!("the changed settings are not applied, and would prevent the next start: {error}"),
@@ -97,7 +98,7 @@ impl Watch {
             }
             *is_on |= said.unwrap_or(was_on);
         }
-        info!(authentication = next.auth.scope(), "the settings were read again");
+        info!(authentication = next.auth.scope_with(sources.open_side()), "the settings were read again");
         next
     }
 }

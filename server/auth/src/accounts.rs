@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use tandem_common::clock::{self, now_ms};
+use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_database::{Database, DatabaseError, sql};
 use tokio::sync::Mutex;
@@ -16,6 +17,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
 use super::DEFAULT_USER;
+use super::expression::{self, Expression};
 use super::passwords::{self, DEFAULT_HASH};
 use super::resource::{self, Action, Kind};
 
@@ -25,6 +27,8 @@ pub const ADMIN: &str = "ROLE_ADMIN";
 const RELOAD_PERIODS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 /// Shortest time between two reads that requests cause.
 const CATCH_UP_PERIOD: Duration = Duration::from_millis(200);
+
+static NEEDS_EXPRESSIONS: Seldom = Seldom::every(Duration::from_secs(30));
 
 /// A user with all permissions of its roles.
 #[derive(Default, Clone, PartialEq)]
@@ -38,6 +42,8 @@ pub struct Account {
     pub(crate) changed_s: i64,
     /// Whether the permissions count for services and configurations alone.
     is_for_data: bool,
+    /// Whether permissions are regular expressions too.
+    has_expressions: bool,
 }
 
 #[derive(Clone, PartialEq)]
@@ -46,13 +52,14 @@ struct Permission {
     resource: Arc<str>,
     /// `r`, `w` or `rw`.
     action: Arc<str>,
+    expression: Expression,
 }
 
 impl Permission {
     /// Nacos 3 calls the default namespace `public`.
     fn new(resource: &str, action: Arc<str>) -> Self {
         let resource = resource.strip_prefix("public").filter(|rest| rest.starts_with(':')).unwrap_or(resource);
-        Permission { resource: resource.into(), action }
+        Permission { resource: resource.into(), action, expression: Expression::default() }
     }
 }
 
@@ -67,6 +74,7 @@ impl Account {
     pub fn has_permission_in(&self, namespace: &str) -> bool {
         let concerns = |given: &Permission| {
             resource::is_match(given.resource.split(':').next().unwrap_or_default(), resource::namespace(namespace))
+                || self.has_expressions && given.expression.reaches(&given.resource, namespace)
         };
         self.is_admin || self.permissions.iter().any(concerns)
     }
@@ -79,15 +87,36 @@ impl Account {
         if self.is_admin || resource == resource::PASSWORD {
             return true;
         }
-        !resource.starts_with(resource::CONSOLE) && self.patterns(action).any(|it| resource::covers(it, resource))
+        let covers = |it: &Permission| {
+            resource::covers(&it.resource, resource)
+                || self.has_expressions && it.expression.covers(&it.resource, resource)
+        };
+        !resource.starts_with(resource::CONSOLE) && self.permissions_to(action).any(covers)
     }
 
     pub(crate) fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
-        self.is_admin || self.patterns(action).any(|pattern| resource::reaches(pattern, kind, namespace))
+        let reaches = |it: &Permission| {
+            resource::reaches(&it.resource, kind, namespace)
+                || self.has_expressions
+                    && resource::reaches(&it.resource, kind, None)
+                    && namespace.is_some_and(|namespace| it.expression.reaches(&it.resource, namespace))
+        };
+        self.is_admin || self.permissions_to(action).any(reaches)
     }
 
-    fn patterns(&self, action: Action) -> impl Iterator<Item = &str> {
-        self.permissions.iter().filter(move |it| it.action.contains(action.letter())).map(|it| &*it.resource)
+    /// Tells the operator if a denial may be due to a regular expression that does not count.
+    pub(crate) fn explain_denial(&self, user: &str, action: Action) {
+        let meant = self.permissions_to(action).find(|it| !self.has_expressions && expression::is_meant(&it.resource));
+        if let Some(permission) = meant.filter(|_| NEEDS_EXPRESSIONS.is_due()) {
+            let (resource, line) = (&permission.resource, Allowance::RegexPermissions.line(&[]));
+            warn!(
+                "refused: the permission {resource:?} of the user {user:?} is a regular expression, and only stars count; add {line}"
+            );
+        }
+    }
+
+    fn permissions_to(&self, action: Action) -> impl Iterator<Item = &Permission> {
+        self.permissions.iter().filter(move |it| it.action.contains(action.letter()))
     }
 
     /// The account without any right beyond services and configurations. An administrator keeps all of those, or none.
@@ -134,6 +163,7 @@ pub struct Accounts {
     /// When the last read began. Locked during a read, so that an older result never replaces a newer one.
     reading: Mutex<Instant>,
     revision: AtomicU64,
+    has_expressions: bool,
     warning: Seldom,
 }
 
@@ -143,7 +173,16 @@ impl Accounts {
     /// # Errors
     /// When the database does not answer.
     pub async fn open(database: Arc<Database>, is_cached: bool) -> Result<Self, DatabaseError> {
+        Self::open_allowing(database, is_cached, &[]).await
+    }
+
+    pub(crate) async fn open_allowing(
+        database: Arc<Database>,
+        is_cached: bool,
+        allowed: &[Allowance],
+    ) -> Result<Self, DatabaseError> {
         let accounts = Accounts {
+            has_expressions: allowed.contains(&Allowance::RegexPermissions),
             database,
             known: RwLock::default(),
             is_cached: is_cached.into(),
@@ -170,7 +209,7 @@ impl Accounts {
     pub async fn get(&self, name: &str) -> Result<Option<Arc<Account>>, DatabaseError> {
         if !self.is_cached.load(Ordering::Relaxed)
             && !self.database.is_unreachable()
-            && let Ok(mut read) = read(&self.database, Some(name)).await
+            && let Ok(mut read) = read(&self.database, Some(name), self.has_expressions).await
         {
             return Ok(read.remove(name).map(|account| self.known.read().dated(name, account)));
         }
@@ -218,7 +257,7 @@ impl Accounts {
         /// Longer than tokens are valid by any usual setting.
         const DELETED_KEPT_S: i64 = 30 * 86_400;
         let read_s = now_ms() / 1000;
-        let read = read(&self.database, None).await?;
+        let read = read(&self.database, None, self.has_expressions).await?;
         let mut known = self.known.write();
         let accounts: ByName = read.into_iter().map(|(name, it)| (Arc::clone(&name), known.dated(&name, it))).collect();
         let former = std::mem::replace(&mut known.accounts, accounts);
@@ -246,7 +285,11 @@ impl Accounts {
 }
 
 /// Reads a single user, or all users. An embedded database without any change is not opened: it has the default user.
-async fn read(database: &Database, name: Option<&str>) -> Result<HashMap<Arc<str>, Account>, DatabaseError> {
+async fn read(
+    database: &Database,
+    name: Option<&str>,
+    has_expressions: bool,
+) -> Result<HashMap<Arc<str>, Account>, DatabaseError> {
     if database.is_untouched() {
         let default = Account { password: DEFAULT_HASH.into(), is_admin: true, ..Account::default() };
         return Ok(HashMap::from([(DEFAULT_USER.into(), default)]));
@@ -261,7 +304,7 @@ async fn read(database: &Database, name: Option<&str>) -> Result<HashMap<Arc<str
     let mut accounts: HashMap<Arc<str>, Account> = HashMap::new();
     for row in database.query(statement.bind_all(name)).await? {
         let account = accounts.entry(row.text("username")?).or_default();
-        account.password = row.text("password")?;
+        (account.password, account.has_expressions) = (row.text("password")?, has_expressions);
         account.is_admin |= row.optional("role")?.as_deref() == Some(ADMIN);
         if let (Some(resource), Some(action)) = (row.optional("resource")?, row.optional("action")?) {
             account.permissions.push(Permission::new(&resource, action));

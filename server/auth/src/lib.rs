@@ -7,12 +7,15 @@
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
 //! - `ldap`: logins of the users of a [`directory`]
 //! - [`token`]: JSON Web Tokens; [`sessions`]: when they end
-//! - [`resource`]: names of what is guarded, and the patterns of permissions
+//! - [`resource`]: names of what is guarded, and the patterns of permissions; `expression`: those as official nodes read them
+//! - [`lockouts`]: users whom only official nodes let in
 
 pub mod accounts;
 pub mod directory;
+mod expression;
 mod guesses;
 mod ldap;
+pub mod lockouts;
 pub mod manage;
 mod new_user;
 pub mod passwords;
@@ -36,6 +39,7 @@ use sessions::Sessions;
 use tandem_common::budget::Asker;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::AuthSettings;
+use tandem_common::settings::exceptions::Allowance;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::{audit, metrics};
@@ -153,7 +157,12 @@ impl User {
     /// # Errors
     /// [`Denied::NotAllowed`].
     pub fn check(&self, resource: &str, action: Action) -> Result<(), Denied> {
-        if self.may(resource, action) { Ok(()) } else { Err(not_allowed(resource, action)) }
+        if self.may(resource, action) { Ok(()) } else { Err(self.denial(resource, action)) }
+    }
+
+    fn denial(&self, resource: &str, action: Action) -> Denied {
+        self.account.explain_denial(&self.name, action);
+        not_allowed(resource, action)
     }
 
     /// As [`User::check`], for [`User::may_some`].
@@ -164,7 +173,7 @@ impl User {
         let of_kind = if kind == Kind::Config { resource::of_config } else { resource::of_service };
         match self.may_some(kind, namespace, action) {
             true => Ok(()),
-            false => Err(not_allowed(&of_kind(namespace.unwrap_or("*"), "", ""), action)),
+            false => Err(self.denial(&of_kind(namespace.unwrap_or("*"), "", ""), action)),
         }
     }
 }
@@ -186,6 +195,7 @@ pub struct Auth {
     ldap: OnceLock<ldap::Logins>,
     /// Whether any caller must log in.
     is_enabled: AtomicBool,
+    allowed: Vec<Allowance>,
     warning: Seldom,
 }
 
@@ -195,8 +205,21 @@ impl Auth {
     /// # Errors
     /// When the database does not answer.
     pub async fn open(database: Arc<Database>, settings: &Settings, tasks: &Tasks) -> Result<Arc<Self>, DatabaseError> {
+        Self::open_allowing(database, settings, &[], tasks).await
+    }
+
+    /// As [`Auth::open`], with these behaviours of official nodes.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn open_allowing(
+        database: Arc<Database>,
+        settings: &Settings,
+        allowed: &[Allowance],
+        tasks: &Tasks,
+    ) -> Result<Arc<Self>, DatabaseError> {
         let own = &settings.auth;
-        let accounts = Arc::new(Accounts::open(Arc::clone(&database), own.is_cached).await?);
+        let accounts = Arc::new(Accounts::open_allowing(Arc::clone(&database), own.is_cached, allowed).await?);
         tasks.keep("users and permissions", Arc::clone(&accounts).keep_reloading());
         let auth = Arc::new(Auth {
             database,
@@ -206,6 +229,7 @@ impl Auth {
             sessions: Sessions::new(),
             ldap: OnceLock::new(),
             is_enabled: (own.is_enabled || own.is_admin_enabled).into(),
+            allowed: allowed.to_vec(),
             warning: Seldom::every(WARNING_PERIOD),
         });
         if let Some(password) = own.first_password.clone() {
@@ -260,7 +284,11 @@ impl Auth {
         if self.is_set_up().await? {
             return Ok(false);
         }
-        if has_users && !is_operator {
+        if has_users && !is_operator && !self.allowed.contains(&Allowance::FirstPassword) {
+            if self.warning.is_due() {
+                let (address, line) = (asker.address, Allowance::FirstPassword.line(&self.allowed));
+                warn!(%address, "refused: only operators may set the first password; set tandem.auth.password, or add {line}");
+            }
             return Err(ManageError::Illegal(format!(
                 "the first password of the user {DEFAULT_USER} can be set only from the host of a member, from an address in \
                  tandem.peer.trusted, or by tandem.auth.password"
@@ -298,6 +326,24 @@ impl Auth {
         }
     }
 
+    /// As [`Auth::identify`], for a login at APIs that need none. Some clients do not start when their login fails, so the
+    /// default password counts from every host. The token of such a user opens nothing that needs a login.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn identify_at_open_api(&self, credentials: Credentials<'_>) -> Result<User, Denied> {
+        let mut user = self.identify(Credentials { is_operator: true, ..credentials }).await?;
+        let login = credentials.login.filter(|_| credentials.token.is_none());
+        user.is_open |= login.is_some_and(|(name, password)| self.is_open_login(name, password, credentials));
+        Ok(user)
+    }
+
+    /// Whether a stranger logs in with the password that everybody knows.
+    fn is_open_login(&self, name: &str, password: &str, credentials: Credentials<'_>) -> bool {
+        let is_trusted = credentials.is_operator || self.allowed.contains(&Allowance::DefaultPassword);
+        name == DEFAULT_USER && is_default(password) && !is_trusted
+    }
+
     async fn log_in(&self, name: &str, password: &str, credentials: Credentials<'_>) -> Result<User, Denied> {
         match self.ldap.get() {
             _ if name.len() > NAME_BYTES_MAX => Err(Denied::UnknownUser),
@@ -312,15 +358,16 @@ impl Auth {
         let hash = account.as_ref().map(|account| &*account.password);
         let is_right = self.passwords.is_right(name, hash, password, credentials.asker).await?;
         let account = account.filter(|_| is_right).ok_or(Denied::UnknownUser)?;
-        // BCrypt repeats a password with a zero byte after it, so such repetitions are the same password.
-        let is_default = password.split('\0').next() == Some(DEFAULT_USER);
         let is_of_ldap = ldap::is_of_directory(name);
-        let is_open = is_default && name == DEFAULT_USER && !credentials.is_operator;
-        if is_default && is_of_ldap || is_open && self.is_enabled.load(Ordering::Relaxed) {
+        let is_open = self.is_open_login(name, password, credentials);
+        if is_default(password) && is_of_ldap || is_open && self.is_enabled.load(Ordering::Relaxed) {
             if self.warning.is_due() {
                 let advice = match is_of_ldap {
-                    true => "; give this former LDAP user a password",
-                    false => " and which counts only on the hosts of members; set tandem.auth.password",
+                    true => "; give this former LDAP user a password".to_owned(),
+                    false => format!(
+                        " and which counts only on the hosts of members; set tandem.auth.password to another one, or add {}",
+                        Allowance::DefaultPassword.line(&self.allowed)
+                    ),
                 };
                 let address = credentials.asker.address;
                 warn!(%address, "refused: the user {name:?} still has the default password, which everybody knows{advice}");
@@ -329,6 +376,11 @@ impl Auth {
         }
         Ok(User { name: name.to_owned(), token: None, is_open, account })
     }
+}
+
+/// BCrypt repeats a password with a zero byte after it, so such repetitions are the same password.
+fn is_default(password: &str) -> bool {
+    password.split('\0').next() == Some(DEFAULT_USER)
 }
 
 #[cfg(test)]

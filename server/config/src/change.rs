@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tandem_common::tasks;
+use tandem_common::{clock, tasks};
 use tandem_database::DatabaseError;
 
 use super::Configs;
@@ -21,8 +21,6 @@ const LEAST_BYTES: usize = 64 << 10;
 pub(super) struct Change {
     pub(super) key: ConfigKey,
     pub(super) kind: Kind,
-    /// Its time, ms since the epoch.
-    pub(super) now_ms: i64,
     /// The size of its content.
     pub(super) bytes: usize,
 }
@@ -31,14 +29,14 @@ impl Configs {
     /// Runs a write, which says whether it has changed anything.
     pub(super) async fn change(
         self: &Arc<Self>,
-        Change { key, kind, now_ms, bytes }: Change,
+        Change { key, kind, bytes }: Change,
         write: BoxFuture<'static, Result<bool, DatabaseError>>,
     ) -> Result<bool, DatabaseError> {
         let configs = Arc::clone(self);
         let work = async move {
             let has_changed = write.await?;
             if has_changed {
-                configs.changed(&key, &kind, now_ms).await;
+                configs.changed(&key, &kind).await;
             }
             Ok(has_changed)
         };
@@ -53,10 +51,12 @@ impl Configs {
 
     /// This node changed the database: other members are told, and listeners of this node hear of it before the client
     /// does.
-    pub(super) async fn changed(self: &Arc<Self>, key: &ConfigKey, kind: &Kind, now_ms: i64) {
+    pub(super) async fn changed(self: &Arc<Self>, key: &ConfigKey, kind: &Kind) {
         let key = &self.store.normal(key);
         if let Some(notices) = &self.notices {
-            notices.tell(key, kind, now_ms);
+            // Before 2.3, members compare the times of notices, so that of a later commit must be the later one.
+            let committed_ms = clock::now_ms();
+            self.store.changed_names(key).iter().for_each(|name| notices.tell(name, kind, committed_ms));
         }
         self.look(key).await;
     }

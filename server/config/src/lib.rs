@@ -224,7 +224,7 @@ impl Configs {
     /// # Errors
     /// Those of the database.
     pub async fn remove(self: &Arc<Self>, key: &ConfigKey, source: &Source) -> Result<(), ConfigError> {
-        let change = Change { key: key.clone(), kind: Kind::Formal, now_ms: source.now_ms, bytes: 0 };
+        let change = Change { key: key.clone(), kind: Kind::Formal, bytes: 0 };
         let (store, key, source) = (self.store.clone(), key.clone(), source.clone());
         let write = async move { store.remove(&key, &source).await.map(|()| true) };
         Ok(self.change(change, Box::pin(write)).await.map(drop)?)
@@ -237,7 +237,7 @@ impl Configs {
     pub async fn remove_ids(self: &Arc<Self>, ids: &[i64], source: &Source) -> Result<(), ConfigError> {
         for key in self.store.remove_ids(ids, source).await? {
             audit::done("config.delete", key.resource());
-            self.changed(&key, &Kind::Formal, source.now_ms).await;
+            self.changed(&key, &Kind::Formal).await;
         }
         Ok(())
     }
@@ -252,9 +252,19 @@ impl Configs {
         special: &Special,
         now_ms: i64,
     ) -> Result<(), ConfigError> {
-        let change = Change { key: key.clone(), kind: special.kind(), now_ms, bytes: 0 };
+        self.remove_release(key, special, Source { address: String::new(), user: None, now_ms }).await
+    }
+
+    /// The same, with a source for the history.
+    async fn remove_release(
+        self: &Arc<Self>,
+        key: &ConfigKey,
+        special: &Special,
+        source: Source,
+    ) -> Result<(), ConfigError> {
+        let change = Change { key: key.clone(), kind: special.kind(), bytes: 0 };
         let (store, key, special) = (self.store.clone(), key.clone(), special.clone());
-        let write = async move { store.remove_special(&key, &special).await.map(|()| true) };
+        let write = async move { store.remove_release(&key, &special, &source).await.map(|()| true) };
         Ok(self.change(change, Box::pin(write)).await.map(drop)?)
     }
 

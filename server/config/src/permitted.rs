@@ -216,7 +216,8 @@ impl Permitted<'_> {
     /// As [`Configs::remove_special`].
     pub async fn remove_special(self, key: &ConfigKey, special: &Special) -> Result<()> {
         self.check(key, Action::Write)?;
-        let removed = self.configs.remove_special(key, special, now_ms()).await;
+        let source = Source { address: String::new(), user: self.user.map(|user| user.name.clone()), now_ms: now_ms() };
+        let removed = self.configs.remove_release(key, special, source).await;
         Ok(audit::changed("config.delete", release(key, Some(special)), removed)?)
     }
 

@@ -118,7 +118,7 @@ impl Configs {
         self.store.check_characters(formal)?;
         let key = self.store.normal(&publication.key());
         let kind = special.as_ref().map_or(Kind::Formal, Special::kind);
-        let change = Change { key: key.clone(), kind, now_ms: source.now_ms, bytes: formal.content.len() };
+        let change = Change { key: key.clone(), kind, bytes: formal.content.len() };
         let (store, formal, replaces, source) =
             (self.store.clone(), formal.clone(), publication.replaces.clone(), source.clone());
         let is_known = self.cache.get(&key).is_some_and(|item| item.formal.is_some());
@@ -127,8 +127,7 @@ impl Configs {
                 (None, None) if is_known => store.republish(&key, &formal, &source).await.map(|()| true),
                 (None, None) => store.publish(&key, &formal, &source).await.map(|()| true),
                 (None, Some(md5)) => store.replace(&key, &formal, md5, &source).await,
-                (Some(special), None) => store.publish_release(&key, special, &formal, &source).await.map(|()| true),
-                (Some(special), md5) => store.replace_release(&key, special, &formal, md5, &source).await,
+                (Some(special), md5) => store.publish_release(&key, special, &formal, md5, &source).await,
             }
         };
         if !self.change(change, Box::pin(write)).await? {

@@ -4,8 +4,8 @@
 //!
 //! Nodes that share a database server notify each other of changes. A node may die between its write and its notices.
 //! Official nodes then serve the old content for hours (alibaba/nacos#4906). This node also reads the latest entries of
-//! the history, where every write of a formal version leaves one. Beta and tag releases leave none: a comparison of all
-//! checksums finds them.
+//! the history, where every write of a formal version leaves one. Beta and tag releases leave none in the tables before
+//! Nacos 2.5: a comparison of all checksums finds them.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

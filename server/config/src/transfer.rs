@@ -114,7 +114,7 @@ impl Configs {
                 Err(error) => return Err(error.into()),
             }
             audit::done("config.publish", key.resource());
-            self.changed(&key, &super::notices::Kind::Formal, source.now_ms).await;
+            self.changed(&key, &super::notices::Kind::Formal).await;
         }
         Ok(outcome)
     }

@@ -71,6 +71,10 @@ pub trait Host: Sync {
     fn missing_setting(&self) -> Option<String> {
         None
     }
+    /// The names in `tandem.auth.allow`.
+    fn allowances(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
     /// The gRPC clients of this node.
     fn clients(&self) -> Vec<Client>;
     /// Address and MD5 of the listeners of a configuration at all members.

@@ -14,9 +14,9 @@ pub(super) fn sqlite(text: &str) -> Cow<'_, str> {
     rewritten(text, [("(", ")"), ("(", ")")])
 }
 
-/// The text for MySQL.
+/// The text for MySQL. A column without fractions rounds them, or cuts them off in MariaDB, as for official nodes.
 pub(super) fn mysql(text: &str) -> Cow<'_, str> {
-    rewritten(text, [("FROM_UNIXTIME(", " DIV 1000)"), ("CAST(UNIX_TIMESTAMP(", ") * 1000 AS SIGNED)")])
+    rewritten(text, [("FROM_UNIXTIME(", " / 1000)"), ("CAST(UNIX_TIMESTAMP(", ") * 1000 AS SIGNED)")])
 }
 
 /// The text for PostgreSQL, which takes the values other than `NULL` as numbered parameters. A bound `NULL` would need
@@ -70,7 +70,7 @@ mod tests {
         assert_eq!(sqlite(text), "UPDATE t SET a = (?), b = (?) WHERE (a) > ?");
         assert_eq!(
             mysql(text),
-            "UPDATE t SET a = FROM_UNIXTIME(? DIV 1000), b = FROM_UNIXTIME(? DIV 1000) \
+            "UPDATE t SET a = FROM_UNIXTIME(? / 1000), b = FROM_UNIXTIME(? / 1000) \
              WHERE CAST(UNIX_TIMESTAMP(a) * 1000 AS SIGNED) > ?"
         );
         assert!(matches!(mysql("SELECT 1"), Cow::Borrowed(_)));

@@ -10,6 +10,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use tandem_common::compat::{Behaviour, Version};
+use tandem_common::settings::Settings;
 
 use crate::label_rule::{self, LabelRule};
 
@@ -56,6 +57,8 @@ pub struct Layout {
     pub(crate) has_dated_namespaces: bool,
     /// The width of the columns `src_ip`; 0 for no limit.
     pub(crate) address_chars: usize,
+    pub(crate) has_database_clock: bool,
+    pub(crate) has_gray_entries: bool,
 }
 
 /// The beginning of a client's address that fits a column of this width, or all of it for the width 0.
@@ -75,6 +78,8 @@ impl Layout {
         keyed: [true, true, true, false],
         has_dated_namespaces: false,
         address_chars: 0,
+        has_database_clock: false,
+        has_gray_entries: false,
     };
 
     /// The version after 1.4 that the tables of a database server point to.
@@ -85,21 +90,29 @@ impl Layout {
         }
     }
 
-    /// The same beside members of this version. Nacos 3 reads the default namespace under [`PUBLIC`], also while no row
-    /// shows that.
-    pub(crate) fn beside(mut self, members: Option<Version>) -> Self {
-        if members.is_some_and(|version| version.has(Behaviour::PublicTenant)) {
-            self.default_tenant = DefaultTenant::Both;
-        }
+    /// The same for a node of this version. Nacos 2.5 has the tables of 3.x, and reads the default namespace under
+    /// another tenant, so the rows decide only without a version.
+    pub(crate) fn of_version(mut self, version: Option<Version>, settings: &Settings) -> Self {
+        let version = version.filter(|it| it.has(Behaviour::LaterV1));
+        self.default_tenant = match version.map(|it| it.has(Behaviour::PublicTenant)) {
+            _ if !self.has_gray_table => DefaultTenant::Empty,
+            Some(false) => DefaultTenant::Empty,
+            _ if !settings.is_namespace_compatible => DefaultTenant::Public,
+            Some(true) => DefaultTenant::Both,
+            None => self.default_tenant,
+        };
+        self.has_database_clock = !self.is_postgres && version.is_some_and(|it| it.has(Behaviour::DatabaseClock));
         self
     }
 
-    /// The same with the setting `nacos.config.namespace.compatible.mode`.
-    pub(crate) fn with_compatibility(mut self, is_compatible: bool) -> Self {
-        if self.has_gray_table && !is_compatible {
-            self.default_tenant = DefaultTenant::Public;
-        }
-        self
+    /// Whether the clock of the database dates configurations, in the zone of the database.
+    pub fn has_database_clock(&self) -> bool {
+        self.has_database_clock
+    }
+
+    /// Whether the history has all columns for the entry of a gray release.
+    pub fn has_gray_entries(&self) -> bool {
+        self.has_gray_entries
     }
 
     /// Whether a table has the column [`DATA_KEY`].

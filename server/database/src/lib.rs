@@ -16,7 +16,7 @@
 //!
 //! The same text must run on every kind. Besides standard SQL there are two functions for the columns `gmt_create` and
 //! `gmt_modified` of type `datetime`: `FROM_MILLIS(?)` writes and `TO_MILLIS(gmt_modified)` reads milliseconds since
-//! the epoch. MySQL keeps whole seconds.
+//! the epoch. Most columns of MySQL keep whole seconds.
 //!
 //! A write must not depend on what this node read before: without a database server all nodes execute it in the order of
 //! the consensus log ([`Journal`]), so that all have the same. Random values and times are bound, never made by SQL.
@@ -145,14 +145,15 @@ impl Database {
         Database::open_beside(settings, tasks, None)
     }
 
-    /// As [`Database::open`], for a node whose fellow members are of this version of Nacos.
+    /// As [`Database::open`], for a node that is a member of this version of Nacos, or stands in for it. The version
+    /// decides how rows are dated, and under which tenant the default namespace is.
     ///
     /// # Errors
     /// As there.
     pub fn open_beside<'a>(
         settings: &'a Settings,
         tasks: &'a Tasks,
-        members: Option<Version>,
+        version: Option<Version>,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
         Box::pin(async move {
             let (pool, layout) = match &settings.storage {
@@ -160,14 +161,33 @@ impl Database {
                     (Pool::Embedded(Embedded::open(settings.database_folder())?), Layout::EMBEDDED)
                 }
                 storage => {
-                    let (servers, layout) = Servers::connect(storage).await?;
+                    let (servers, layout) = Servers::connect(storage, version).await?;
                     let servers = Arc::new(servers);
                     tasks.keep("choice of the database", Arc::clone(&servers).keep_choosing());
-                    (Pool::Shared(servers), layout.beside(members).with_compatibility(settings.is_namespace_compatible))
+                    (Pool::Shared(servers), layout.of_version(version, settings))
                 }
             };
             Ok(Arc::new(Database { pool, layout, journal: OnceLock::new(), changes: Changes::default() }))
         })
+    }
+
+    /// Opens a database server in order to read it, and creates nothing. `None` if it has no tables.
+    ///
+    /// # Errors
+    /// If no server responds, or the settings name none.
+    pub async fn look_at(settings: &Settings, version: Option<Version>) -> anyhow::Result<Option<Arc<Self>>> {
+        let opened = Servers::look_at(&settings.storage, version).await?;
+        Ok(opened.map(|(servers, layout)| {
+            let (pool, layout) = (Pool::Shared(Arc::new(servers)), layout.of_version(version, settings));
+            Arc::new(Database { pool, layout, journal: OnceLock::new(), changes: Changes::default() })
+        }))
+    }
+
+    /// Writes and reads times at this offset from UTC, in seconds, unless `db.url` names a zone.
+    pub fn follow_zone_of_members(&self, offset_s: i32) {
+        if let Pool::Shared(servers) = &self.pool {
+            servers.current().driver_zone.follow_members(offset_s);
+        }
     }
 
     /// The shape of its tables.
@@ -261,7 +281,7 @@ impl Database {
                 attempt += 1;
                 match done {
                     Err(DatabaseError::Conflict(_)) if attempt < ATTEMPTS => {
-                        tokio::time::sleep(Duration::from_millis(rand::random_range(0..=u64::from(attempt) * 2))).await;
+                        tokio::time::sleep(Duration::from_millis(rand::random_range(0..=1 << attempt.min(8)))).await;
                     }
                     done => return done,
                 }

@@ -95,7 +95,7 @@ impl Tables {
     /// # Errors
     /// If none can be used.
     pub fn of_servers(storage: &StorageSettings) -> anyhow::Result<Self> {
-        Tables::of_pool(block_on(Servers::connect(storage))?.0.current())
+        Tables::of_pool(block_on(Servers::connect(storage, None))?.0.current())
     }
 
     pub(super) fn of_pool(pool: &Pool) -> anyhow::Result<Self> {

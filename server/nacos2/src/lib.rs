@@ -2,12 +2,15 @@
 //! protocol and the parts of the node. All members speak it with each other, also after the last official one has left.
 //!
 //! # Layout
-//! - [`survey`]: recognises such a cluster, and says why a node cannot join it
+//! - [`survey`]: recognises such a cluster, and says why a node cannot join it; `questions`: its requests
+//! - [`comparison`]: the differences between this node and the members; [`watch`]: the same while it runs
 //! - `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too
-//! - `reports`: the state of members; `notices`: changed configurations
+//! - `reports`: the state of members; `notices`: changed configurations; [`balance`]: their gRPC clients
 //! - `distro`: ephemeral instances; `groups`: persistent data; `instances`: the names and fields that both have
 //! - `hessian`: the encoding of the groups; [`fuzz`]: its fuzz target
 
+pub mod balance;
+pub mod comparison;
 mod distro;
 pub mod fuzz;
 mod groups;
@@ -17,8 +20,10 @@ mod link;
 mod notices;
 pub mod payload;
 mod port;
+mod questions;
 mod reports;
 pub mod survey;
+pub mod watch;
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -41,6 +46,7 @@ use self::distro::Distro;
 pub use self::groups::Groups;
 pub use self::groups::stored::Stored;
 use self::link::{Links, PORT_OFFSET};
+use self::reports::Reporter;
 
 /// The parts of a node that a member works with.
 #[derive(Debug, Clone)]
@@ -60,6 +66,8 @@ pub struct Membership {
     links: Arc<Links>,
     distro: Distro,
     groups: Arc<Groups>,
+    balancer: OnceLock<Box<dyn balance::Balancer>>,
+    reporter: Reporter,
 }
 
 impl std::fmt::Debug for Membership {
@@ -77,7 +85,14 @@ impl Membership {
         let groups = Groups::open(settings, &parts, &survey::folder(&settings.home), tasks).await?;
         let links = Arc::new(Links::new(version, settings.identity.clone()));
         let distro = Distro::new(parts.clone(), Arc::clone(&links), settings.naming.expire_instance);
-        Ok(Arc::new(Membership { parts, links, distro, groups }))
+        Ok(Arc::new(Membership {
+            parts,
+            links,
+            distro,
+            groups,
+            balancer: OnceLock::new(),
+            reporter: Reporter::new(settings),
+        }))
     }
 
     /// Opens the port for members, reports to them, and loads their clients. `status` learns when the groups have
@@ -132,7 +147,7 @@ impl Membership {
                 let this = Arc::clone(self);
                 running.entry(peer.address.clone()).or_insert_with(|| {
                     AbortOnDropHandle::new(tasks::spawn(async move {
-                        let reporting = reports::send(&this.parts.members, &this.links, &peer.address);
+                        let reporting = this.reporter.send(&this.parts.members, &this.links, &peer.address);
                         tokio::join!(this.distro.serve(&peer.address), reporting)
                     }))
                 });

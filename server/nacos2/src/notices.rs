@@ -6,7 +6,6 @@ use futures::future::BoxFuture;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tandem_common::compat::Behaviour;
 use tandem_common::peers::client::ConfigChange;
 use tandem_common::peers::transport::PeerError;
 use tandem_config::Configs;
@@ -45,12 +44,11 @@ pub(crate) fn receive(configs: &OnceLock<Arc<Configs>>, json: &[u8]) -> Result<V
 impl Messenger for Links {
     fn tell<'a>(&'a self, member: &'a str, change: ConfigChange<'a>) -> BoxFuture<'a, Result<(), PeerError>> {
         let ConfigChange { data_id, group, tenant, tag, is_beta, modified_ms } = change;
-        let is_public = tenant.is_empty() && self.version.has(Behaviour::PublicTenant);
         let tag = Some(tag.to_owned()).filter(|tag| !tag.is_empty());
         let notice = Notice {
             data_id: data_id.to_owned(),
             group: group.to_owned(),
-            tenant: Some(if is_public { "public" } else { tenant }.to_owned()),
+            tenant: Some(tenant.to_owned()),
             last_modified: modified_ms,
             beta: is_beta,
             gray_name: if is_beta { Some("beta".to_owned()) } else { tag.as_ref().map(|tag| format!("tag_{tag}")) },

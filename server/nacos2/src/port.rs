@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::link::{CALL_MAX, Messages, STREAM, WINDOW_BYTES};
 use crate::payload::{self, Received};
-use crate::{Membership, notices, reports};
+use crate::{Membership, balance, notices, reports};
 
 /// A member has one connection, and another for a moment when it replaces that.
 const CONNECTIONS_MAX: usize = 256;
@@ -125,6 +125,7 @@ fn answer(membership: &Membership, received: &Received, peer: SocketAddr) -> Res
         reports::REQUEST => reports::receive(&membership.parts.members, json),
         crate::distro::REQUEST => membership.distro.receive(json),
         notices::REQUEST => notices::receive(&membership.parts.configs, json),
+        balance::LOAD_REQUEST | balance::RELOAD_REQUEST => membership.receive_balance(kind, json),
         _ => Err(Rejection(501, "this request of members is not supported".to_owned())),
     }
 }

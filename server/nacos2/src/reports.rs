@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use http::Method;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -10,12 +11,16 @@ use serde_json::{Value, json};
 use tandem_cluster::member::{Member, Outcome};
 use tandem_cluster::members::Members;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::Behaviour;
 use tandem_common::java::jackson;
+use tandem_common::peers::transport::{Call, PeerError, PeerHttp};
+use tandem_common::settings::Settings;
 use tandem_common::telemetry::logs::Seldom;
 use tokio::time::{Instant, sleep_until};
 
 use crate::link::{CALL_MAX, CallError, Links};
 use crate::port::Rejection;
+use crate::questions::member_headers;
 
 pub(crate) const REQUEST: &str = "MemberReportRequest";
 /// Time between two reports to a member. They also keep the connection alive.
@@ -61,29 +66,66 @@ pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection
     Ok(own(members))
 }
 
-/// Reports to a member until dropped.
-pub(crate) async fn send(members: &Members, links: &Links, address: &str) {
-    let warning = Seldom::every(WARNING_PERIOD);
-    loop {
-        let call = async || links.call::<Report>(address, REQUEST, &own(members), CALL_MAX).await;
-        // After the end of a process, its connection breaks first. A new one shows at once that nothing listens.
-        let begun = Instant::now();
-        let called = match call().await {
-            Err(CallError::Failed(_)) if begun.elapsed() < CALL_MAX => call().await,
-            called => called,
-        };
-        match called.map(|report| report.member().filter(|member| member.address == address)) {
-            Ok(Some(member)) => drop(members.accept_report(member, now_ms())),
-            Ok(None) => members.judge(address, Outcome::Accepted),
-            Err(CallError::Refused) => members.judge(address, Outcome::Refused),
-            Err(error) => {
-                if matches!(error, CallError::Rejected(403, _)) && warning.is_due() {
-                    tracing::warn!(member = address, "{}", crate::survey::OTHER_IDENTITY);
+/// Sends the reports of this node.
+pub(crate) struct Reporter {
+    http: PeerHttp,
+    context_path: String,
+}
+
+impl Reporter {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Reporter { http: PeerHttp::new(2 * CALL_MAX), context_path: settings.context_path.clone() }
+    }
+
+    /// Reports to a member until dropped.
+    pub(crate) async fn send(&self, members: &Members, links: &Links, address: &str) {
+        let warning = Seldom::every(WARNING_PERIOD);
+        loop {
+            let call = async || match links.version.has(Behaviour::ReportsByGrpc) || members.is_tandem(address) {
+                true => links.call::<Report>(address, REQUEST, &own(members), CALL_MAX).await.map(|it| it.member()),
+                false => self.by_http(members, links, address).await,
+            };
+            // After the end of a process, its connection breaks first. A new one shows at once that nothing listens.
+            let begun = Instant::now();
+            let called = match call().await {
+                Err(CallError::Failed(_)) if begun.elapsed() < CALL_MAX => call().await,
+                called => called,
+            };
+            match called.map(|member| member.filter(|member| member.address == address)) {
+                Ok(Some(member)) => drop(members.accept_report(member, now_ms())),
+                Ok(None) => members.judge(address, Outcome::Accepted),
+                Err(CallError::Refused) => members.judge(address, Outcome::Refused),
+                Err(error) => {
+                    if matches!(error, CallError::Rejected(403, _)) && warning.is_due() {
+                        tracing::warn!(member = address, "{}", crate::survey::OTHER_IDENTITY);
+                    }
+                    tracing::debug!(member = address, %error, "report failed");
+                    members.judge(address, Outcome::Failed);
                 }
-                tracing::debug!(member = address, %error, "report failed");
-                members.judge(address, Outcome::Failed);
             }
+            sleep_until(begun + PERIOD).await;
         }
-        sleep_until(begun + PERIOD).await;
+    }
+
+    /// The report to a member of 2.2.0. It responds with its own entry as a text.
+    async fn by_http(&self, members: &Members, links: &Links, address: &str) -> Result<Option<Member>, CallError> {
+        // This keeps the connection for Distro alive.
+        links.call::<IgnoredAny>(address, "HealthCheckRequest", &json!({}), CALL_MAX).await?;
+        let content_type = ("content-type".to_owned(), "application/json".to_owned());
+        let headers = member_headers(links.identity.read().clone().into_iter().chain([content_type]));
+        let url = format!("http://{address}{}/v1/core/cluster/report", self.context_path);
+        let call = Call { method: Method::POST, url, headers, body: own(members)["node"].to_string().into() };
+        match self.http.ask(call).await {
+            Ok((200, body)) => {
+                let reply: Value = serde_json::from_slice(&body).unwrap_or_default();
+                Ok(reply["data"]
+                    .as_str()
+                    .and_then(|entry| jackson::read::<Member>(entry).ok())
+                    .filter(Member::is_valid))
+            }
+            Ok((status, _)) => Err(CallError::Rejected(status.into(), String::new())),
+            Err(PeerError::Refused) => Err(CallError::Refused),
+            Err(error) => Err(CallError::Failed(error.into())),
+        }
     }
 }

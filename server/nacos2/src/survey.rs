@@ -9,12 +9,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::future::{join, join_all};
-use http::{HeaderMap, HeaderName, Method};
 use serde::de::IgnoredAny;
-use serde_json::Value;
 use tandem_cluster::member::TANDEM;
 use tandem_common::compat::{Behaviour, MEMBER_KEY, Version};
-use tandem_common::peers::transport::{Call, PeerHttp};
+use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::Settings;
 use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::storage::StorageSettings;
@@ -24,9 +22,12 @@ use tandem_raft::transport::client::RaftClient;
 
 use crate::distro::data::{Operation, Request};
 use crate::link::{CALL_MAX, CallError, Links, port_of};
+use crate::questions::Asked;
 
 /// The field in the state of a Tandem node with the version of such a cluster.
 pub const MEMBER_OF: &str = "tandem_member_of";
+/// The field there with the offset from UTC at which official members write times, in seconds.
+pub const ZONE: &str = "tandem_zone_of_members";
 /// The place of [`folder`] in the data folder.
 pub const BELOW_DATA: &str = "protocol/tandem";
 /// The routes with the version of a server: that of 3.x, and that of all earlier versions.
@@ -35,8 +36,9 @@ pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this
                                          nacos.core.auth.server.identity.key and .value";
 const MIGRATE: &str = "Give Tandem a member list of its own, and move with `tandem-server migrate` \
                        (docs/move-from-nacos.md)";
+const TESTED: [Version; 3] = [Version::V2_2, Version::V2, Version::V3];
 /// How long a host may take to show whether it has a port for members.
-const REACH_MAX: Duration = Duration::from_millis(500);
+pub(crate) const REACH_MAX: Duration = Duration::from_millis(500);
 
 /// A cluster of Nacos 2.x or 3.x.
 #[derive(Debug)]
@@ -59,6 +61,10 @@ pub struct Seen {
     pub version: Option<Version>,
     /// Whether it is a Tandem node.
     pub is_tandem: bool,
+    /// Whether it serves clients.
+    pub(crate) is_ready: bool,
+    /// [`ZONE`].
+    pub(crate) zone_s: Option<i32>,
 }
 
 /// The folder with the groups, and with the version of their cluster.
@@ -89,16 +95,13 @@ pub(crate) fn note_version(folder: &Path, version: Version) -> std::io::Result<(
     std::fs::rename(unfinished, folder.join("version"))
 }
 
-async fn get(settings: &Settings, address: &str, path: &str, headers: HeaderMap) -> Option<(u16, Value)> {
-    let url = format!("http://{address}{}{path}", settings.context_path);
-    let call = Call { method: Method::GET, url, headers, body: Default::default() };
-    let (status, body) = tokio::time::timeout(CALL_MAX, PeerHttp::new(2 * CALL_MAX).ask(call)).await.ok()?.ok()?;
-    Some((status, serde_json::from_slice(&body).unwrap_or_default()))
-}
-
-async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
-    let [of_3, of_2] = STATE_PATHS.map(|it| get(settings, address, it, HeaderMap::new()));
-    let states: [_; 2] = join(of_3, of_2).await.into();
+pub(crate) async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
+    let asked = Asked { settings, address };
+    let probes = ["/v3/admin/core/state/readiness", "/v1/console/health/readiness"];
+    let (states, probes) =
+        join(join_all(STATE_PATHS.map(|it| asked.as_stranger(it))), join_all(probes.map(|it| asked.as_stranger(it))))
+            .await;
+    let is_ready = probes.into_iter().flatten().any(|(status, _)| status == 200);
     states.into_iter().flatten().find_map(|(_, state)| {
         let state = state.get("data").unwrap_or(&state);
         let (is_tandem, own) = (state.get(TANDEM).is_some(), state.get("version")?.as_str()?);
@@ -107,6 +110,8 @@ async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
             address: address.to_owned(),
             version: spoken.split('-').next().and_then(Version::parse),
             is_tandem,
+            is_ready,
+            zone_s: state[ZONE].as_str().and_then(|it| it.parse().ok()),
         })
     })
 }
@@ -150,12 +155,19 @@ impl Cluster {
             let its = its.with_context(|| format!("the member {address} is of a cluster that began as Nacos 1.4 or as Tandem, and this node of {cluster}: correct the member list, or {MEMBER_KEY}"))?;
             ensure!(
                 its.is_joinable(),
-                "the member {address} runs Nacos {its}: upgrade it to 2.2.1 or later. {MIGRATE}"
+                "the member {address} runs Nacos {its}, and Tandem joins from 2.2.0 on. The shortest way in is to upgrade \
+                 the members to {} one by one{}. Otherwise: {MIGRATE}",
+                Version::V2_2,
+                if its.has(Behaviour::ZoneOfJvm) {
+                    ""
+                } else {
+                    ", after adding the column encrypted_data_key to config_info, config_info_beta and his_config_info"
+                }
             );
             ensure!(
                 self.is_stated || !its.has(Behaviour::UnknownMembers),
                 "the member {address} runs Nacos {its}, and Tandem knows the protocol up to 3.1; {MEMBER_KEY}={its} tries it \
-                 anyway. {MIGRATE}"
+                 anyway, which fails from 3.2.4 on. {MIGRATE}"
             );
         }
         for member in self.members.iter().filter(|member| !member.is_tandem) {
@@ -196,9 +208,8 @@ impl Cluster {
             let called = links.call::<IgnoredAny>(address, crate::distro::REQUEST, &request, CALL_MAX).await;
             return matches!(called, Err(CallError::Rejected(403, _)));
         }
-        let header = |(name, value): (String, String)| Some((HeaderName::try_from(name).ok()?, value.try_into().ok()?));
-        let headers = settings.identities().into_iter().filter_map(header).collect();
-        get(settings, address, "/v1/ns/instance/list?serviceName=tandem-survey", headers)
+        Asked { settings, address }
+            .as_member("/v1/ns/instance/list?serviceName=tandem-survey")
             .await
             .is_some_and(|it| it.0 == 403)
     }
@@ -206,14 +217,13 @@ impl Cluster {
     /// Remarks for the operator before this node joins.
     pub fn caveats(&self) -> Vec<String> {
         let version = self.version;
-        let untested =
-            format!("Tandem is tested beside Nacos {} and {}, and not beside {version}", Version::V2, Version::V3);
+        let untested = format!(
+            "Tandem is tested beside Nacos {}, {} and {}, and not beside {version}",
+            TESTED[0], TESTED[1], TESTED[2]
+        );
         let locks = "clients of Tandem nodes get no distributed locks and no AI registries, and locks stop for all clients \
                      when official nodes are no majority";
-        let caveats = [
-            (![Version::V2, Version::V3].contains(&version), untested),
-            (version.has(Behaviour::Locks), locks.to_owned()),
-        ];
+        let caveats = [(!TESTED.contains(&version), untested), (version.has(Behaviour::Locks), locks.to_owned())];
         caveats.into_iter().filter_map(|(holds, text)| holds.then_some(text)).collect()
     }
 

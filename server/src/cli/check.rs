@@ -1,15 +1,20 @@
 //! `tandem-server check`. It changes nothing, and may run beside the node.
 
+use std::process::ExitCode;
+
 use anyhow::ensure;
 use clap::Args;
-use tandem_auth::directory;
+use tandem_auth::{DEFAULT_USER, directory, lockouts};
 use tandem_cluster::lookup;
+use tandem_common::settings::exceptions::Allowance;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::ldap::LdapSettings;
 use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{LookupKind, Note, Settings};
+use tandem_database::Database;
 use tandem_database::servers::examine_with_layouts;
+use tandem_nacos2::comparison::{self, Effect};
 use tandem_nacos2::survey::Cluster;
 use tokio::runtime::Handle;
 
@@ -29,7 +34,7 @@ pub struct Check {
 }
 
 impl Check {
-    pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<()> {
+    pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<ExitCode> {
         let first = Sources::read(&self.flags, environment.clone())?;
         // Invalid settings are shown first.
         let cluster = Handle::current().block_on(nacos2::find(&first, &mut environment));
@@ -40,6 +45,7 @@ impl Check {
         }
         let mut settings = sources.settings()?;
         start_log(&settings);
+        lookup::take_listed_name(&mut settings);
         home::settle(&mut settings)?;
         println!();
         for note in &settings.notes {
@@ -52,7 +58,7 @@ impl Check {
         println!("Mode:            {}", mode(&settings)?);
         let compat = sources.compat()?;
         println!("Responds as:     Nacos {}", compat.version());
-        println!("Authentication:  {}", settings.auth.scope());
+        println!("Authentication:  {}", settings.auth.scope_with(sources.open_side()));
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
         let safeguards = sources.safeguards()?;
         let of_peers = safeguards.peer_tls.as_ref().map(|tls| if tls.is_required() { "required" } else { "optional" });
@@ -73,8 +79,61 @@ impl Check {
         }
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
         ensure!(has_directory, "no directory of nacos.core.auth.ldap.url can be used");
-        cluster?.map_or(Ok(()), |cluster| membership(&cluster, &settings, &safeguards))
+        Handle::current().block_on(conclude(cluster?.as_ref(), &settings, &safeguards))
     }
+}
+
+/// Compares the node with its members and its users, and says whether it can start.
+async fn conclude(cluster: Option<&Cluster>, settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<ExitCode> {
+    if let Some(cluster) = cluster {
+        print_members(cluster);
+        cluster.admit(settings, safeguards).await?;
+        cluster.caveats().iter().for_each(|caveat| println!("warning: {caveat}"));
+    }
+    let differences = comparison::differences(settings, safeguards, cluster).await;
+    let mut locked_out = locked_out_users(settings, safeguards).await?;
+    for difference in &differences {
+        match difference.effect {
+            Effect::Warning => println!("warning: {}", difference.text),
+            Effect::Lockout => locked_out.push(difference.text.clone()),
+            _ => println!("error: {}", difference.text),
+        }
+    }
+    locked_out.iter().for_each(|sentence| println!("error: {sentence}"));
+    comparison::admit(&differences)?;
+    if !locked_out.is_empty() {
+        println!("This node would start, but it would lock applications out.");
+        return Ok(ExitCode::FAILURE);
+    }
+    match cluster.map(|cluster| cluster.members.is_empty()) {
+        Some(true) => println!("  no other member responds"),
+        Some(false) => println!("  this node can join"),
+        None => {}
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A sentence for each login and permission in a database server that works only at official nodes.
+async fn locked_out_users(settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<Vec<String>> {
+    let (auth, allowed) = (&settings.auth, &safeguards.allowed);
+    if !auth.closes_operator_api(safeguards.open_side) || settings.storage.servers().is_empty() {
+        return Ok(Vec::new());
+    }
+    let Some(database) = Database::look_at(settings, None).await? else { return Ok(Vec::new()) };
+    let mut sentences = lockouts::narrowed_permissions(&database, allowed).await?;
+    if lockouts::has_default_password(&database).await? {
+        if auth.first_password.as_deref().is_some_and(|password| password != DEFAULT_USER) {
+            println!(
+                "warning: tandem.auth.password replaces the default password at all members, so applications that use it fail"
+            );
+        } else if !allowed.contains(&Allowance::DefaultPassword) {
+            sentences.push(format!(
+                "the user nacos has the default password, which this node accepts only from the hosts of members: change it, or add {}",
+                Allowance::DefaultPassword.line(allowed)
+            ));
+        }
+    }
+    Ok(sentences)
 }
 
 /// Says of each LDAP server whether it can be used. Returns whether any can.
@@ -113,8 +172,7 @@ fn mode(settings: &Settings) -> anyhow::Result<String> {
     })
 }
 
-/// Says whether this node can join a cluster of Nacos 2.x or 3.x.
-fn membership(cluster: &Cluster, settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<()> {
+fn print_members(cluster: &Cluster) {
     println!("Member of:       a cluster of Nacos {}", cluster.version);
     for member in &cluster.members {
         let kind = if member.is_tandem { "Tandem, as Nacos" } else { "Nacos" };
@@ -124,11 +182,4 @@ fn membership(cluster: &Cluster, settings: &Settings, safeguards: &Safeguards) -
             member.version.map_or("before 1.4".to_owned(), |it| it.to_string())
         );
     }
-    Handle::current().block_on(cluster.admit(settings, safeguards))?;
-    match cluster.members.is_empty() {
-        true => println!("  no other member responds"),
-        false => println!("  this node can join"),
-    }
-    cluster.caveats().iter().for_each(|caveat| println!("warning: {caveat}"));
-    Ok(())
 }

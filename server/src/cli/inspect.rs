@@ -91,7 +91,8 @@ fn groups(path: &Path, stored: &Stored) -> anyhow::Result<Vec<String>> {
     }
     let (registry, switches) = stored.shown();
     let tables = Tables::of_file(Path::new(":memory:"))?;
-    print!("{}", Source::of_registry(registry, &switches, tables, String::new())?.contents()?);
+    print!("{}", Source::of_registry(registry, &switches, tables, String::new())?.contents()?.without_tables());
+    println!("Configurations and users are in the database server. A backup counts them.");
     Ok(damage)
 }
 

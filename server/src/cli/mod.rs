@@ -22,12 +22,14 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
-use tandem_common::compat::Version;
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::sources::Sources;
+use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
-use tandem_nacos2::survey;
+use tandem_database::servers::{offset_of_host, offset_text};
+use tandem_nacos2::{survey, watch};
 use tandem_persistent::disk::folder::Folder;
 
 use crate::{cli_probe, home};
@@ -89,7 +91,7 @@ pub struct Cli {
 #[allow(missing_docs, reason = "clap would show it")]
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Print the settings that a node would use, each with its source, and try its database
+    /// Print the settings that a node would use, and compare it with its database and members; exit with 1 if an application would be locked out
     Check(check::Check),
     /// Copy namespaces, configurations and persistent instances from a running Nacos; exit with 1 if something differs
     Migrate(migrate::Migrate),
@@ -124,10 +126,19 @@ impl Place {
         Ok(settings)
     }
 
-    /// The settings with the storage that a node in this home uses.
+    /// The settings with the storage and the time zone that a node in this home uses.
     fn with_storage(self, environment: Environment) -> anyhow::Result<Settings> {
+        let stated = Sources::read(&self.flags(), environment.clone())?.compat()?.stated();
         let mut settings = self.load(environment)?;
         home::settle(&mut settings)?;
+        let version = survey::remembered(&settings.home).ok().flatten().or(stated);
+        if let StorageSettings::MySql(servers) = &mut settings.storage
+            && version.is_some_and(|it| it.has(Behaviour::ZoneOfJvm))
+        {
+            // A restored row must not be dated ahead of the members.
+            let zone = offset_text(watch::remembered_zone(&settings.home).unwrap_or_else(offset_of_host));
+            servers.iter_mut().for_each(|server| _ = server.time_zone.get_or_insert_with(|| zone.clone()));
+        }
         logs::notes(&settings.notes);
         Ok(settings)
     }
@@ -144,7 +155,14 @@ impl Place {
         Flags { home, define, ip: this_host.clone(), members: this_host, ..Flags::default() }
     }
 
-    fn load(self, environment: Environment) -> anyhow::Result<Settings> {
+    fn load(self, mut environment: Environment) -> anyhow::Result<Settings> {
+        // A member responds as the version that it remembers.
+        let sources = Sources::read(&self.flags(), environment.clone())?;
+        if sources.compat()?.stated().is_none()
+            && let Ok(Some(version)) = survey::remembered(&sources.settings()?.home)
+        {
+            environment.insert("TANDEM_COMPAT".to_owned(), version.to_string());
+        }
         let settings = Settings::load(&self.flags(), environment)?;
         start_log(&settings);
         Ok(settings)
@@ -173,7 +191,7 @@ impl Command {
         let runtime = runtime.context("no runtime")?;
         let _entered = runtime.enter();
         match self {
-            Command::Check(check) => check.run(environment),
+            Command::Check(check) => return check.run(environment),
             Command::Migrate(migrate) => return migrate.run(environment),
             Command::Backup(backup) => backup.run(environment),
             Command::Restore(restore) => restore.run(environment),

@@ -9,6 +9,7 @@ use http::Method;
 use parking_lot::Mutex;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
+use tandem_common::settings::auth::OperatorSide;
 use tandem_common::{clock, java};
 use tandem_config::Configs;
 use tandem_config::archive::Layout;
@@ -87,7 +88,7 @@ fn serve<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             address: request.client_address(),
             is_https: request.is_https,
             is_operator: guard::speaks_as_member(node, request),
-            needs_login: node.needs_operator_login(),
+            needs_login: node.needs_login_at(Some(OperatorSide::Console)),
             clients_need_login: node.needs_login(),
         };
         let Some(exchange::Response { status, content_type, headers, body }) =
@@ -165,6 +166,10 @@ impl Host for Serving<'_> {
 
     fn missing_setting(&self) -> Option<String> {
         self.node.missing_version().map(|version| version.setting())
+    }
+
+    fn allowances(&self) -> Vec<&'static str> {
+        self.node.safeguards().allowed.iter().map(|it| it.name()).collect()
     }
 
     fn clients(&self) -> Vec<Client> {

@@ -6,6 +6,7 @@
 //!
 //! Without `nacos.core.auth.enabled` clients need no permission, and operators are recognised by their address
 //! ([`tandem_cluster::callers`]). With `nacos.core.auth.admin.enabled` alone, only the API of clients is open.
+//! `nacos.core.auth.console.enabled` does the same for the APIs below `/console`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,6 +14,7 @@ use tandem_auth::resource::{self, Action, Kind};
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::budget::Asker;
 use tandem_common::java;
+use tandem_common::settings::auth::OperatorSide;
 use tandem_common::telemetry::audit;
 use tandem_config::permitted::Permitted;
 use tandem_naming::model::validate;
@@ -119,7 +121,7 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
         Caller::Operator => speaks_as_member(node, request),
     };
     let is_stranger = route.caller == Caller::Operator && !request.is_member;
-    if !node.needs_operator_login() || !node.needs_login() && is_of_clients(route, &request.params) {
+    if !node.needs_login_at(side(route)) || !node.needs_login() && is_of_clients(route, &request.params) {
         if is_stranger && !is_administrator(node, request).await {
             node.callers.log_stranger(request.peer.ip(), route.path);
             return Err(tandem_auth::not_allowed(route.path, Action::Write));
@@ -165,6 +167,15 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     }
     request.user = Some(user);
     Ok(())
+}
+
+/// The side whose switch guards a route. Either switch guards users and their rights.
+fn side(route: &Route) -> Option<OperatorSide> {
+    match route.path.split('/').nth(2) {
+        Some("auth") => None,
+        Some("console") => Some(OperatorSide::Console),
+        _ => Some(OperatorSide::Api),
+    }
 }
 
 /// Name and password in the header `Authorization` with the scheme `Basic`.
@@ -219,6 +230,14 @@ async fn is_administrator(node: &Node, request: &Request) -> bool {
 pub(super) async fn user(node: &Node, request: &Request) -> Result<User, Denied> {
     // Boxed, so that requests without a login need no room for it.
     Box::pin(node.auth()?.identify(credentials(request, speaks_as_member(node, request)))).await
+}
+
+/// The user of a request for a token.
+pub(super) async fn user_of_login(node: &Node, request: &Request) -> Result<User, Denied> {
+    match node.needs_operator_login() {
+        true => user(node, request).await,
+        false => node.auth()?.identify_at_open_api(credentials(request, speaks_as_member(node, request))).await,
+    }
 }
 
 fn credentials(request: &Request, is_operator: bool) -> Credentials<'_> {

@@ -40,12 +40,13 @@ pub(crate) enum Alarm {
     DiskLow,
     ForeignMember,
     OtherVersion,
+    OtherSettings,
 }
 
-use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, OtherVersion, Storage};
+use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, OtherSettings, OtherVersion, Storage};
 
 impl Alarm {
-    const ALL: [Alarm; 7] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember, OtherVersion];
+    const ALL: [Alarm; 8] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember, OtherVersion, OtherSettings];
 
     /// The name in metrics, log and reports.
     fn name(self) -> &'static str {
@@ -57,6 +58,7 @@ impl Alarm {
             DiskLow => "disk_low",
             ForeignMember => "foreign_member",
             OtherVersion => "other_version",
+            OtherSettings => "other_settings",
         }
     }
 
@@ -69,7 +71,7 @@ impl Alarm {
         match self {
             CutOff => true,
             Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
-            NoQuorum | DiskLow | ForeignMember | OtherVersion => false,
+            NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings => false,
         }
     }
 }
@@ -226,6 +228,7 @@ impl Node {
             (DiskLow, self.disk().and_then(disk_low)),
             (ForeignMember, self.members.later_nacos().or_else(|| group?.foreign_member())),
             (OtherVersion, self.other_version(peers)),
+            (OtherSettings, self.watch.get().and_then(|watch| watch.difference())),
         ];
         alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()
     }

@@ -120,7 +120,8 @@ fn the_default_namespace_of_3_x_has_twins() {
     let mut flags = database_of("3.1", &server);
     server.sql(
         "USE v31; DELETE FROM users; DELETE FROM roles; INSERT INTO config_info (data_id, group_id, tenant_id, content, gmt_modified) \
-         VALUES ('a', 'G', '', 'old', '2020-01-01'), ('a', 'G', 'public', 'a', '2021-01-01'), ('b', 'G', '', 'b', '2021-01-01')",
+         VALUES ('a', 'G', '', 'old', '2020-01-01'), ('a', 'G', 'public', 'a', '2021-01-01'), ('b', 'G', '', 'b', '2021-01-01'); \
+         UPDATE config_info SET src_user = 'nacos_namespace_migrate' WHERE content = 'old'",
     );
     let mut node = standalone_with(flags.clone());
     assert_eq!([node.read("a").1, node.read("b").1], ["a", "b"]);

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 mod access;
+mod allowances;
 mod audit;
 mod backup;
 mod clients;
@@ -17,6 +18,7 @@ mod gray;
 mod health;
 mod https;
 mod istio;
+mod joining;
 mod later;
 mod layouts;
 mod ldap;
@@ -32,6 +34,7 @@ mod peer_tls;
 mod postgres;
 mod reach;
 mod relay;
+mod rows;
 mod settings;
 mod size;
 mod slips;

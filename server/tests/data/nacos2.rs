@@ -123,7 +123,9 @@ fn a_stopped_member_is_inspected_repaired_recovered_and_restored() {
     nodes[0].kill();
     let said = nodes[0].run(&["inspect"]);
     assert!(said.contains("Group naming_instance_metadata") && said.contains(" 2 persistent instances"), "{said}");
-    assert!(nodes[0].run(&["backup", text(&file)]).contains(" 1 configurations"));
+    assert!(!said.contains("0 configurations") && said.contains("in the database server"), "{said}");
+    let said = nodes[0].run(&["backup", text(&file), "-Dnacos.core.auth.plugin.nacos.token.expire.seconds=18000"]);
+    assert!(said.contains(" 1 configurations") && !said.contains("responds as Nacos 1.4"), "{said}");
 
     let logs = std::fs::read_dir(nodes[0].data().join("protocol/tandem/naming_persistent_service_v2/log")).unwrap();
     let log = logs.map(|it| it.unwrap().path()).max_by_key(|it| it.metadata().unwrap().len()).unwrap();

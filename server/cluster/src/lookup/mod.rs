@@ -10,6 +10,7 @@ mod address_server;
 mod dns;
 mod file;
 
+use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use anyhow::Context as _;
 use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Settings, text};
+use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Note, Settings, text};
 use tandem_common::tasks::Tasks;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -44,6 +45,30 @@ pub fn listed(settings: &Settings) -> anyhow::Result<Vec<String>> {
         }
     };
     Ok(entries.iter().map(|entry| format!("{}:{}", entry.host, entry.port)).collect())
+}
+
+/// The listed addresses that are other names of this node. Blocks while names resolve.
+pub fn own_aliases(settings: &Settings) -> Vec<String> {
+    let is_name = |host: &str| host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>().is_err();
+    let is_alias = |address: &String| {
+        let host = address.strip_suffix(&format!(":{}", settings.port)).filter(|host| *host != settings.ip);
+        host.is_some_and(|host| (is_name(host) || is_name(&settings.ip)) && settings.is_own_host(host))
+    };
+    listed(settings).unwrap_or_default().into_iter().filter(is_alias).collect()
+}
+
+/// Has a node go by the name that the member list has for it, if the list lacks its address. Members know each other by
+/// these texts, so the node would otherwise count twice. Blocks while names resolve.
+pub fn take_listed_name(settings: &mut Settings) {
+    if listed(settings).unwrap_or_default().contains(&settings.address()) {
+        return;
+    }
+    if let Some((name, _)) = own_aliases(settings).first().and_then(|alias| alias.rsplit_once(':')) {
+        let former = std::mem::replace(&mut settings.ip, name.to_owned());
+        settings
+            .notes
+            .push(Note::Warning(format!("this node goes by {name}, as the member list calls it, and not by {former}")));
+    }
 }
 
 /// The lookup of a node. Its kind can be changed while the node runs.

@@ -11,14 +11,25 @@
 //! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //!
-//! Nothing that is stored depends on it. These depend on the version of the cluster that a node is a member of:
+//! The format of a node's own files does not depend on it. The rows in a database server are those that the version
+//! would write, and that of the members counts before the stated one:
+//!
+//! | from | [`Behaviour`] | before |
+//! |---|---|---|
+//! | 2.1 | without `serverTimezone`, times are in the zone of the JVM | in that of the database |
+//! | 2.4 | the clock of the database dates configurations | that of the node |
+//! | 3.0 | the default tenant is `public` | it is empty |
+//!
+//! These depend on the version of the cluster that a node is a member of:
 //!
 //! | from | [`Behaviour`] |
 //! |---|---|
+//! | 2.2 | members have no mode for Nacos 1.x, so Tandem can join them |
 //! | 2.2.1 | members report by gRPC |
+//! | 2.3 | members store the revision of every change of a client |
+//! | 2.3.1 | members accept a batch where a client had a single instance |
 //! | 2.5 | members name a gray release in their notices |
 //! | 3.0 | members send the identity in every call |
-//! | 3.0 | members call the default tenant `public` |
 //! | 3.0 | members have a Raft group for locks |
 //! | 3.2 | members speak a protocol that Tandem does not know |
 
@@ -43,6 +54,8 @@ impl Version {
     pub const V1: Version = Version([1, 4, 1]);
     /// The reference for 2.x.
     pub const V2: Version = Version([2, 3, 2]);
+    /// The reference for 2.x before 2.3.
+    pub const V2_2: Version = Version([2, 2, 3]);
     /// The reference for 3.x.
     pub const V3: Version = Version([3, 1, 0]);
     pub(crate) const FIRST: Version = Version([1, 4, 0]);
@@ -70,7 +83,7 @@ impl Version {
 
     /// Whether [`MEMBER_KEY`] may have this version.
     pub fn is_joinable(self) -> bool {
-        self.has(Behaviour::ReportsByGrpc)
+        self.has(Behaviour::Joinable)
     }
 
     /// Whether both have the same first two numbers, which alone decide how a node responds.
@@ -101,7 +114,7 @@ impl fmt::Display for Version {
     }
 }
 
-/// The rows of the tables of this module, in order.
+/// The rows of the tables of this module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the table explains them")]
@@ -120,6 +133,11 @@ pub enum Behaviour {
     PublicTenant,
     Locks,
     UnknownMembers,
+    ZoneOfJvm,
+    DatabaseClock,
+    Joinable,
+    StoredRevisions,
+    LaterBatches,
 }
 
 impl Behaviour {
@@ -133,6 +151,11 @@ impl Behaviour {
             Behaviour::GrayNames => [2, 5, 0],
             Behaviour::MembersSendIdentity | Behaviour::PublicTenant | Behaviour::Locks => [3, 0, 0],
             Behaviour::UnknownMembers => [3, 2, 0],
+            Behaviour::ZoneOfJvm => [2, 1, 0],
+            Behaviour::DatabaseClock => [2, 4, 0],
+            Behaviour::Joinable => [2, 2, 0],
+            Behaviour::StoredRevisions => [2, 3, 0],
+            Behaviour::LaterBatches => [2, 3, 1],
         })
     }
 }

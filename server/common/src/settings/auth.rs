@@ -17,7 +17,7 @@ use crate::compat::{Behaviour, Version};
 /// The beginning of all keys.
 pub(super) const PREFIX: &str = "nacos.core.auth.";
 pub(super) const ENABLED: &str = "nacos.core.auth.enabled";
-/// The switches of 3.x for the APIs of operators. This node has one set of such APIs, which either switch closes.
+/// The switches of 3.x for each [`OperatorSide`]. One without a value is on if the other one is.
 pub(super) const ADMIN_ENABLED: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
 const KEY: &str = "nacos.core.auth.default.token.secret.key";
 const NEW_KEY: &str = "make a key with `openssl rand -base64 32` and set the same one at all members";
@@ -39,6 +39,12 @@ pub struct Access {
     pub identity: Option<(String, String)>,
 }
 
+impl fmt::Debug for Access {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Access").field("auth", &self.auth).finish_non_exhaustive()
+    }
+}
+
 impl Access {
     /// The headers that mark a request as that of a member.
     pub fn identities(&self) -> Vec<(String, String)> {
@@ -49,12 +55,22 @@ impl Access {
     }
 }
 
+/// One of the two ways in for operators. Nacos 3 has a switch for each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OperatorSide {
+    /// `nacos.core.auth.admin.enabled`: the APIs that SDKs do not call.
+    Api,
+    /// `nacos.core.auth.console.enabled`: the console.
+    Console,
+}
+
 /// Logins of clients.
 #[derive(Clone)]
 pub struct AuthSettings {
     /// `nacos.core.auth.enabled`: callers must log in.
     pub is_enabled: bool,
-    /// `nacos.core.auth.admin.enabled` or `console.enabled`: callers must log in for everything but the API of clients.
+    /// `nacos.core.auth.admin.enabled` or `console.enabled`: callers must log in for at least one [`OperatorSide`].
     pub is_admin_enabled: bool,
     /// `nacos.core.auth.caching.enabled`: users and permissions are kept in memory.
     pub is_cached: bool,
@@ -92,6 +108,20 @@ impl AuthSettings {
             (true, _) => "on",
             (false, true) => "on for operators, off for the API of clients",
             (false, false) => "off",
+        }
+    }
+
+    /// Whether callers of the APIs of operators must log in, where one side may be open.
+    pub fn closes_operator_api(&self, open_side: Option<OperatorSide>) -> bool {
+        self.is_enabled || self.is_admin_enabled && open_side != Some(OperatorSide::Api)
+    }
+
+    /// As [`Self::scope`], where one side may be open.
+    pub fn scope_with(&self, open_side: Option<OperatorSide>) -> &'static str {
+        match open_side.filter(|_| !self.is_enabled && self.is_admin_enabled) {
+            Some(OperatorSide::Api) => "on for the console, off for all APIs",
+            Some(OperatorSide::Console) => "on for the APIs of operators, off for the console and the API of clients",
+            None => self.scope(),
         }
     }
 
@@ -219,6 +249,20 @@ fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
     // Only the files of 3.x have this key.
     let default = layers.has("nacos.server.main.port") || by_default(layers, Behaviour::OperatorsLogIn)?;
     Ok(layers.switch(ADMIN_ENABLED[0], default)? | layers.switch(ADMIN_ENABLED[1], default)?)
+}
+
+/// The side whose switch is `false`, if the other one is on.
+pub(super) fn open_side(layers: &Layers) -> Result<Option<OperatorSide>, SettingsError> {
+    let (of_api, of_console) = (layers.switch(ADMIN_ENABLED[0], true)?, layers.switch(ADMIN_ENABLED[1], true)?);
+    let side = if of_api { OperatorSide::Console } else { OperatorSide::Api };
+    Ok((of_api != of_console && is_admin_enabled(layers)?).then_some(side))
+}
+
+/// The switches that open nothing, because clients must log in.
+pub(super) fn overruled(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
+    let is_enabled = is_enabled(layers)?;
+    let keys = ADMIN_ENABLED.into_iter().filter(|key| is_enabled && layers.switch(key, true) == Ok(false));
+    Ok(keys.map(|key| Note::Ignored(key.to_owned(), "operators log in wherever clients do")).collect())
 }
 
 /// A remark on a key that is in use and is no secret, or that is not in use.

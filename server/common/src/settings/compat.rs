@@ -12,11 +12,8 @@ pub(super) fn read(layers: &Layers) -> Result<Compat, SettingsError> {
     let version = |key, right, first| {
         layers.parsed(key, None, right, |text| Version::parse(text).filter(|it| *it >= first).map(Some))
     };
-    let member_of = version(
-        MEMBER_KEY,
-        "a version of Nacos from 2.2.1 on, such as 2.3.2 or 3.1.0",
-        Behaviour::ReportsByGrpc.since(),
-    )?;
+    let member_of =
+        version(MEMBER_KEY, "a version of Nacos from 2.2.0 on, such as 2.3.2 or 3.1.0", Behaviour::Joinable.since())?;
     let stated = match member_of {
         None => version(KEY, "a version of Nacos from 1.4 on, such as 1.4, 2.3 or 3.1", Version::FIRST)?,
         Some(_) => {

@@ -50,7 +50,7 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("IGNORED_INTERFACES", Key("nacos.inetutils.ignored-interfaces"), "network interfaces to ignore"),
     ("NACOS_AUTH_ENABLE", Key("nacos.core.auth.enabled"), "enable authentication"),
     ("NACOS_AUTH_ADMIN_ENABLE", Key("nacos.core.auth.admin.enabled"), "enable authentication for operators"),
-    ("NACOS_AUTH_CONSOLE_ENABLE", Key("nacos.core.auth.console.enabled"), "the same"),
+    ("NACOS_AUTH_CONSOLE_ENABLE", Key("nacos.core.auth.console.enabled"), "enable authentication for the console"),
     ("NACOS_AUTH_SYSTEM_TYPE", Key("nacos.core.auth.system.type"), "nacos or ldap"),
     ("NACOS_AUTH_TOKEN_EXPIRE_SECONDS", Key("nacos.core.auth.default.token.expire.seconds"), "token lifetime, s"),
     ("NACOS_AUTH_TOKEN", Key("nacos.core.auth.default.token.secret.key"), "token signing key"),

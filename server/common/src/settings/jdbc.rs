@@ -16,6 +16,9 @@ const OF_JAVA: &str = "characterencoding useunicode autoreconnect autoreconnectf
 /// Parts of the names of parameters about TLS and authentication.
 const CRITICAL: [&str; 7] = ["ssl", "tls", "cert", "store", "auth", "password", "socketfactory"];
 
+/// The value of `serverTimezone` that asks for the zone of the database.
+pub const ZONE_OF_SERVER: &str = "SERVER";
+
 /// A database on one server, and the way to connect to it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SqlServer {
@@ -29,8 +32,8 @@ pub struct SqlServer {
     pub user: String,
     /// The user's password.
     pub password: String,
-    /// The time zone in which official nodes write times (`serverTimezone`), as MySQL names it; the server's own when
-    /// `None`.
+    /// The time zone in which official nodes write times (`serverTimezone`), as MySQL names it, or [`ZONE_OF_SERVER`].
+    /// `None` for the default of the Java driver.
     pub time_zone: Option<String>,
     /// `currentSchema` of PostgreSQL.
     pub schema: Option<String>,
@@ -250,14 +253,14 @@ impl Parameters {
     }
 }
 
-/// A time zone as MySQL takes it; `Some(None)` for the server's own. Servers know names only after their tables were
+/// A time zone as MySQL takes it; `Some(None)` for the driver's default. Servers know names only after their tables were
 /// loaded, but always know offsets, so the two zones without summer time that official guides use become offsets.
 fn time_zone(java: &str) -> Option<Option<String>> {
     let offset = java.strip_prefix("GMT").or_else(|| java.strip_prefix("UTC")).unwrap_or(java);
     Some(Some(match (java, offset.split_at_checked(1)) {
         ("UTC" | "GMT" | "Z" | "Etc/UTC", _) => "+00:00".to_owned(),
         ("Asia/Shanghai" | "Asia/Chongqing" | "PRC" | "CTT", _) => "+08:00".to_owned(),
-        ("SERVER" | "LOCAL", _) => return Some(None),
+        ("LOCAL", _) => return Some(None),
         (_, Some((sign @ ("+" | "-"), digits))) => {
             let compact = digits.len().checked_sub(2).filter(|at| *at > 0).and_then(|at| digits.split_at_checked(at));
             let (hours, minutes) = digits.split_once(':').or(compact).unwrap_or((digits, "0"));

@@ -79,6 +79,12 @@ pub const KEYS: &[(&str, Use)] = &[
         Honoured("version of the Nacos 2.x or 3.x cluster that this node is a member of [what the listed members say]"),
     ),
     (
+        "tandem.cluster.tolerate",
+        Honoured(
+            "differences from the members that do not prevent the start: authentication, signing-key, database, clock, member-list",
+        ),
+    ),
+    (
         "tandem.cluster.dns",
         Honoured("find the members by this DNS name, such as a headless service; the identity is their secret"),
     ),
@@ -146,10 +152,10 @@ pub const KEYS: &[(&str, Use)] = &[
     (
         "nacos.core.auth.admin.enabled",
         Honoured(
-            "require authentication for everything but the API of clients [true with tandem.compat or the files of 3.x]",
+            "require authentication for the APIs of operators [true with tandem.compat or the files of 3.x, or if the next one is]",
         ),
     ),
-    ("nacos.core.auth.console.enabled", Honoured("the same")),
+    ("nacos.core.auth.console.enabled", Honoured("require authentication for the console [likewise]")),
     (
         "nacos.core.auth.system.type",
         Honoured("nacos, or ldap to accept the users of an LDAP directory as well [nacos]"),
@@ -252,6 +258,10 @@ pub const KEYS: &[(&str, Use)] = &[
         Honoured(
             "initial password of the user nacos; the default password works only from members and trusted addresses",
         ),
+    ),
+    (
+        "tandem.auth.allow",
+        Honoured("unsafe behaviours of Nacos to restore: default-password, first-password, regex-permissions"),
     ),
     (
         "nacos.core.auth.ldap.url",

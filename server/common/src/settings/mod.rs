@@ -14,7 +14,7 @@
 //! - `notes`: names what has no effect
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
-//! - [`safeguards`]: TLS between members, the audit log, the bound on history
+//! - [`safeguards`]: TLS between members, the audit log, the bound on history; [`exceptions`]: what the operator permits
 //! - [`ldap`]: the directory of users; [`istio`]: the port for Istio
 //! - `compat`: the version of Nacos that the node stands in for
 //! - `self_ip`: finds the address of this node
@@ -27,6 +27,7 @@ pub mod auth;
 mod compat;
 pub mod discovery;
 pub mod environment;
+pub mod exceptions;
 mod files;
 pub mod flags;
 pub mod https;

@@ -29,6 +29,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
     let members = members(layers, &home, standalone, &context_path, discovery)?;
     notes.extend(unused_for_members(layers, &home, members.lookup));
     notes.extend(auth::identity_warning(layers)?.filter(|_| !standalone));
+    notes.extend([auth::overruled(layers)?, super::exceptions::warnings(layers)?].concat());
     Ok(Settings {
         ip,
         port,

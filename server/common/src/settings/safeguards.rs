@@ -5,6 +5,8 @@ use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::auth::{self, OperatorSide};
+use super::exceptions::{self, Allowance, Topic};
 use super::layers::{Layers, SettingsError};
 use super::ldap::{self, LdapSettings};
 use crate::key_files::{Identity, KeyFile};
@@ -27,6 +29,12 @@ pub struct Safeguards {
     pub audit: AuditLog,
     /// `tandem.history.max-versions`: how many former versions of a configuration are kept. `None` for all.
     pub history_versions: Option<NonZeroU32>,
+    /// `tandem.auth.allow`.
+    pub allowed: Vec<Allowance>,
+    /// `tandem.cluster.tolerate`.
+    pub tolerated: Vec<Topic>,
+    /// The side that needs no login, although the other one does.
+    pub open_side: Option<OperatorSide>,
 }
 
 pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsError> {
@@ -44,6 +52,9 @@ pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsE
             mebibytes => AuditLog::new(folder, u64::from(mebibytes) << 20),
         },
         history_versions: NonZeroU32::new(number("tandem.history.max-versions", 0)?),
+        allowed: exceptions::allowed(layers)?,
+        tolerated: exceptions::tolerated(layers)?,
+        open_side: auth::open_side(layers)?,
     })
 }
 

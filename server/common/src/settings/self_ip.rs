@@ -9,6 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, ToSocketAddrs};
 use if_addrs::IfAddr;
 use regex::Regex;
 
+use super::Settings;
 use super::layers::{Layers, SettingsError};
 
 /// Chooses the address.
@@ -44,6 +45,25 @@ pub(super) fn choose(layers: &Layers) -> Result<String, SettingsError> {
         .map(|ip| ip.to_string())
         .or_else(|| name.as_deref().and_then(resolve_v4).map(|ip| ip.to_string()))
         .ok_or_else(|| SettingsError("this host has no address that peers can reach; set nacos.server.ip".to_owned()))
+}
+
+impl Settings {
+    /// Whether calls to this node's port at `host` reach this node. Blocks while names resolve.
+    pub fn is_own_host(&self, host: &str) -> bool {
+        let listens_on = |address: &IpAddr| match self.listen.filter(|it| !it.is_unspecified()) {
+            Some(only) => only == *address,
+            None => if_addrs::get_if_addrs().is_ok_and(|all| all.iter().any(|it| it.ip() == *address)),
+        };
+        let own = addresses(&self.ip);
+        // Debian resolves the name of a host to a loopback address that no interface has.
+        let is_own_name = self.listen.is_none() && host_name().is_some_and(|name| name.eq_ignore_ascii_case(host));
+        is_own_name || addresses(host).iter().any(|address| own.contains(address) || listens_on(address))
+    }
+}
+
+fn addresses(host: &str) -> Vec<IpAddr> {
+    let found = (host.trim_start_matches('[').trim_end_matches(']'), 0).to_socket_addrs();
+    found.into_iter().flatten().map(|it| it.ip()).collect()
 }
 
 struct Filter {

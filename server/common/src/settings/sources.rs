@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::auth::{self, Access};
+use super::auth::{self, Access, OperatorSide};
 use super::files::Files;
 use super::flags::Flags;
 use super::istio::{self, IstioSettings};
@@ -86,6 +86,11 @@ impl Sources {
             let said = keys.iter().filter(|key| self.layers.get(key) != Ok(None));
             said.map(|key| self.layers.switch(key, true).unwrap_or(true)).max()
         })
+    }
+
+    /// The side of operators that needs no login, although the other one does. `None` also for invalid values.
+    pub fn open_side(&self) -> Option<OperatorSide> {
+        auth::open_side(&self.layers).ok().flatten()
     }
 
     /// Every honoured key that has a value, by its main name. Secrets are masked.

@@ -6,6 +6,7 @@ use tandem_database::{DatabaseError, Row, sql};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+use super::twin::NO_REPETITION;
 use super::{Store, number};
 use crate::key::ConfigKey;
 
@@ -54,12 +55,18 @@ impl Store {
     /// Those of the database.
     pub async fn changes(&self, key: &ConfigKey, page: i32, size: i32) -> Result<Page<Change>, DatabaseError> {
         let (condition, values) = self.any_spelling(key);
-        // The API of 1.x would roll a gray content back to all clients.
-        let formal = if self.layout().has_gray_history { " AND COALESCE(publish_type, '') <> 'gray'" } else { "" };
-        let select =
-            |what: &str| sql(format!("SELECT {what} FROM his_config_info WHERE {condition}{formal}")).bind_all(&values);
+        let formal = self.only_formal();
+        let select = |what: &str| {
+            sql(format!("SELECT {what} FROM his_config_info WHERE {condition}{formal}{NO_REPETITION}"))
+                .bind_all(&values)
+        };
         let (count, rows) = (select("count(*) AS total"), select(COLUMNS).and(" ORDER BY nid DESC"));
         self.database.page(count, rows, page, size, |row| self.change(row, None)).await
+    }
+
+    /// The API of 1.x would roll a gray content back to all clients.
+    fn only_formal(&self) -> &'static str {
+        if self.layout().has_gray_history { " AND COALESCE(publish_type, '') <> 'gray'" } else { "" }
     }
 
     /// A change with its content, by the id of the change.
@@ -75,7 +82,7 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn latest_change(&self, id: i64) -> Result<Option<Change>, DatabaseError> {
-        self.one("id = ? ORDER BY nid DESC LIMIT 1", id).await
+        self.one(&format!("id = ?{} ORDER BY nid DESC LIMIT 1", self.only_formal()), id).await
     }
 
     async fn one(&self, condition: &str, id: i64) -> Result<Option<Change>, DatabaseError> {
@@ -151,7 +158,8 @@ impl Store {
     pub(crate) async fn trim_history(&self, key: &ConfigKey, kept: u32) -> Result<(), DatabaseError> {
         let (condition, values) = self.any_spelling(key);
         let statement = |verb: &str| sql(format!("{verb} FROM his_config_info WHERE {condition}")).bind_all(&values);
-        let beyond = statement("SELECT nid").and(" ORDER BY nid DESC LIMIT ? OFFSET ?").bind(i64::from(i32::MAX));
+        let beyond = statement("SELECT nid").and(NO_REPETITION).and(self.only_formal());
+        let beyond = beyond.and(" ORDER BY nid DESC LIMIT ? OFFSET ?").bind(i64::from(i32::MAX));
         let beyond = self.database.query(beyond.bind(i64::from(kept))).await?;
         for newest in beyond.rchunks(CLEAN_MAX as usize).filter_map(<[Row]>::first) {
             self.database.write(vec![statement("DELETE").and(" AND nid <= ?").bind(newest.integer("nid")?)]).await?;

@@ -3,21 +3,25 @@
 //! # Layout
 //! - [`mod@write`]: publishing and removing, with history
 //! - `special`: the same for beta and tag releases
-//! - `place`: the rows of a configuration in the layout of this database
+//! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
+//! - `dating`: the time of a row
 //! - [`search`]: lists, details, export
 //! - [`history`]: former versions
 //! - [`capacity`]: limits and use of groups and namespaces
 //! - `read`: the versions of one configuration, or of all, for the cache
 
 pub mod capacity;
+mod dating;
 pub mod history;
 mod place;
 mod read;
 pub mod search;
 mod special;
+mod twin;
 pub mod write;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tandem_database::layout::Layout;
 use tandem_database::transaction::{Changed, Outcome};
@@ -33,12 +37,14 @@ const KEY: &str = "data_id = ? AND group_id = ? AND tenant_id = ?";
 #[derive(Debug, Clone)]
 pub struct Store {
     database: Arc<Database>,
+    /// Whether a write has met a row under the tenant `public`.
+    has_met_public: Arc<AtomicBool>,
 }
 
 impl Store {
     /// The configurations of this database.
     pub fn new(database: Arc<Database>) -> Self {
-        Store { database }
+        Store { database, has_met_public: Arc::default() }
     }
 
     /// Waits for changes by the consensus log, and returns all since the last call.

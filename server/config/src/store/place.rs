@@ -1,10 +1,13 @@
 //! The rows of a configuration in the layout of this database ([`tandem_database::layout`]).
 
-use tandem_database::layout::{DATA_KEY, DefaultTenant, PUBLIC, TWIN_USER};
+use std::sync::atomic::Ordering;
+
+use tandem_database::layout::{DATA_KEY, DefaultTenant, PUBLIC};
 use tandem_database::{DatabaseError, Statement, sql};
 
-use super::write::{Formal, Source, placeholders};
-use super::{KEY, Store, of_key};
+use super::Store;
+use super::twin::{Twin, TwinContent};
+use super::write::{Formal, placeholders};
 use crate::error::ConfigError;
 use crate::key::ConfigKey;
 use crate::validate;
@@ -23,17 +26,15 @@ pub(super) struct Place {
     pub(super) exists: bool,
     /// The name of another configuration that the database takes for the same.
     pub(super) collision: Option<ConfigKey>,
-    /// The name of its row under the other spelling of the default namespace, if a write must keep that row equal.
-    pub(super) twin: Option<ConfigKey>,
-    /// Whether that row has another content, which the history must keep.
-    pub(super) has_other_content: bool,
+    /// Its row under the other spelling of the default namespace, if a write must keep that row equal.
+    pub(super) twin: Option<Twin>,
     /// A further condition for an update, where the database was not asked.
     pub(super) assumption: &'static str,
 }
 
 impl Place {
     fn new(key: ConfigKey, stored: ConfigKey) -> Self {
-        Place { key, stored, exists: false, collision: None, twin: None, has_other_content: false, assumption: "" }
+        Place { key, stored, exists: false, collision: None, twin: None, assumption: "" }
     }
 
     /// The same place, unless a write would replace another configuration.
@@ -57,6 +58,23 @@ impl Store {
     pub(super) fn spellings(&self, key: &ConfigKey) -> Vec<ConfigKey> {
         let [data_id, group, tenant] = key.parts();
         self.layout().tenants(&tenant).into_iter().map(|tenant| ConfigKey::new(&data_id, &group, tenant)).collect()
+    }
+
+    /// The names under which a configuration is read, the main one first.
+    pub(super) fn read_names(&self, key: &ConfigKey) -> Vec<ConfigKey> {
+        let [data_id, group, tenant] = key.parts();
+        self.layout().spellings(&tenant).into_iter().map(|tenant| ConfigKey::new(&data_id, &group, tenant)).collect()
+    }
+
+    /// Notes that a write changes the row with this name.
+    pub(super) fn note_row(&self, name: &ConfigKey) {
+        let [.., tenant] = name.parts();
+        self.has_met_public.fetch_or(tenant == PUBLIC, Ordering::Relaxed);
+    }
+
+    /// The names of all rows that a write may have changed. Official nodes keep a copy of each.
+    pub(crate) fn changed_names(&self, key: &ConfigKey) -> Vec<ConfigKey> {
+        if self.has_met_public.load(Ordering::Relaxed) { self.read_names(key) } else { self.spellings(key) }
     }
 
     /// The condition for the rows under all names that are read, and the values of its placeholders.
@@ -102,7 +120,8 @@ impl Store {
         let (condition, tenants) = self.layout().configs_in(&namespace);
         let text = format!(
             "SELECT data_id, group_id, tenant_id, md5, (SELECT COALESCE(twin.md5, '') FROM config_info twin \
-             WHERE twin.data_id = a.data_id AND twin.group_id = a.group_id AND twin.tenant_id = '{PUBLIC}') AS public_md5 \
+             WHERE twin.data_id = a.data_id AND twin.group_id = a.group_id \
+             AND twin.tenant_id = CASE a.tenant_id WHEN '' THEN '{PUBLIC}' ELSE '' END) AS twin_md5 \
              FROM config_info a WHERE data_id = ? AND group_id = ? AND {condition}"
         );
         let rows = self.database.look_up(sql(text).bind(&data_id).bind(&group).bind_all(tenants.clone())).await?;
@@ -110,45 +129,21 @@ impl Store {
         let tenant = rows.first().map(|row| row.text("tenant_id")).transpose()?;
         let stored =
             ConfigKey::new(&data_id, &group, tenant.as_deref().or(tenants.first().copied()).unwrap_or_default());
-        let mut twin = tenants.iter().map(|it| ConfigKey::new(&data_id, &group, it)).find(|it| *it != stored);
-        let mut has_other_content = false;
-        if twin.is_some() && self.layout().default_tenant == DefaultTenant::Empty {
-            // Only Nacos 3 expects a twin of every row. Elsewhere the row under `public` was published for its own sake.
-            let public = rows.first().map(|row| row.optional("public_md5")).transpose()?.flatten();
-            // Rows that a script has inserted may lack their MD5.
-            let own = rows.first().map(|row| row.text("md5")).transpose()?.filter(|md5| !md5.is_empty());
-            has_other_content = public.is_some() && public != own && tenant.as_deref() != Some(PUBLIC);
-            twin = twin.filter(|_| public.is_some());
-        }
+        let of_twin = rows.first().map(|row| row.optional("twin_md5")).transpose()?.flatten();
+        // Rows that a script has inserted may lack their MD5.
+        let own = rows.first().map(|row| row.text("md5")).transpose()?.filter(|md5| !md5.is_empty());
+        let content = match of_twin {
+            None => TwinContent::Missing,
+            Some(_) if of_twin == own => TwinContent::Same,
+            Some(_) => TwinContent::Other,
+        };
+        // Only Nacos 3 expects a twin of every row. The others serve the row with the empty tenant.
+        let is_kept =
+            content != TwinContent::Missing || self.layout().default_tenant == DefaultTenant::Both || stored != key;
+        let twin = tenants.iter().map(|it| ConfigKey::new(&data_id, &group, it)).find(|it| is_kept && *it != stored);
+        twin.iter().chain([&stored]).for_each(|name| self.note_row(name));
         let (exists, collision) = (found.is_some(), found.filter(|found| *found != key));
-        Ok(Place { exists, collision, twin, has_other_content, ..Place::new(key, stored) })
-    }
-
-    /// Removes the twin of a row, if it has one. With `is_copied`, a copy of the row takes its place.
-    pub(super) fn renew_twin(&self, place: &Place, is_copied: bool, source: &Source) -> Vec<Statement> {
-        let Some(twin) = &place.twin else { return Vec::new() };
-        let remove = |table| of_key(sql(format!("DELETE FROM {table} WHERE {KEY}")), twin);
-        let kept = || self.remember("U", &format!("WHERE {KEY}"), source, |it| of_key(it, twin));
-        let mut statements: Vec<_> = place.has_other_content.then(kept).into_iter().collect();
-        statements.extend([remove("config_tags_relation"), remove("config_info")]);
-        if is_copied {
-            let [.., tenant] = twin.parts();
-            let columns = format!(
-                "data_id, group_id, app_name, content, md5, src_ip, gmt_create, gmt_modified, c_desc, c_use, effect, type, \
-                 c_schema{}",
-                self.key_column("config_info").0
-            );
-            let row = format!(
-                "INSERT INTO config_info ({columns}, tenant_id, src_user) SELECT {columns}, ?, ? FROM config_info WHERE {KEY}"
-            );
-            let tags = "INSERT INTO config_tags_relation (id, tag_name, tag_type, data_id, group_id, tenant_id) \
-                SELECT c.id, t.tag_name, t.tag_type, c.data_id, c.group_id, c.tenant_id FROM config_info c \
-                JOIN config_tags_relation t ON t.data_id = c.data_id AND t.group_id = c.group_id \
-                WHERE c.data_id = ? AND c.group_id = ? AND c.tenant_id = ? AND t.tenant_id <> c.tenant_id \
-                AND t.tenant_id IN ('', 'public') ORDER BY t.nid";
-            statements.extend([of_key(sql(row).bind(tenant).bind(TWIN_USER), &place.stored), of_key(sql(tags), twin)]);
-        }
-        statements
+        Ok(Place { exists, collision, twin: twin.map(|key| Twin { key, content }), ..Place::new(key, stored) })
     }
 
     /// The suffixes of a statement's columns, values and assignments for a content without a key. The

@@ -1,12 +1,15 @@
-//! Publishes and removes beta and tag releases, which leave no entry in the history. A database that was upgraded to
-//! Nacos 2.5 has two kinds of tables for them. Official nodes write to both, and so does this node. A release by labels
-//! is only in the newer table, or among the tag releases of the embedded database ([`tandem_database::label_rule`]).
+//! Publishes and removes beta and tag releases. A database that was upgraded to Nacos 2.5 has two kinds of tables for
+//! them. Official nodes write to both, and so does this node. Only the newer table has a history. A release by labels is
+//! only in the newer table, or among the tag releases of the embedded database ([`tandem_database::label_rule`]).
 
 use std::sync::Arc;
 
-use tandem_database::layout::{GRAY, GrayRule, Layout, TWIN_USER};
-use tandem_database::{DatabaseError, Statement, sql};
+use serde::Serialize;
+use tandem_common::clock::now_ms;
+use tandem_database::layout::{GRAY, GrayRule};
+use tandem_database::{DatabaseError, Row, Statement, Value, sql};
 
+use super::dating::Dating;
 use super::write::{ATTEMPTS, Formal, Source, Special, contested};
 use super::{KEY, Store, of_key};
 use crate::error::ConfigError;
@@ -14,15 +17,29 @@ use crate::key::ConfigKey;
 use crate::labels::LabelRule;
 use crate::releases;
 
-impl Special {
-    /// The table, and the column that tells its clients.
-    fn place(&self) -> (&'static str, &'static str, &str) {
-        match self {
-            Special::Beta(addresses) => ("config_info_beta", "beta_ips", addresses),
-            Special::Tag(tag) => ("config_info_tag", "tag_id", tag),
-        }
-    }
+/// One of the rows that hold a release.
+struct ReleaseRow {
+    table: &'static str,
+    /// The name of its configuration in that table.
+    key: ConfigKey,
+    /// The condition for the row, and its values.
+    condition: String,
+    values: Vec<String>,
+    /// The columns that tell its clients, with their values.
+    clients: Vec<(&'static str, Value)>,
+    source: Source,
+}
 
+/// The column `ext_info` in the history of a gray release.
+#[derive(Serialize)]
+struct GrayEntry<'a> {
+    gray_name: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    src_user: Option<&'a str>,
+    gray_rule: &'a str,
+}
+
+impl Special {
     fn rule(&self) -> GrayRule {
         match self {
             Special::Beta(addresses) => GrayRule::beta(addresses),
@@ -34,15 +51,46 @@ impl Special {
         if let Special::Tag(tag) = self { LabelRule::of_tag(tag) } else { None }
     }
 
-    /// The condition for its row in that table. A configuration has one beta release, and a release for each tag and for
-    /// each name of a rule.
-    fn row(&self, key: &ConfigKey) -> (String, Vec<String>) {
+    /// Its row in the older tables. A configuration has one beta release, and a release for each tag and for each name of
+    /// a rule.
+    fn older_row(&self, key: &ConfigKey, source: &Source) -> ReleaseRow {
+        let (table, column, clients) = match self {
+            Special::Beta(addresses) => ("config_info_beta", "beta_ips", addresses),
+            Special::Tag(tag) => ("config_info_tag", "tag_id", tag),
+        };
         let (condition, value) = match (self, self.on_labels()) {
             (Special::Beta(_), _) => ("", None),
             (Special::Tag(_), Some(rule)) => (" AND instr(tag_id, ?) = 1", Some(format!("{} ", rule.name))),
             (Special::Tag(tag), None) => (" AND tag_id = ?", Some(tag.clone())),
         };
-        (format!("{KEY}{condition}"), key.parts().into_iter().chain(value).collect())
+        let (condition, values) = (format!("{KEY}{condition}"), key.parts().into_iter().chain(value).collect());
+        ReleaseRow {
+            table,
+            key: key.clone(),
+            condition,
+            values,
+            clients: vec![(column, clients.into())],
+            source: source.clone(),
+        }
+    }
+
+    fn gray_row(&self, key: ConfigKey, source: Source) -> ReleaseRow {
+        let rule = self.rule();
+        let (condition, values) =
+            (format!("{KEY} AND gray_name = ?"), key.parts().into_iter().chain([rule.name()]).collect());
+        let clients = vec![
+            ("gray_name", rule.name().into()),
+            ("gray_rule", rule.json().into()),
+            ("src_user", source.user.clone().into()),
+        ];
+        ReleaseRow { table: GRAY, key, condition, values, clients, source }
+    }
+}
+
+impl ReleaseRow {
+    /// A statement that ends with the condition for this row, and for this MD5 if one is given.
+    fn at(&self, statement: Statement, md5: Option<&str>) -> Statement {
+        statement.and(if md5.is_some() { " AND md5 = ?" } else { "" }).bind_all(&self.values).bind_all(md5)
     }
 }
 
@@ -59,9 +107,32 @@ impl Store {
         }
     }
 
-    /// Whether a release has a row in the older tables.
-    fn is_in_older_table(&self, special: &Special) -> bool {
-        self.layout().has_beta_tables && (special.on_labels().is_none() || !self.database.is_shared())
+    /// All rows of a release in this layout, each with what it holds now. A replica of the embedded database may lag, and
+    /// is not asked.
+    async fn release_rows(
+        &self,
+        key: &ConfigKey,
+        special: &Special,
+        source: &Source,
+    ) -> Result<Vec<(ReleaseRow, Option<Row>)>, DatabaseError> {
+        if !self.database.is_shared() {
+            return Ok(vec![(special.older_row(key, source), None)]);
+        }
+        let (layout, written, mut rows) = (self.layout(), self.spellings(key), Vec::new());
+        let older = (layout.has_beta_tables && special.on_labels().is_none()).then(|| special.older_row(key, source));
+        let gray =
+            self.read_names(key).into_iter().zip([source.clone(), source.of_twin()]).filter(|_| layout.has_gray_table);
+        for row in older.into_iter().chain(gray.map(|(key, source)| special.gray_row(key, source))) {
+            let rule = if row.table == GRAY { ", gray_rule, src_user" } else { "" };
+            let select = sql(format!("SELECT md5{rule} FROM {} WHERE {}", row.table, row.condition));
+            let present = self.database.query(row.at(select, None)).await?.pop();
+            // A row that Nacos 2.5 has stored under `public` is kept equal, and none is created there.
+            if present.is_some() || row.table != GRAY || written.contains(&row.key) {
+                self.note_row(&row.key);
+                rows.push((row, present));
+            }
+        }
+        Ok(rows)
     }
 
     /// Publishes a version for some clients.
@@ -77,46 +148,12 @@ impl Store {
         source: &Source,
     ) -> Result<(), DatabaseError> {
         let formal = Formal { content: Arc::clone(content), app_name: Some(app_name.to_owned()), ..Formal::default() };
-        self.publish_release(key, special, &formal, source).await
+        self.publish_release(key, special, &formal, None, source).await.map(drop)
     }
 
-    /// The same with the content, the application and the key of `formal`.
+    /// The same with the content, the application and the key of `formal`, if the present release has this MD5 or there is
+    /// none. Returns whether it did.
     pub(crate) async fn publish_release(
-        &self,
-        key: &ConfigKey,
-        special: &Special,
-        formal: &Formal,
-        source: &Source,
-    ) -> Result<(), DatabaseError> {
-        if special.on_labels().is_some() {
-            for _ in 0..ATTEMPTS {
-                if self.replace_release(key, special, formal, None, source).await? {
-                    return Ok(());
-                }
-            }
-            return Err(contested());
-        }
-        let (layout, keys) = (self.layout(), [self.normal(key)]);
-        let [key] = &keys;
-        let gray =
-            if layout.has_gray_table { self.gray_writes(key, special, formal, None, source)? } else { Vec::new() };
-        let mut transactions = match layout.has_beta_tables {
-            true => self.beta_writes(key, special, formal, source)?.into(),
-            false => vec![Vec::new()],
-        };
-        transactions.iter_mut().for_each(|transaction| transaction.extend(gray.clone()));
-        for transaction in transactions.iter().cycle().take(2 * ATTEMPTS) {
-            match self.write(&keys, transaction.clone()).await {
-                Ok(matched) if layout.has_beta_tables && matched.first() == Some(&0) => {}
-                Err(DatabaseError::Duplicate(_)) => {}
-                done => return done.map(drop),
-            }
-        }
-        Err(contested())
-    }
-
-    /// The same if the present release has this MD5, if any is given, or if there is no release. Returns whether it did.
-    pub(crate) async fn replace_release(
         &self,
         key: &ConfigKey,
         special: &Special,
@@ -124,83 +161,111 @@ impl Store {
         md5: Option<&str>,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
-        let (key, mut transaction) = (self.normal(key), Vec::new());
-        // A row with another MD5 stays, and the unique key then rejects the new one.
-        if self.is_in_older_table(special) {
-            let ((table, _, tag), (row, of_row)) = (special.place(), special.row(&key));
-            if special.on_labels().is_some() {
-                // The rule is part of that key, and may have changed.
-                transaction.push(sql(format!("UPDATE {table} SET tag_id = ? WHERE {row}")).bind(tag).bind_all(&of_row));
+        let (key, is_shared) = (self.normal(key), self.database.is_shared());
+        for attempt in 0..2 * ATTEMPTS {
+            let rows = self.release_rows(&key, special, source).await?;
+            let mut present = rows.iter().filter_map(|(_, present)| present.as_ref());
+            if md5.is_some() && present.any(|row| row.text("md5").ok().as_deref() != md5) {
+                return Ok(false);
             }
-            transaction.push(with_md5(sql(format!("DELETE FROM {table} WHERE {row}")).bind_all(of_row), md5));
-            let [_, created] = self.beta_writes(&key, special, formal, source)?;
-            transaction.extend(created);
+            let (mut transaction, mut updates) = (Vec::new(), Vec::new());
+            for (row, present) in &rows {
+                // At the embedded database, an update and an insertion take turns.
+                if present.is_some() || !is_shared && attempt % 2 == 0 {
+                    transaction.extend(self.remember_release("U", row, special, present.as_ref(), md5)?);
+                    updates.push(transaction.len());
+                    transaction.push(self.release_update(row, formal, md5));
+                    transaction.extend(self.key_of_release(row, formal)?);
+                } else {
+                    transaction.extend(self.release_creation(row, special, formal));
+                    transaction.extend(self.key_of_release(row, formal)?);
+                    transaction.extend(self.remember_release("I", row, special, None, None)?);
+                }
+            }
+            match self.write(std::slice::from_ref(&key), transaction).await {
+                Ok(matched) if updates.iter().any(|at| matched.get(*at) == Some(&0)) => {}
+                Err(DatabaseError::Duplicate(_)) if md5.is_some() && !is_shared => return Ok(false),
+                Err(DatabaseError::Duplicate(_)) => {}
+                done => return done.map(|_| true),
+            }
         }
-        if self.layout().has_gray_table {
-            transaction.extend(self.gray_writes(&key, special, formal, md5, source)?);
-        }
-        match self.write(&[key], transaction).await {
-            Err(DatabaseError::Duplicate(_)) => Ok(false),
-            done => done.map(|_| true),
-        }
+        Err(contested())
     }
 
-    /// The transaction that changes the row in the older tables, and the one that creates it.
-    fn beta_writes(
-        &self,
-        key: &ConfigKey,
-        special: &Special,
-        formal: &Formal,
-        source: &Source,
-    ) -> Result<[Vec<Statement>; 2], DatabaseError> {
-        let ((table, column, clients), (row, of_row)) = (special.place(), special.row(key));
-        let (key_column, no_key, forget_key) = self.key_column(table);
-        let changed = format!(
-            "UPDATE {table} SET content = ?, md5 = ?, app_name = ?, src_ip = ?, gmt_modified = FROM_MILLIS(?), \
-             {column} = ?{forget_key} WHERE {row}"
+    /// Binds content, MD5, application, address and clients.
+    fn with_release(&self, statement: Statement, row: &ReleaseRow, formal: &Formal) -> Statement {
+        statement
+            .bind(Arc::clone(&formal.content))
+            .bind(releases::md5(formal.content.as_bytes()))
+            .bind(formal.app_name.as_deref().unwrap_or_default())
+            .bind(self.layout().address(&row.source.address))
+            .bind_all(row.clients.iter().map(|(_, value)| value.clone()))
+    }
+
+    fn release_update(&self, row: &ReleaseRow, formal: &Formal, md5: Option<&str>) -> Statement {
+        let (ReleaseRow { table, condition, .. }, Dating { modified, value, .. }) = (row, self.dating(&row.source));
+        let (.., forget_key) = self.key_column(table);
+        let clients: String = row.clients.iter().map(|(column, _)| format!("{column} = ?, ")).collect();
+        let text = format!(
+            "UPDATE {table} SET content = ?, md5 = ?, app_name = ?, src_ip = ?, {clients}gmt_modified = {modified}{forget_key} \
+             WHERE {condition}"
         );
-        let changed = release(self.layout(), sql(changed), formal, source).bind(clients).bind_all(&of_row);
-        let created = format!(
-            "INSERT INTO {table} (content, md5, app_name, src_ip, gmt_modified, {column}, data_id, group_id, tenant_id, \
-             gmt_create{key_column}) VALUES (?, ?, ?, ?, FROM_MILLIS(?), ?, ?, ?, ?, FROM_MILLIS(?){no_key})"
+        row.at(self.with_release(sql(text), row, formal).bind_all(value), md5)
+    }
+
+    fn release_creation(&self, row: &ReleaseRow, special: &Special, formal: &Formal) -> Vec<Statement> {
+        let (ReleaseRow { table, condition, .. }, Dating { created, value, .. }) = (row, self.dating(&row.source));
+        let (key_column, no_key, _) = self.key_column(table);
+        let clients: String = row.clients.iter().map(|(column, _)| format!("{column}, ")).collect();
+        let text = format!(
+            "INSERT INTO {table} (content, md5, app_name, src_ip, {clients}data_id, group_id, tenant_id, gmt_create, \
+             gmt_modified{key_column}) VALUES (?, ?, ?, ?, {}?, ?, ?, {created}, {created}{no_key})",
+            "?, ".repeat(row.clients.len())
         );
-        let created =
-            of_key(release(self.layout(), sql(created), formal, source).bind(clients), key).bind(source.now_ms);
-        // The gray table keeps the key where an older one cannot.
-        let data_key =
-            formal.data_key.as_deref().filter(|_| self.layout().has_key(table) || !self.layout().has_gray_table);
-        let keyed = self.set_key(table, &row, data_key)?.map(|statement| statement.bind_all(&of_row));
-        Ok([changed, created].map(|first| [first].into_iter().chain(keyed.clone()).collect()))
+        let insertion = of_key(self.with_release(sql(text), row, formal), &row.key).bind_all(value).bind_all(value);
+        // The rule is part of the unique key, which must also reject a release with this name and another rule.
+        let rule = special.on_labels().filter(|_| *table != GRAY);
+        let same_rule =
+            rule.map(|it| row.at(sql(format!("UPDATE {table} SET tag_id = ? WHERE {condition}")).bind(it.tag()), None));
+        same_rule.into_iter().chain([insertion]).collect()
     }
 
-    fn gray_writes(
+    /// Stores the key of an encrypted content. The gray table keeps it where an older one cannot.
+    fn key_of_release(&self, row: &ReleaseRow, formal: &Formal) -> Result<Option<Statement>, DatabaseError> {
+        let has_place = self.layout().has_key(row.table) || row.table == GRAY || !self.layout().has_gray_table;
+        let statement = self.set_key(row.table, &row.condition, formal.data_key.as_deref().filter(|_| has_place))?;
+        Ok(statement.map(|statement| row.at(statement, Some(&releases::md5(formal.content.as_bytes())))))
+    }
+
+    /// Copies a row of the gray table into the history: before it changes, or after its creation.
+    fn remember_release(
         &self,
-        key: &ConfigKey,
+        operation: &str,
+        row: &ReleaseRow,
         special: &Special,
-        formal: &Formal,
-        present_md5: Option<&str>,
-        source: &Source,
-    ) -> Result<Vec<Statement>, DatabaseError> {
-        let (rule, mut statements) = (special.rule(), vec![with_md5(self.gray_removal(key, special), present_md5)]);
-        for (spelling, user) in self.spellings(key).iter().zip([source.user.as_deref(), Some(TWIN_USER)]) {
-            let text = format!(
-                "INSERT INTO {GRAY} (content, md5, app_name, src_ip, gmt_modified, data_id, group_id, tenant_id, gray_name, \
-                 gray_rule, src_user, gmt_create) VALUES (?, ?, ?, ?, FROM_MILLIS(?), ?, ?, ?, ?, ?, ?, FROM_MILLIS(?))"
-            );
-            let created = of_key(release(self.layout(), sql(text), formal, source), spelling);
-            statements.push(created.bind(rule.name()).bind(rule.json()).bind(user).bind(source.now_ms));
+        present: Option<&Row>,
+        md5: Option<&str>,
+    ) -> Result<Option<Statement>, DatabaseError> {
+        if row.table != GRAY || !self.layout().has_gray_entries() {
+            return Ok(None);
         }
-        let (condition, values) = self.any_spelling(key);
-        let keyed = self.set_key(GRAY, &format!("{condition} AND gray_name = ?"), formal.data_key.as_deref())?;
-        statements.extend(keyed.map(|statement| statement.bind_all(values).bind(rule.name())));
-        Ok(statements)
-    }
-
-    fn gray_removal(&self, key: &ConfigKey, special: &Special) -> Statement {
-        let (condition, values) = self.any_spelling(key);
-        sql(format!("DELETE FROM {GRAY} WHERE {condition} AND gray_name = ?"))
-            .bind_all(values)
-            .bind(special.rule().name())
+        let Source { address, user, now_ms } = &row.source;
+        let (rule, writer) = match present {
+            Some(present) => (present.text("gray_rule")?, present.optional("src_user")?),
+            None => (special.rule().json().into(), user.as_deref().map(Arc::from)),
+        };
+        let entry = GrayEntry { gray_name: &special.rule().name(), src_user: writer.as_deref(), gray_rule: &rule };
+        let (id, (key_column, ..)) = (if present.is_some() { "id" } else { "0" }, self.key_column("his_config_info"));
+        // The column `gray_name` of the history has 50 characters in Nacos 2.5.
+        let text = format!(
+            "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
+             gmt_modified, op_type, publish_type, gray_name, ext_info{key_column}) SELECT {id}, data_id, group_id, tenant_id, \
+             COALESCE(app_name, ''), content, md5, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?, 'gray', SUBSTR(gray_name, 1, 50), \
+             ?{key_column} FROM {GRAY} WHERE {}",
+            row.condition
+        );
+        let statement = sql(text).bind(self.layout().address(address)).bind(user.clone()).bind(*now_ms).bind(*now_ms);
+        Ok(Some(row.at(statement.bind(operation).bind(serde_json::to_string(&entry).ok()), md5)))
     }
 
     /// Removes a version for some clients, if there is one.
@@ -208,28 +273,23 @@ impl Store {
     /// # Errors
     /// Errors of the database.
     pub async fn remove_special(&self, key: &ConfigKey, special: &Special) -> Result<(), DatabaseError> {
-        let (layout, key) = (self.layout(), self.normal(key));
-        let ((table, ..), (row, of_row)) = (special.place(), special.row(&key));
-        let older =
-            self.is_in_older_table(special).then(|| sql(format!("DELETE FROM {table} WHERE {row}")).bind_all(of_row));
-        let gray = layout.has_gray_table.then(|| self.gray_removal(&key, special));
-        self.write(&[key], older.into_iter().chain(gray).collect()).await.map(drop)
+        self.remove_release(key, special, &Source { address: String::new(), user: None, now_ms: now_ms() }).await
     }
-}
 
-/// Limits a removal to the row with this MD5, if one is given.
-fn with_md5(removal: Statement, md5: Option<&str>) -> Statement {
-    match md5 {
-        Some(md5) => removal.and(" AND md5 = ?").bind(md5),
-        None => removal,
+    /// The same, with a source for the history.
+    pub(crate) async fn remove_release(
+        &self,
+        key: &ConfigKey,
+        special: &Special,
+        source: &Source,
+    ) -> Result<(), DatabaseError> {
+        let (key, mut transaction) = (self.normal(key), Vec::new());
+        for (row, present) in self.release_rows(&key, special, source).await? {
+            if present.is_some() {
+                transaction.extend(self.remember_release("D", &row, special, present.as_ref(), None)?);
+            }
+            transaction.push(row.at(sql(format!("DELETE FROM {} WHERE {}", row.table, row.condition)), None));
+        }
+        self.write(&[key], transaction).await.map(drop)
     }
-}
-
-/// Binds content, MD5, application, address and time.
-fn release(layout: &Layout, statement: Statement, formal: &Formal, source: &Source) -> Statement {
-    let statement = statement.bind(Arc::clone(&formal.content)).bind(releases::md5(formal.content.as_bytes()));
-    statement
-        .bind(formal.app_name.as_deref().unwrap_or_default())
-        .bind(layout.address(&source.address))
-        .bind(source.now_ms)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tandem_database::layout::PUBLIC;
 use tandem_database::{DatabaseError, Statement, Value, sql};
 
+use super::dating::Dating;
 use super::place::Place;
 use super::{KEY, Store, of_key};
 use crate::key::ConfigKey;
@@ -16,7 +17,7 @@ pub(super) const ATTEMPTS: usize = 10;
 const IDS_MAX: usize = 500;
 
 /// The configuration with this key and content: only then were the statements before in a transaction effective.
-const WRITTEN: &str = "data_id = ? AND group_id = ? AND tenant_id = ? AND md5 = ?";
+pub(super) const WRITTEN: &str = "data_id = ? AND group_id = ? AND tenant_id = ? AND md5 = ?";
 
 /// The origin of a change, for the history.
 #[derive(Debug, Clone)]
@@ -67,20 +68,18 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn publish(&self, key: &ConfigKey, formal: &Formal, source: &Source) -> Result<(), DatabaseError> {
-        let place = self.find(key).await?.own()?;
+        let mut place = self.find(key).await?.own()?;
         let mut exists = place.exists;
         for _ in 0..ATTEMPTS {
-            let done = match exists {
-                true => self.update_at(&place, formal, None, source).await?,
-                false => match self.create_at(&place, formal, source).await {
-                    Err(DatabaseError::Duplicate(_)) => false,
-                    done => done.map(|()| true)?,
-                },
+            let written = match exists {
+                true => self.update_at(&place, formal, None, source).await,
+                false => self.create_at(&place, formal, source).await.map(|()| true),
             };
-            if done {
-                return Ok(());
+            match written {
+                Ok(false) | Err(DatabaseError::Duplicate(_)) => {}
+                done => return done.map(drop),
             }
-            exists = !exists;
+            (place, exists) = (self.find(key).await?.own()?, !exists);
         }
         Err(contested())
     }
@@ -111,7 +110,7 @@ impl Store {
     ) -> Result<bool, DatabaseError> {
         let place = self.place(key).await?.own()?;
         match self.create_at(&place, formal, source).await {
-            Err(DatabaseError::Duplicate(_)) => self.update_at(&place, formal, Some(md5), source).await,
+            Err(DatabaseError::Duplicate(_)) => self.update(key, formal, Some(md5), source).await,
             created => created.map(|()| true),
         }
     }
@@ -127,7 +126,14 @@ impl Store {
         present_md5: Option<&str>,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
-        self.update_at(&self.place(key).await?.own()?, formal, present_md5, source).await
+        for _ in 0..ATTEMPTS {
+            match self.update_at(&self.place(key).await?.own()?, formal, present_md5, source).await {
+                // Another node has created the twin.
+                Err(DatabaseError::Duplicate(_)) => {}
+                done => return done,
+            }
+        }
+        Err(contested())
     }
 
     async fn update_at(
@@ -137,35 +143,45 @@ impl Store {
         present_md5: Option<&str>,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
-        let (key, (.., forget_key)) = (&place.stored, self.key_column("config_info"));
+        let (key, dating) = (&place.stored, self.dating(source));
         let condition =
             format!("WHERE {KEY}{}{}", place.assumption, if present_md5.is_some() { " AND md5 = ?" } else { "" });
         let bind = |statement: Statement| of_key(statement, key).bind_all(present_md5);
         // The embedded database executes one transaction at a time.
-        let mut transaction = Vec::from_iter(self.database.is_shared().then(|| lock(&condition, source, bind)));
+        let mut transaction = Vec::from_iter(self.database.is_shared().then(|| lock(&condition, &dating, bind)));
         transaction.push(self.remember("U", &condition, source, bind));
+        transaction.push(bind(self.change_of_row(formal, source, &dating.modified, &condition).bind_all(dating.value)));
+        transaction.extend(self.key_and_tags(key, formal)?);
+        transaction.extend(self.twin_writes(place, formal, source)?);
+        Ok(self.write(std::slice::from_ref(&place.key), transaction).await?.first().is_some_and(|matched| *matched > 0))
+    }
+
+    /// The update of a row. The placeholders of its time and its condition are left.
+    pub(super) fn change_of_row(&self, formal: &Formal, source: &Source, time: &str, condition: &str) -> Statement {
+        let (.., forget_key) = self.key_column("config_info");
         let text = format!(
             "UPDATE config_info SET content = ?, md5 = ?, src_ip = ?, src_user = ?, app_name = COALESCE(?, app_name), \
-             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ?, gmt_modified = FROM_MILLIS(?){forget_key} {condition}"
+             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ?, gmt_modified = {time}{forget_key} {condition}"
         );
-        let changed = sql(text)
+        sql(text)
             .bind(Arc::clone(&formal.content))
             .bind(releases::md5(formal.content.as_bytes()))
             .bind(self.layout().address(&source.address))
             .bind(source.user.clone())
             .bind(formal.app_name.clone())
             .bind_all(formal.notes())
-            .bind(source.now_ms);
-        transaction.push(bind(changed));
-        transaction.extend(self.key_of_written(key, formal)?);
+    }
+
+    /// The statements that follow the update of a row.
+    pub(super) fn key_and_tags(&self, key: &ConfigKey, formal: &Formal) -> Result<Vec<Statement>, DatabaseError> {
+        let mut statements = Vec::from_iter(self.key_of_written(key, formal)?);
         if formal.config_tags.is_some() {
             let text =
                 format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info WHERE {WRITTEN})");
-            transaction.push(of_key(sql(text), key).bind(releases::md5(formal.content.as_bytes())));
-            transaction.extend(formal.tag_relations(key));
+            statements.push(of_key(sql(text), key).bind(releases::md5(formal.content.as_bytes())));
+            statements.extend(formal.tag_relations(key));
         }
-        transaction.extend(self.renew_twin(place, true, source));
-        Ok(self.write(std::slice::from_ref(&place.key), transaction).await?.first().is_some_and(|matched| *matched > 0))
+        Ok(statements)
     }
 
     /// Creates a configuration.
@@ -178,11 +194,12 @@ impl Store {
 
     async fn create_at(&self, place: &Place, formal: &Formal, source: &Source) -> Result<(), DatabaseError> {
         let (key, (key_column, no_key, _)) = (&place.stored, self.key_column("config_info"));
+        let Dating { created: now, value, .. } = self.dating(source);
         let created = of_key(
             sql(format!(
                 "INSERT INTO config_info (data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
                  gmt_modified, c_desc, c_use, effect, type, c_schema{key_column}) \
-                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?, ?, ?, ?, ?{no_key})",
+                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, {now}, {now}, ?, ?, ?, ?, ?{no_key})",
             )),
             key,
         )
@@ -191,20 +208,19 @@ impl Store {
         .bind(releases::md5(formal.content.as_bytes()))
         .bind(self.layout().address(&source.address))
         .bind(source.user.clone())
-        .bind(source.now_ms)
-        .bind(source.now_ms)
+        .bind_all(value)
+        .bind_all(value)
         .bind_all(formal.notes());
-        let (key_column, ..) = self.key_column("his_config_info");
-        let remembered = format!(
-            "INSERT INTO his_config_info (id, op_type, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, \
-             gmt_create, gmt_modified{key_column}) SELECT 0, 'I', data_id, group_id, tenant_id, app_name, content, md5, src_ip, \
-             src_user, gmt_create, gmt_modified{key_column} FROM config_info WHERE {KEY}"
-        );
         let mut transaction = vec![created];
         transaction.extend(self.key_of_written(key, formal)?);
-        transaction.push(of_key(sql(remembered), key));
-        transaction.extend(formal.tag_relations(key).chain(self.renew_twin(place, true, source)));
+        transaction.push(self.remember_creation(key, source));
+        transaction.extend(formal.tag_relations(key).chain(self.twin_writes(place, formal, source)?));
         self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
+    }
+
+    /// Copies a new row into the history.
+    pub(super) fn remember_creation(&self, key: &ConfigKey, source: &Source) -> Statement {
+        self.remember("I", &format!("WHERE {KEY}"), source, |it| of_key(it, key))
     }
 
     /// Stores the key of an encrypted content, in the transaction that wrote the content.
@@ -220,7 +236,9 @@ impl Store {
     pub async fn remove(&self, key: &ConfigKey, source: &Source) -> Result<(), DatabaseError> {
         let Ok(place) = self.place(key).await?.own() else { return Ok(()) };
         let mut transaction = self.removal(&format!("WHERE {KEY}"), source, |it| of_key(it, &place.stored));
-        transaction.extend(self.renew_twin(&place, false, source));
+        if let Some(twin) = &place.twin {
+            transaction.extend(self.removal(&format!("WHERE {KEY}"), &twin.source(source), |it| of_key(it, &twin.key)));
+        }
         self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
 
@@ -250,7 +268,7 @@ impl Store {
         Ok(removed)
     }
 
-    /// Copies configurations into the history before they change.
+    /// Copies configurations into the history: before they change, or after their creation. The entry of a creation has no id.
     pub(super) fn remember(
         &self,
         operation: &str,
@@ -259,9 +277,10 @@ impl Store {
         bind: impl Fn(Statement) -> Statement,
     ) -> Statement {
         let (key_column, ..) = self.key_column("his_config_info");
+        let id = if operation == "I" { "0" } else { "id" };
         let text = format!(
             "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
-             gmt_modified, op_type{key_column}) SELECT id, data_id, group_id, tenant_id, COALESCE(app_name, ''), content, md5, ?, ?, \
+             gmt_modified, op_type{key_column}) SELECT {id}, data_id, group_id, tenant_id, COALESCE(app_name, ''), content, md5, ?, ?, \
              FROM_MILLIS(?), FROM_MILLIS(?), ?{key_column} FROM config_info {condition}"
         );
         let statement = sql(text).bind(self.layout().address(&source.address)).bind(source.user.clone());
@@ -271,7 +290,7 @@ impl Store {
     fn removal(&self, condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Vec<Statement> {
         let tags = format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info {condition})");
         vec![
-            lock(condition, source, &bind),
+            lock(condition, &self.dating(source), &bind),
             self.remember("D", condition, source, &bind),
             bind(sql(tags)),
             bind(sql(format!("DELETE FROM config_info {condition}"))),
@@ -285,7 +304,7 @@ impl Formal {
     }
 
     /// The tags, in the transaction that wrote the configuration itself.
-    fn tag_relations(&self, key: &ConfigKey) -> impl Iterator<Item = Statement> {
+    pub(super) fn tag_relations(&self, key: &ConfigKey) -> impl Iterator<Item = Statement> {
         let tags = self.config_tags.as_deref().unwrap_or_default().split(',').filter(|tag| !tag.is_empty());
         let text = format!(
             "INSERT INTO config_tags_relation (id, tag_name, tag_type, data_id, group_id, tenant_id) \
@@ -308,6 +327,6 @@ pub(super) fn placeholders(count: usize) -> String {
 
 /// Stamps configurations with the time. As the first statement of a transaction, it locks the rows. Two transactions
 /// that began by reading could each wait for the other.
-fn lock(condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Statement {
-    bind(sql(format!("UPDATE config_info SET gmt_modified = FROM_MILLIS(?) {condition}")).bind(source.now_ms))
+fn lock(condition: &str, dating: &Dating, bind: impl Fn(Statement) -> Statement) -> Statement {
+    bind(sql(format!("UPDATE config_info SET gmt_modified = {} {condition}", dating.modified)).bind_all(dating.value))
 }

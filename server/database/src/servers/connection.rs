@@ -9,6 +9,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use tandem_common::key_files::Identity;
 use tokio::time::timeout;
 
+use super::zone::SessionZone;
 use super::{mysql, postgres};
 use crate::statement::Found;
 use crate::{DatabaseError, Row, Statement, Value, sql};
@@ -51,6 +52,7 @@ pub(crate) struct Connection {
     /// The longest wait for an answer, and for each further row.
     pub(crate) silence: Duration,
     pub(super) is_in_transaction: bool,
+    pub(super) zone: SessionZone,
 }
 
 impl Connection {

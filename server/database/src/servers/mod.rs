@@ -4,7 +4,7 @@
 //! # Layout
 //! - `pool`: the connections to one server
 //! - `connection`: one of them, to `mysql` or `postgres`; `unverified`: TLS with certificates that the driver refuses
-//! - `schema`: recognises the tables, or creates them
+//! - `schema`: recognises the tables, or creates them; `zone`: the time zone of a session
 //! - here: the choice of a server
 
 pub(crate) mod connection;
@@ -13,6 +13,7 @@ pub(crate) mod pool;
 mod postgres;
 pub(crate) mod schema;
 mod unverified;
+mod zone;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,12 +21,14 @@ use std::time::Duration;
 use anyhow::bail;
 use futures::future::join_all;
 use parking_lot::Mutex;
+use tandem_common::compat::Version;
 use tandem_common::settings::storage::StorageSettings;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use self::connection::{Connection, Failure};
 use self::pool::Pool;
+pub use self::zone::{offset_of_host, offset_text};
 use super::DatabaseError;
 use super::layout::Layout;
 use super::statement::sql;
@@ -88,14 +91,14 @@ pub async fn examine_with_layouts(storage: &StorageSettings) -> anyhow::Result<V
         let finding = finding(pool, &mut tables).await.map_err(|failure: Failure| failure.to_string());
         (Examined { address: pool.address.clone(), finding }, tables)
     };
-    Ok(join_all(Pool::all(storage)?.iter().map(examined)).await)
+    Ok(join_all(Pool::all(storage, None)?.iter().map(examined)).await)
 }
 
 impl Servers {
     /// Chooses a server, and creates the tables if it has none. Waits for servers that are still starting. If all
     /// that respond are read-only, the first of them serves until one takes writes.
-    pub(crate) async fn connect(storage: &StorageSettings) -> anyhow::Result<(Self, Layout)> {
-        let (all, begun) = (Pool::all(storage)?, Instant::now());
+    pub(crate) async fn connect(storage: &StorageSettings, version: Option<Version>) -> anyhow::Result<(Self, Layout)> {
+        let (all, begun) = (Pool::all(storage, version)?, Instant::now());
         loop {
             let (mut reasons, mut may_come, mut standby) = (Vec::new(), false, None);
             for (place, pool) in all.iter().enumerate() {
@@ -123,6 +126,21 @@ impl Servers {
             }
             sleep(RETRY).await;
         }
+    }
+
+    /// The first server that responds, with its tables. `None` if it has none. Changes nothing.
+    pub(crate) async fn look_at(
+        storage: &StorageSettings,
+        version: Option<Version>,
+    ) -> anyhow::Result<Option<(Self, Layout)>> {
+        let all = Pool::all(storage, version)?;
+        for (place, pool) in all.iter().enumerate() {
+            let Ok(mut connection) = pool.connect().await else { continue };
+            let layout = schema::recognise(&mut connection).await;
+            let layout = pool.give_back(connection, layout)?;
+            return Ok(layout.map(|layout| (Servers { all, state: Mutex::new((place, None)) }, layout)));
+        }
+        bail!("no database of db.url responds")
     }
 
     /// The connections to the server in use.

@@ -9,6 +9,7 @@ use mysql_async::{ClientIdentity, Conn, DriverError, Error, IoError, Opts, OptsB
 use tandem_common::settings::jdbc::{DatabaseTls, SqlServer, TlsMode};
 
 use super::connection::{Failure, advised, certificates_in_pem, identity_in_pem, within};
+use super::zone::{DriverZone, SessionZone};
 use crate::{DatabaseError, Row, Statement, Value, dialect};
 
 /// Connector/J sets this mode too: a value that does not fit is an error, and is not cut off.
@@ -23,8 +24,8 @@ const ANY_HOST: &str = "NotValidForName";
 
 const DUPLICATE: u16 = 1062;
 const UNKNOWN_ZONE: u16 = 1298;
-/// A deadlock, and a lock that was waited for in vain.
-const CONFLICTS: [u16; 2] = [1213, 1205];
+/// A deadlock, a lock that was waited for in vain, and MariaDB's word for a deadlock on the counter of ids.
+const CONFLICTS: [u16; 3] = [1213, 1205, 1467];
 /// Too many connections, a shutdown, and a connection that was killed or idle for too long.
 const ENDS: [u16; 4] = [1040, 1053, 1927, 4031];
 
@@ -61,19 +62,28 @@ impl Target {
         })
     }
 
-    pub(super) async fn connect(&self) -> Result<Conn, Failure> {
+    /// The zone that a session must have now.
+    pub(super) fn zone(&self, of_driver: &DriverZone) -> SessionZone {
+        of_driver.with(self.time_zone.as_deref())
+    }
+
+    pub(super) async fn connect(&self, zone: &SessionZone) -> Result<Conn, Failure> {
         let mut link = self.log_in().await?;
         link.query_drop(SESSION).await?;
-        let Some(zone) = &self.time_zone else { return Ok(link) };
-        // The name has only letters, digits and `/_+-:`.
-        match link.query_drop(format!("SET time_zone = '{zone}'")).await {
-            Err(Error::Server(error)) if error.code == UNKNOWN_ZONE => self.zone_warning.call_once(|| {
+        // These have only letters, digits and `/_+-:`.
+        for zone in zone.stated.iter().chain(&zone.offset) {
+            match link.query_drop(format!("SET time_zone = '{zone}'")).await {
+                Err(Error::Server(error)) if error.code == UNKNOWN_ZONE => {}
+                set => return Ok(set.map(|()| link)?),
+            }
+        }
+        if let Some(zone) = &zone.stated {
+            self.zone_warning.call_once(|| {
                 tracing::warn!(
                     zone,
                     "the database does not know the serverTimezone of db.url; its own time zone is used"
                 );
-            }),
-            set => set?,
+            });
         }
         Ok(link)
     }

@@ -3,15 +3,18 @@
 //! A connection returns to the pool only after a complete answer. The pools of the drivers take back every connection
 //! and wait for it without a limit, so a server that stalls would use up their places for good.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tandem_common::compat::Version;
 use tandem_common::settings::jdbc::{PoolSettings, SqlServer};
 use tandem_common::settings::storage::StorageSettings;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use super::connection::{Connection, Failure, Link, within};
+use super::zone::{DriverZone, SessionZone};
 use super::{mysql, postgres};
 use crate::transaction::Outcome;
 use crate::{DatabaseError, Row, Statement};
@@ -33,35 +36,46 @@ pub(crate) struct Pool {
     pub(super) address: String,
     pub(super) limits: PoolSettings,
     target: Target,
+    pub(crate) driver_zone: Arc<DriverZone>,
     places: Semaphore,
     /// Each with the time of its last answer, the newest last.
     idle: Mutex<Vec<(Connection, Instant)>>,
 }
 
 impl Pool {
-    /// A pool without connections for each server of the settings.
-    pub(super) fn all(storage: &StorageSettings) -> anyhow::Result<Vec<Self>> {
+    /// A pool without connections for each server of the settings. Sessions get the time zone that this version would use.
+    pub(super) fn all(storage: &StorageSettings, version: Option<Version>) -> anyhow::Result<Vec<Self>> {
+        let driver_zone = Arc::new(DriverZone::of(version));
         let of = |server: &SqlServer| {
             let target = match storage {
                 StorageSettings::PostgreSql(_) => Target::Postgres(Box::new(postgres::Target::new(server)?)),
                 _ => Target::MySql(mysql::Target::new(server)?),
             };
             let (address, limits) = (format!("{}:{}", server.host, server.port), server.pool);
-            Ok(Pool { address, limits, target, places: Semaphore::new(limits.size), idle: Mutex::default() })
+            let (driver_zone, places) = (Arc::clone(&driver_zone), Semaphore::new(limits.size));
+            Ok(Pool { address, limits, target, driver_zone, places, idle: Mutex::default() })
         };
         storage.servers().iter().map(of).collect()
     }
 
+    fn zone(&self) -> SessionZone {
+        match &self.target {
+            Target::MySql(target) => target.zone(&self.driver_zone),
+            Target::Postgres(_) => SessionZone::default(),
+        }
+    }
+
     /// Opens a connection outside the pool.
     pub(crate) async fn connect(&self) -> Result<Connection, Failure> {
+        let zone = self.zone();
         let opened = async {
             Ok::<_, Failure>(match &self.target {
-                Target::MySql(target) => Link::MySql(target.connect().await?),
+                Target::MySql(target) => Link::MySql(target.connect(&zone).await?),
                 Target::Postgres(target) => Link::Postgres(Box::new(target.connect().await?)),
             })
         };
         let link = within(self.limits.connect + self.limits.silence, opened).await?;
-        Ok(Connection { link, silence: self.limits.silence, is_in_transaction: false })
+        Ok(Connection { link, silence: self.limits.silence, is_in_transaction: false, zone })
     }
 
     /// The rows that a statement finds.
@@ -92,8 +106,8 @@ impl Pool {
 
     async fn take(&self) -> Result<Connection, Failure> {
         let newest = {
-            let mut idle = self.idle.lock();
-            idle.retain(|(_, used)| used.elapsed() < IDLE_MAX);
+            let (zone, mut idle) = (self.zone(), self.idle.lock());
+            idle.retain(|(connection, used)| used.elapsed() < IDLE_MAX && connection.zone == zone);
             idle.pop()
         };
         if let Some((mut connection, used)) = newest {
@@ -105,7 +119,7 @@ impl Pool {
         self.connect().await
     }
 
-    fn give_back<T>(&self, connection: Connection, result: Result<T, Failure>) -> Result<T, DatabaseError> {
+    pub(super) fn give_back<T>(&self, connection: Connection, result: Result<T, Failure>) -> Result<T, DatabaseError> {
         match result {
             Err(Failure::Broken(_)) => self.forget_idle(),
             _ => self.idle.lock().push((connection, Instant::now())),

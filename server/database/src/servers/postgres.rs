@@ -11,7 +11,7 @@ use sqlx::postgres::{PgConnectOptions, PgRow, PgSslMode};
 use sqlx::{
     Column as _, ConnectOptions as _, Either, Executor as _, PgConnection, Row as _, TypeInfo as _, ValueRef as _,
 };
-use tandem_common::settings::jdbc::{SqlServer, TlsMode};
+use tandem_common::settings::jdbc::{SqlServer, TlsMode, ZONE_OF_SERVER};
 
 use super::connection::{Failure, OLD_CERTIFICATE, advised, certificates_in_pem, identity_in_pem, within};
 use super::unverified::Unverified;
@@ -66,11 +66,12 @@ impl Target {
 fn settings(server: &SqlServer) -> String {
     let quoted = |text: &str| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"));
     let schema = server.schema.iter().map(|path| format!("; SELECT set_config('search_path', {}, true)", quoted(path)));
-    let zone = server.time_zone.iter().map(|zone| match zone.starts_with(['+', '-']) {
-        // As a plain text, an offset would count westwards.
-        true => format!("; SET LOCAL TIME ZONE INTERVAL {} HOUR TO MINUTE", quoted(zone)),
-        false => format!("; SET LOCAL TIME ZONE {}", quoted(zone)),
-    });
+    let zone =
+        server.time_zone.iter().filter(|zone| *zone != ZONE_OF_SERVER).map(|zone| match zone.starts_with(['+', '-']) {
+            // As a plain text, an offset would count westwards.
+            true => format!("; SET LOCAL TIME ZONE INTERVAL {} HOUR TO MINUTE", quoted(zone)),
+            false => format!("; SET LOCAL TIME ZONE {}", quoted(zone)),
+        });
     schema.chain(zone).collect()
 }
 

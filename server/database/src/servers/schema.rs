@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::connection::{Connection, Failure};
-use crate::layout::{DATA_KEY, DefaultTenant, GRAY, GrayRule, KEYED, Layout};
+use crate::layout::{DATA_KEY, DefaultTenant, GRAY, GrayRule, KEYED, Layout, TWIN_USER};
 use crate::tables::{NAMES, is_time, own_rows};
 use crate::{DatabaseError, Statement, sql};
 
@@ -68,6 +68,10 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
             char::MAX
         },
         is_postgres,
+        has_database_clock: false,
+        has_gray_entries: ["publish_type", "gray_name", "ext_info"]
+            .iter()
+            .all(|it| column("his_config_info", it).is_some()),
         has_dated_namespaces: column("tenant_info", "gmt_create").is_some_and(|it| is_time(&it[3])),
         address_chars: usize::try_from(width).unwrap_or(0),
         keyed: KEYED.map(|table| charset(table, DATA_KEY).is_some()),
@@ -119,7 +123,13 @@ async fn examine_gray(connection: &mut Connection) -> Result<DefaultTenant, Fail
             tracing::warn!(?data_id, ?name, "a gray release has a rule of an unknown type: it is kept and not served");
         }
     }
-    let public = "SELECT 1 FROM config_info WHERE tenant_id = 'public' \
-        UNION ALL SELECT 1 FROM config_info_gray WHERE tenant_id = 'public' LIMIT 1";
-    Ok(if connection.rows(&sql(public)).await?.is_empty() { DefaultTenant::Empty } else { DefaultTenant::Both })
+    // Nacos 2.x stores rows under `public` too, but it makes no twins, and has rows under the empty tenant.
+    let of_3 = "SELECT 1 FROM config_info WHERE tenant_id IN ('', 'public') AND src_user = ? \
+        UNION ALL SELECT 1 FROM config_info WHERE tenant_id = 'public' \
+        AND NOT EXISTS (SELECT 1 FROM config_info WHERE tenant_id = '') LIMIT 1";
+    Ok(if connection.rows(&sql(of_3).bind(TWIN_USER)).await?.is_empty() {
+        DefaultTenant::Empty
+    } else {
+        DefaultTenant::Both
+    })
 }

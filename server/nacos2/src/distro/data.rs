@@ -162,8 +162,18 @@ impl ClientData {
 
     /// Adds all that the client has in a service.
     pub(super) fn push<'a>(&mut self, id: &ServiceId, instances: impl IntoIterator<Item = &'a Instance>) {
+        self.push_as(false, id, instances);
+    }
+
+    /// The same. With `is_batch`, a single instance becomes a batch too.
+    pub(super) fn push_as<'a>(
+        &mut self,
+        is_batch: bool,
+        id: &ServiceId,
+        instances: impl IntoIterator<Item = &'a Instance>,
+    ) {
         let mut instance_publish_infos: Vec<_> = instances.into_iter().map(PublishInfo::of).collect();
-        if instance_publish_infos.len() == 1 {
+        if instance_publish_infos.len() == 1 && !is_batch {
             self.services.push(id);
             self.instance_publish_infos.append(&mut instance_publish_infos);
         } else {

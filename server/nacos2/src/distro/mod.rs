@@ -28,6 +28,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use smol_str::SmolStr;
 use tandem_common::clock;
+use tandem_common::compat::Behaviour;
 use tandem_naming::clients::Clients;
 use tandem_naming::model::ServiceId;
 use tokio::sync::watch;
@@ -140,6 +141,9 @@ impl Distro {
 
     async fn follow_connections(&self) {
         let (mut revision, mut seen) = (self.clients().revision(), 0);
+        // Early members reject a client in which a single instance has become a batch, and store only the revision of a
+        // client with a batch.
+        let has_only_batches = !self.links.version.has(Behaviour::LaterBatches);
         loop {
             let changed;
             (seen, changed) = self.clients().changed_after(seen);
@@ -149,7 +153,9 @@ impl Distro {
                     table.clients.remove(&id);
                 } else {
                     let mut data = table.begin(&id);
-                    held.iter().for_each(|(service, all)| data.push(service, all.iter().flat_map(|it| it.iter())));
+                    held.iter().for_each(|(service, all)| {
+                        data.push_as(has_only_batches, service, all.iter().flat_map(|it| it.iter()))
+                    });
                     table.insert(&data, Kind::Own);
                 }
                 self.announce(&mut table, &id);

@@ -7,6 +7,7 @@ use futures::{StreamExt as _, stream};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use smol_str::SmolStr;
+use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::metrics;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -19,6 +20,8 @@ const CALLS_MAX: usize = 32;
 const VERIFY_PERIOD: Duration = Duration::from_secs(5);
 /// A little more than that, so that a verification follows every heartbeat.
 const HEARD_WITHIN: Duration = Duration::from_secs(6);
+/// A client that is verified without a revision is sent again after so many verifications.
+const REPEAT_ROUNDS: u64 = 12;
 /// Pause after a failure.
 const RETRY: Duration = Duration::from_millis(500);
 /// After a partition, members return one by one within this time.
@@ -99,10 +102,10 @@ impl Distro {
     }
 
     async fn verify(&self, peer: &str) {
-        loop {
-            let next = Instant::now() + VERIFY_PERIOD;
+        for round in 1_u64.. {
+            let (next, is_repeated) = (Instant::now() + VERIFY_PERIOD, round.is_multiple_of(REPEAT_ROUNDS));
             let ids: Vec<_> = self.table.lock().clients.keys().cloned().collect();
-            stream::iter(ids).for_each_concurrent(CALLS_MAX, |id| self.verify_one(peer, id)).await;
+            stream::iter(ids).for_each_concurrent(CALLS_MAX, |id| self.verify_one(peer, id, is_repeated)).await;
             sleep_until(next).await;
         }
     }
@@ -121,12 +124,17 @@ impl Distro {
         is_due.then_some((client.revision, is_own))
     }
 
-    async fn verify_one(&self, peer: &str, id: SmolStr) {
+    async fn verify_one(&self, peer: &str, id: SmolStr, is_repeated: bool) {
         let due = self.verification_for(peer, &id);
         let Some((revision, is_own)) = due.filter(|_| self.parts.members.is_up(peer)) else { return };
+        // An early member keeps the first revision of an HTTP client, and would remove the client after failed verifications.
+        let is_unversioned = !self.links.version.has(Behaviour::StoredRevisions)
+            && !self.parts.members.is_tandem(peer)
+            && http::address(&id).is_some();
+        let revision = if is_unversioned { 0 } else { revision };
         let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
         let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
-        if is_own && matches!(verified, Err(CallError::Rejected(500, _))) {
+        if is_own && (is_unversioned && is_repeated || matches!(verified, Err(CallError::Rejected(500, _)))) {
             let change = Due { since: Instant::now(), is_doubtful: http::address(&id).is_some() };
             self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));
             self.has_changed.send_replace(());

@@ -50,6 +50,16 @@ impl Contents {
         Ok(())
     }
 
+    /// The lines of the kinds that no database holds.
+    pub fn without_tables(&self) -> String {
+        self.lines(str::is_empty)
+    }
+
+    fn lines(&self, is_shown: impl Fn(&str) -> bool) -> String {
+        let line = |(kind, _)| format!("{:>9} {kind}\n", self.counts.get(kind).copied().unwrap_or_default());
+        SHOWN.into_iter().filter(|(_, table)| is_shown(table)).map(line).collect()
+    }
+
     fn of_naming(values: &[Value]) -> anyhow::Result<(&'static str, usize)> {
         let (key, value) = naming_pair(values)?;
         Ok(match Key::of(&key) {
@@ -63,7 +73,6 @@ impl Contents {
 
 impl fmt::Display for Contents {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = |kind| self.counts.get(kind).copied().unwrap_or_default();
-        SHOWN.into_iter().try_for_each(|(kind, _)| writeln!(formatter, "{:>9} {kind}", count(kind)))
+        formatter.write_str(&self.lines(|_| true))
     }
 }

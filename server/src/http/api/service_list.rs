@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use indexmap::IndexSet;
 use tandem_auth::resource::{Action, Kind};
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_distro::subscribers::RemoteSubscriber;
 use tandem_naming::json::JsonBuffer;
@@ -135,8 +136,12 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
 pub(super) fn subscribers<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
-        let page = int_or_zero(&params.required("pageNo")?);
-        let size = int_or_zero(&params.required("pageSize")?);
+        // Members of 2.x name no page when they ask each other.
+        let number = |name, default| match node.compat().has(Behaviour::LaterV1) {
+            true => Ok(int_or_zero(&params.optional(name, default))),
+            false => params.required(name).map(|text| int_or_zero(&text)),
+        };
+        let (page, size) = (number("pageNo", "1")?, number("pageSize", "1000")?);
         let namespace = namespace(params);
         let service = params.required("serviceName")?;
         let max_age = node.switches.get().default_push_cache_millis;

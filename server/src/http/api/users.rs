@@ -54,7 +54,7 @@ pub(in crate::http) fn log_in<'a>(node: &'a Arc<Node>, request: &'a Request, is_
         request.params.spring_required("username")?;
         request.params.spring_required("password")?;
         // The console of 1.4 sends the name twice (alibaba/nacos#7750); the first one counts.
-        let user = match guard::user(node, request).await {
+        let user = match guard::user_of_login(node, request).await {
             Ok(user) => user,
             Err(Denied::Failed(why)) if why == TOO_MANY_GUESSES => {
                 return Ok(Response { status: 429, ..Response::text(why) });

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use tandem_cluster::conf_syntax::{self, Entry};
 use tandem_common::java;
 use tandem_common::peers::client::encode;
+use tandem_nacos2::balance::LoadMetrics;
 
 use super::call::Call;
 use super::envelope::{Failure, Outcome, PARAMETER_INVALID, SERVER_ERROR, bare, ok};
@@ -67,24 +68,15 @@ fn redirection(call: Call<'_>) -> Result<Option<Entry>, Failure> {
     entry.map_err(|error| PARAMETER_INVALID.because(format!("Param 'redirectAddress' is illegal: {error}")))
 }
 
-fn reset(node: &Node, id: &str, to: Option<&Entry>) {
-    node.connections.get().map(|all| all.reset(id, to.map(|to| (to.host.as_str(), to.port))));
-}
-
-/// Asks all clients but `count` to move.
-fn shed(node: &Node, count: usize, to: Option<&Entry>) {
-    node.connected().iter().skip(count).for_each(|connection| reset(node, &connection.id, to));
-}
-
 async fn reload_current(call: Call<'_>) -> Outcome {
     // Nacos takes a negative count for no limit.
     let count = usize::try_from(call.required_number::<i32>("count", "Integer")?).unwrap_or(usize::MAX);
-    shed(call.node, count, redirection(call)?.as_ref());
+    call.node.shed_connections(count, redirection(call)?.as_ref());
     done(call, "success")
 }
 
 async fn reload_client(call: Call<'_>) -> Outcome {
-    reset(call.node, call.argument("connectionId", "String")?, redirection(call)?.as_ref());
+    call.node.reset_connection(call.argument("connectionId", "String")?, redirection(call)?.as_ref());
     done(call, "success")
 }
 
@@ -110,22 +102,32 @@ async fn own(call: Call<'_>) -> Outcome {
 /// The members that respond, the one with the fewest connections first, and their average.
 async fn loads(node: &Node) -> (Vec<Load>, usize) {
     let ask = async |address: String| {
+        if let Some(membership) = node.membership().filter(|_| !node.members.is_tandem(&address)) {
+            let LoadMetrics { sdk_con_count, con_count, load, cpu, .. } = membership.load_of(&address).await?;
+            return Some(Load {
+                address,
+                sdk_con_count: sdk_con_count.parse().ok()?,
+                con_count: con_count.parse().ok()?,
+                load,
+                cpu,
+            });
+        }
         let body = node.distro.client().get(&address, OWN_LOAD, MEMBER_TIMEOUT).await.ok()?;
         serde_json::from_slice(&body).ok().map(|load| Load { address, ..load })
     };
     let others = join_all(node.members.peers().into_iter().map(|member| ask(member.address))).await;
     let mut all: Vec<_> = others.into_iter().flatten().chain([load_of(node)]).collect();
-    all.sort_by_key(|load| load.con_count);
-    let average = all.iter().map(|load| load.con_count).sum::<usize>() / all.len();
+    all.sort_by_key(|load| load.sdk_con_count);
+    let average = all.iter().map(|load| load.sdk_con_count).sum::<usize>() / all.len();
     (all, average)
 }
 
 async fn cluster(call: Call<'_>) -> Outcome {
     let ((all, average), members) = (loads(call.node).await, call.node.members.all().len());
-    let counts = || all.iter().map(|load| load.con_count);
+    let counts = || all.iter().map(|load| load.sdk_con_count);
     let of_v2 = |it: &Load| {
-        let count = it.con_count.to_string();
-        json!({"address": it.address, "metric": {"sdkConCount": count, "conCount": count, "load": it.load, "cpu": it.cpu}})
+        let (count, all) = (it.sdk_con_count.to_string(), it.con_count.to_string());
+        json!({"address": it.address, "metric": {"sdkConCount": count, "conCount": all, "load": it.load, "cpu": it.cpu}})
     };
     let threshold = average as f64 * (1.0 + FACTOR);
     let (detail, threshold) = match call.is_v2() {
@@ -145,15 +147,24 @@ async fn balance(call: Call<'_>) -> Outcome {
     let factor = factor.map_err(|error| PARAMETER_INVALID.because(error))?.unwrap_or(FACTOR).max(0.0);
     let (node, (all, average)) = (call.node, loads(call.node).await);
     let [least, most] = [1.0 - factor, 1.0 + factor].map(|share| (average as f64 * share) as usize);
-    let full = all.iter().rev().filter(|load| load.con_count > most);
-    for (from, to) in full.zip(all.iter().filter(|load| load.con_count < least)) {
+    let full = all.iter().rev().filter(|load| load.sdk_con_count > most);
+    for (from, to) in full.zip(all.iter().filter(|load| load.sdk_con_count < least)) {
         if from.address == node.settings.address() {
-            shed(node, most, conf_syntax::parse_entry(&to.address).ok().as_ref());
+            node.shed_connections(most, conf_syntax::parse_entry(&to.address).ok().as_ref());
+            continue;
+        }
+        let failed =
+            |error: String| SERVER_ERROR.with_status(500, format!("the member {} failed: {error}", from.address));
+        if let Some(membership) = node.membership().filter(|_| !node.members.is_tandem(&from.address)) {
+            membership.shed_at(&from.address, most, &to.address).await.map_err(|error| failed(error.to_string()))?;
             continue;
         }
         let path = format!("{RELOAD}?count={most}&redirectAddress={}", encode(&to.address));
-        let failed = |error| SERVER_ERROR.with_status(500, format!("the member {} failed: {error}", from.address));
-        node.distro.client().get(&from.address, &path, MEMBER_TIMEOUT).await.map_err(failed)?;
+        node.distro
+            .client()
+            .get(&from.address, &path, MEMBER_TIMEOUT)
+            .await
+            .map_err(|error| failed(error.to_string()))?;
     }
     done(call, "Ok")
 }

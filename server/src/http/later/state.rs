@@ -100,6 +100,9 @@ pub(super) fn state_of(node: &Node) -> Value {
     if let Some(version) = node.compat().member_of() {
         state[tandem_nacos2::survey::MEMBER_OF] = version.to_string().into();
     }
+    if let Some(offset_s) = node.zone_of_members() {
+        state[tandem_nacos2::survey::ZONE] = offset_s.to_string().into();
+    }
     state
 }
 

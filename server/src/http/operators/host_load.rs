@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 static LAST: LazyLock<Mutex<(u64, u64)>> = LazyLock::new(|| Mutex::new((0, 0)));
 
 /// Share of processor time that was used since the last call, 0 to 1. 0 if the host does not report it.
-pub(in crate::http) fn cpu() -> f64 {
+pub(crate) fn cpu() -> f64 {
     let Some((busy, total)) = ticks() else { return 0.0 };
     let mut last = LAST.lock();
     let (busy_before, total_before) = std::mem::replace(&mut *last, (busy, total));
@@ -27,7 +27,7 @@ fn ticks() -> Option<(u64, u64)> {
 }
 
 /// Load average of the last minute.
-pub(in crate::http) fn load() -> f64 {
+pub(crate) fn load() -> f64 {
     std::fs::read_to_string("/proc/loadavg")
         .ok()
         .and_then(|text| text.split_whitespace().next()?.parse().ok())

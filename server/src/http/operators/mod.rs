@@ -16,7 +16,7 @@ pub mod actuator;
 pub mod backup;
 pub mod config_ops;
 pub mod core_cluster;
-pub(super) mod host_load;
+pub(crate) mod host_load;
 pub mod operator;
 pub mod status_page;
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tandem_common::java;
 use tandem_common::limits::truncated;
+use tandem_common::settings::auth::OperatorSide;
 
 use crate::console::namespaces::all_details;
 use crate::http::api::{config, namespaces, users};
@@ -43,6 +44,6 @@ pub(super) fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
 pub(super) async fn state(node: &Node, _: &Request) -> Result<Response, ApiError> {
     let mut state = state_of(node);
     state["standalone_mode"] = state["startup_mode"].clone();
-    state["login_page_enabled"] = node.needs_operator_login().to_string().into();
+    state["login_page_enabled"] = node.needs_login_at(Some(OperatorSide::Console)).to_string().into();
     Response::json(&state)
 }

@@ -1,0 +1,34 @@
+//! The time of a row. An official node ignores a row that is older than its copy, and reports nothing
+//! (compat/spec/members-2.md §6). So a time never goes back, and comes from the clock that official nodes use: a time
+//! ahead of theirs would make them ignore their own next write.
+
+use super::Store;
+use super::write::Source;
+
+/// `NOW(3)` in the zone that the sessions of official nodes have.
+const DATABASE_CLOCK: &str = "CONVERT_TZ(UTC_TIMESTAMP(3), '+00:00', @@global.time_zone)";
+
+/// The time of a write, as SQL.
+pub(super) struct Dating {
+    /// The expression for a new row.
+    pub(super) created: &'static str,
+    /// The expression for `gmt_modified` in an update.
+    pub(super) modified: String,
+    /// The value of the placeholder in each, if they have one.
+    pub(super) value: Option<i64>,
+}
+
+impl Store {
+    pub(super) fn dating(&self, source: &Source) -> Dating {
+        let (created, value) = match self.layout().has_database_clock() {
+            true => (DATABASE_CLOCK, None),
+            false => ("FROM_MILLIS(?)", Some(source.now_ms)),
+        };
+        Dating { created, modified: self.never_back(created), value }
+    }
+
+    /// The later of a time and that of the row. The embedded database has no official readers.
+    pub(super) fn never_back(&self, time: &str) -> String {
+        if self.database.is_shared() { format!("GREATEST(gmt_modified, {time})") } else { time.to_owned() }
+    }
+}

@@ -1,0 +1,127 @@
+//! Looks at each member when it comes up: learns its time zone, and compares its settings with those of this node. The
+//! comparison at the start misses members that start later.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tandem_cluster::members::Members;
+use tandem_common::clock;
+use tandem_common::compat::Version;
+use tandem_common::settings::Settings;
+use tandem_common::settings::safeguards::Safeguards;
+use tandem_database::Database;
+use tandem_database::servers::offset_text;
+use tokio::time::Instant;
+
+use crate::comparison::{Effect, Own, clocks};
+use crate::survey::{self, Seen};
+
+const TICK: Duration = Duration::from_secs(2);
+/// Time between two looks at a member: while it differs or its zone is unknown, and otherwise. Zones change with the seasons.
+const SOON: Duration = Duration::from_secs(10);
+const LATER: Duration = Duration::from_secs(600);
+
+/// What a running node knows about the settings of its members.
+#[derive(Debug)]
+pub struct Watch {
+    version: Version,
+    members: Arc<Members>,
+    database: Arc<Database>,
+    /// Keeps the zone for the time when no official member is left.
+    zone_file: PathBuf,
+    zone_s: Mutex<Option<i32>>,
+    /// By the address of the member.
+    differences: Mutex<BTreeMap<String, String>>,
+}
+
+fn zone_file(home: &Path) -> PathBuf {
+    survey::folder(home).join("time-zone")
+}
+
+/// The offset from UTC at which the members of this home's last run wrote times, seconds.
+pub fn remembered_zone(home: &Path) -> Option<i32> {
+    std::fs::read_to_string(zone_file(home)).ok()?.trim().parse().ok()
+}
+
+impl Watch {
+    /// Gives the database the zone of the members that respond, or else the one of the last run.
+    pub async fn begin(
+        (settings, safeguards): (&Settings, &Safeguards),
+        version: Version,
+        members: Arc<Members>,
+        database: Arc<Database>,
+    ) -> Self {
+        let (zone_file, remembered) = (zone_file(&settings.home), remembered_zone(&settings.home));
+        remembered.inspect(|offset_s| database.follow_zone_of_members(*offset_s));
+        let watch =
+            Watch { version, members, database, zone_file, zone_s: remembered.into(), differences: Mutex::default() };
+        let peers = watch.members.peers();
+        let seen = futures::future::join_all(peers.iter().map(|peer| survey::ask(settings, &peer.address))).await;
+        for member in seen.iter().flatten() {
+            watch.learn_zone(watch.own(settings, safeguards, &[]), member).await;
+        }
+        watch
+    }
+
+    /// A sentence about a member that differs in a way that opens or splits the cluster.
+    pub fn difference(&self) -> Option<String> {
+        self.differences.lock().values().next().cloned()
+    }
+
+    /// The offset from UTC at which official members write times, seconds.
+    pub fn zone_s(&self) -> Option<i32> {
+        *self.zone_s.lock()
+    }
+
+    fn own<'a>(&'a self, settings: &'a Settings, safeguards: &'a Safeguards, listed: &'a [String]) -> Own<'a> {
+        Own { settings, safeguards, version: self.version, database: Some(&self.database), listed }
+    }
+
+    /// Returns whether there is no more to learn from this member.
+    async fn learn_zone(&self, own: Own<'_>, member: &Seen) -> bool {
+        if member.is_tandem && self.zone_s().is_some() {
+            return true;
+        }
+        let Some(offset_s) = clocks::zone_of(own, member).await else { return member.is_tandem };
+        if self.zone_s.lock().replace(offset_s) != Some(offset_s) {
+            tracing::info!(member = member.address, zone = offset_text(offset_s), "members write times in this zone");
+            self.database.follow_zone_of_members(offset_s);
+            if let Err(error) = std::fs::write(&self.zone_file, format!("{offset_s}\n")) {
+                tracing::warn!(%error, "{} cannot be written", self.zone_file.display());
+            }
+        }
+        true
+    }
+
+    /// Runs until dropped. `present` returns the settings of this node with their changes since the start.
+    pub async fn run(&self, present: impl Fn() -> Option<(Settings, Safeguards)>) {
+        let mut due = HashMap::<String, Instant>::new();
+        loop {
+            clock::next_tick(TICK).await;
+            due.retain(|address, _| self.members.is_up(address));
+            self.differences.lock().retain(|address, _| self.members.is_up(address));
+            let listed: Vec<_> = self.members.all().into_iter().map(|member| member.address).collect();
+            for address in self.members.peers().into_iter().map(|peer| peer.address) {
+                if !self.members.is_up(&address) || due.get(&address).is_some_and(|due| *due > Instant::now()) {
+                    continue;
+                }
+                let Some((settings, safeguards)) = present() else { return };
+                let Some(member) = survey::ask(&settings, &address).await.filter(|it| it.is_ready) else { continue };
+                let own = self.own(&settings, &safeguards, &listed);
+                let is_zone_known = self.learn_zone(own, &member).await;
+                let worst = own.differences(&member).await.into_iter().find(|it| it.effect == Effect::Refusal);
+                due.insert(
+                    address.clone(),
+                    Instant::now() + if is_zone_known && worst.is_none() { LATER } else { SOON },
+                );
+                match worst {
+                    Some(difference) => self.differences.lock().insert(address, difference.text),
+                    None => self.differences.lock().remove(&address),
+                };
+            }
+        }
+    }
+}
