@@ -7,10 +7,15 @@
 //! in the last looks, all nodes must agree on them too. Where a scenario has several faults, nodes must also agree in
 //! time after each earlier heal, unless the next fault begins before. In the last looks, every instance whose client
 //! sends heartbeats must also be healthy, because clients do not call unhealthy instances.
+//!
+//! [`origin`] tells where a violation began. [`replacement`] has a further rule.
+
+use std::collections::BTreeMap;
 
 use super::finding::{Check, Figure, Finding, ms, seconds, when};
 use super::history_index::{HistoryIndex, Line};
 use super::looks::Seen;
+use super::{origin, replacement};
 use crate::history::{Phase, Us};
 
 /// Time from the heal to the first look after which all looks are right.
@@ -22,8 +27,8 @@ pub(super) const WATCHED: &str = "heal → end, without agreement";
 struct Wrong {
     instance: u32,
     is_missing: bool,
-    /// The line of the history that proves the expected state.
-    cause: Option<Line>,
+    /// The line of its deregistration, if it has left.
+    departure: Option<Line>,
 }
 
 pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
@@ -44,6 +49,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.figures.push(Figure::new(what, "ms", vec![ms(after)]).at(node));
     }
     between_faults(history, &mut finding);
+    replacement::failed_checks(history, &mut finding);
     if finding.is_but_silence() {
         last_looks_differ(history, calm, &mut finding);
         unhealthy_at_the_end(history, calm, &mut finding);
@@ -60,11 +66,17 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
         match looks.unanswered.iter().filter(|it| it.0 >= healed).map(|it| it.1).collect::<Vec<_>>().as_slice() {
             [] => finding.unknown(format!("{name} was not looked at after the heal")),
             [_, ..] if history.is_official_beside_tandem(node) => finding.unanswered(history, node, says()),
-            [first, .., last] => finding.violated(history, || (says(), vec![*first, *last])),
+            [first, .., last] => {
+                finding.of_tandem += u64::from(history.was_tandem(node, healed));
+                finding.violated(history, || (says(), vec![*first, *last]));
+            }
             [only] => finding.unknown(format!("{name} was looked at once after the heal (line {only}), unanswered")),
         }
         return None;
     }
+    // The last wrong look of a service counts if the next one comes too late, or never.
+    let is_judged =
+        |_: &Seen<'_>, next: Option<&Seen<'_>>| next.is_none_or(|it| it.sent > healed + history.header.agree_within_us);
     let (mut after, mut last): (Us, Option<(usize, usize)>) = (0, None);
     for (service, looks) in looks.services.iter().enumerate() {
         if looks.last().is_none_or(|it| it.sent < calm) {
@@ -83,6 +95,7 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
             Some(right) => (after, last) = (right.sent - healed, Some((service, bad))),
             None => {
                 disagrees(history, node, service, bad, finding, "at the end");
+                weigh(history, node, is_judged, finding);
                 return None;
             }
         }
@@ -93,6 +106,7 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
         let (after, limit) = (seconds(after), seconds(history.header.agree_within_us));
         let how = format!("before it agreed {after} after the heal, where {limit} are allowed");
         disagrees(history, node, service, bad, finding, &how);
+        weigh(history, node, is_judged, finding);
     }
     Some(after)
 }
@@ -105,15 +119,37 @@ fn between_faults(history: &HistoryIndex<'_>, finding: &mut Finding) {
         let due = whole.saturating_add(history.header.agree_within_us);
         let judged = |it: &Seen<'_>| it.sent >= due && it.done < next.fault.at;
         for (node, looks) in history.nodes.iter().enumerate() {
-            for (service, looks) in looks.services.iter().enumerate() {
-                let bad = looks.iter().position(|it| judged(it) && wrong(history, service, it).is_some());
-                if let Some(bad) = bad {
-                    let how = format!("more than {} after the heal and before the next fault", seconds(due - whole));
-                    disagrees(history, node, service, bad, finding, &how);
-                }
+            let first = looks.services.iter().enumerate().find_map(|(service, looks)| {
+                Some((service, looks.iter().position(|it| judged(it) && wrong(history, service, it).is_some())?))
+            });
+            if let Some((service, bad)) = first {
+                let how = format!("more than {} after the heal and before the next fault", seconds(due - whole));
+                disagrees(history, node, service, bad, finding, &how);
+                weigh(history, node, |it, _| judged(it), finding);
             }
         }
     }
+}
+
+/// Counts the further instances about which a node with a violation is wrong, and those whose origin is no official node.
+/// `is_judged` gets a look and the next one.
+fn weigh(
+    history: &HistoryIndex<'_>,
+    node: usize,
+    is_judged: impl Fn(&Seen<'_>, Option<&Seen<'_>>) -> bool,
+    finding: &mut Finding,
+) {
+    let mut is_of_tandem = BTreeMap::<u32, bool>::new();
+    for (service, looks) in history.nodes.get(node).into_iter().flat_map(|it| it.services.iter().enumerate()) {
+        for (_, look) in looks.iter().enumerate().filter(|(at, it)| is_judged(it, looks.get(at + 1))) {
+            for Wrong { instance, is_missing, .. } in errors(history, service, look) {
+                let known = is_of_tandem.entry(instance).or_default();
+                *known = *known || !origin::is_official(history, instance, look.sent, is_missing);
+            }
+        }
+    }
+    finding.count += is_of_tandem.len().saturating_sub(1) as u64;
+    finding.of_tandem += is_of_tandem.values().filter(|it| **it).count() as u64;
 }
 
 fn disagrees(history: &HistoryIndex<'_>, node: usize, service: usize, bad: usize, finding: &mut Finding, how: &str) {
@@ -121,25 +157,27 @@ fn disagrees(history: &HistoryIndex<'_>, node: usize, service: usize, bad: usize
     let Some(wrong) = wrong(history, service, look) else { return };
     finding.violated(history, || {
         let verb = if wrong.is_missing { "lacks" } else { "shows" };
-        let (name, at) = (history.node_name(node), when(look.done, look.line));
+        let (name, at) = (history.node_name_at(node, look.sent), when(look.done, look.line));
+        let ack = || history.last_ack(wrong.instance, look.sent).map(|it| it.1);
         let says = format!("{name} {verb} instance {} of service {service} at {at}, {how}", wrong.instance);
-        (says, wrong.cause.into_iter().chain([look.line]).collect())
+        (says, wrong.departure.or_else(ack).into_iter().chain([look.line]).collect())
     });
 }
 
 fn wrong(history: &HistoryIndex<'_>, service: usize, look: &Seen<'_>) -> Option<Wrong> {
-    if let Some(local) = look.short(history.settled).next() {
-        let instance = history.instance(service, local);
-        let ack = history.last_ack(instance, look.sent);
-        return Some(Wrong { instance, is_missing: true, cause: ack.map(|it| it.1) });
-    }
-    look.extra.iter().find_map(|local| {
+    errors(history, service, look).next()
+}
+
+fn errors(history: &HistoryIndex<'_>, service: usize, look: &Seen<'_>) -> impl Iterator<Item = Wrong> {
+    let missing = look.short(history.settled).map(move |local| history.instance(service, local));
+    let departed = look.extra.iter().filter_map(move |local| {
         let instance = history.instance(service, *local);
         let lifetime = history.lifetimes.get(instance as usize)?;
         let departed =
             lifetime.departed_at(look.sent).filter(|it| it.forbidden_from <= look.sent && look.done < it.until)?;
-        Some(Wrong { instance, is_missing: false, cause: Some(departed.line) })
-    })
+        Some(Wrong { instance, is_missing: false, departure: Some(departed.line) })
+    });
+    missing.map(|instance| Wrong { instance, is_missing: true, departure: None }).chain(departed)
 }
 
 fn last_looks_differ(history: &HistoryIndex<'_>, calm: Us, finding: &mut Finding) {
@@ -151,10 +189,12 @@ fn last_looks_differ(history: &HistoryIndex<'_>, calm: Us, finding: &mut Finding
         for (node, other) in answered {
             let differs = |it: &&u32| one.present.binary_search(it).is_ok() != other.present.binary_search(it).is_ok();
             let Some(local) = one.present.iter().chain(other.present).find(differs) else { continue };
+            let instance = history.instance(service, *local);
+            let is_missing = history.is_owed(instance, one);
+            finding.of_tandem += u64::from(!origin::is_official(history, instance, one.sent, is_missing));
             finding.violated(history, || {
                 let (with, without) = if one.present.contains(local) { (first, node) } else { (node, first) };
                 let (with, without) = (history.node_name(with), history.node_name(without));
-                let instance = history.instance(service, *local);
                 let says = format!(
                     "in its last look {with} shows instance {instance} of service {service} and {without} does not"
                 );
@@ -169,13 +209,11 @@ fn unhealthy_at_the_end(history: &HistoryIndex<'_>, calm: Us, finding: &mut Find
     for (node, looks) in history.nodes.iter().enumerate() {
         for (service, looks) in looks.services.iter().enumerate() {
             let Some(last) = looks.last().filter(|it| it.sent >= calm) else { continue };
-            let is_owed = |instance: u32| {
-                let owed = history.lifetimes.get(instance as usize).into_iter().flat_map(|it| &it.owed);
-                owed.clone().any(|it| it.from + history.settled <= last.sent && last.done < it.until)
-            };
             let unhealthy: Vec<u32> = last.unhealthy.iter().map(|it| history.instance(service, *it)).collect();
-            let unhealthy: Vec<u32> = unhealthy.into_iter().filter(|it| is_owed(*it)).collect();
+            let unhealthy: Vec<u32> = unhealthy.into_iter().filter(|it| history.is_owed(*it, last)).collect();
             let Some(first) = unhealthy.first() else { continue };
+            // The history does not tell who has marked them.
+            finding.of_tandem += 1;
             finding.violated(history, || {
                 let (name, at, count) = (history.node_name(node), when(last.done, last.line), unhealthy.len());
                 let ack = history.last_ack(*first, last.sent);

@@ -4,37 +4,44 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::finding::{Finding, when};
 use super::history_index::{HistoryIndex, Line};
-use crate::history::{ConfigRead, Event, Phase, Publish};
+use crate::history::{ConfigRead, Event, Outcome, Phase, Publish, Us};
 
-/// A configuration with its only publish.
-#[derive(Debug)]
+/// A configuration. Its publishes follow each other, and only the last one can be without acknowledgement.
+#[derive(Debug, Default)]
 pub(super) struct Config<'a> {
-    pub(super) line: Line,
-    pub(super) publish: &'a Publish,
-    /// All reads with an answer, in the order of the history.
+    pub(super) publishes: Vec<(Line, &'a Publish)>,
+    /// All reads with an answer, also those of listeners, in the order of the history.
     pub(super) reads: Vec<(Line, &'a ConfigRead)>,
     /// The last read at each node in the final phase.
     pub(super) last: BTreeMap<usize, (Line, &'a ConfigRead)>,
 }
 
-impl Config<'_> {
-    /// `configuration 7: node 1 (tandem) answers "200 true" at 12.031 s (line 812)`.
-    pub(super) fn published(&self, history: &HistoryIndex<'_>) -> String {
-        let Publish { config, node, response, done, .. } = self.publish;
-        format!(
-            "configuration {config}: {} answers {response:?} at {}",
-            history.node_name(*node),
-            when(*done, self.line)
-        )
+impl<'a> Config<'a> {
+    /// The last publish with this outcome that has ended by the given time.
+    pub(super) fn last_with(&self, outcome: Outcome, by: Us) -> Option<(Line, &'a Publish)> {
+        self.publishes.iter().rfind(|(_, it)| it.outcome == outcome && it.done <= by).copied()
     }
+}
+
+/// What a node serves after this publish.
+pub(super) fn content(publish: &Publish) -> Option<&str> {
+    Some(publish.content.as_str()).filter(|it| !it.is_empty())
+}
+
+/// `configuration 7: node 1 (tandem) answers "200 true" to "value=7" at 12.031 s (line 812)`.
+pub(super) fn published(history: &HistoryIndex<'_>, (line, publish): (Line, &Publish)) -> String {
+    let Publish { config, node, response, done, .. } = publish;
+    let change = content(publish).map_or_else(|| "its removal".to_owned(), |it| format!("{it:?}"));
+    let (name, at) = (history.node_name_at(*node, *done), when(*done, line));
+    format!("configuration {config}: {name} answers {response:?} to {change} at {at}")
 }
 
 /// All configurations by number.
 pub(super) fn configs<'a>(history: &HistoryIndex<'a>) -> BTreeMap<u32, Config<'a>> {
-    let mut configs = BTreeMap::new();
+    let mut configs = BTreeMap::<_, Config<'_>>::new();
     for (line, event) in (1..).zip(history.events) {
         if let Event::Publish(publish) = event {
-            configs.insert(publish.config, Config { line, publish, reads: Vec::new(), last: BTreeMap::new() });
+            configs.entry(publish.config).or_default().publishes.push((line, publish));
         }
     }
     let calm = history.began(Phase::Final);
@@ -42,7 +49,7 @@ pub(super) fn configs<'a>(history: &HistoryIndex<'a>) -> BTreeMap<u32, Config<'a
         let Event::ConfigRead(read) = event else { continue };
         let Some(config) = configs.get_mut(&read.config) else { continue };
         config.reads.push((line, read));
-        if calm.is_some_and(|calm| read.sent >= calm) {
+        if calm.is_some_and(|calm| read.sent >= calm) && read.node < history.nodes.len() {
             config.last.insert(read.node, (line, read));
         }
     }
@@ -66,6 +73,9 @@ pub(super) fn content_name(content: Option<&str>) -> String {
 
 /// `node 2 (tandem) reads nothing at 30.112 s (line 4021)`.
 pub(super) fn reads(history: &HistoryIndex<'_>, (line, read): (Line, &ConfigRead)) -> String {
-    let content = content_name(read.content.as_deref());
-    format!("{} reads {content} at {}", history.node_name(read.node), when(read.done, line))
+    let (content, at) = (content_name(read.content.as_deref()), when(read.done, line));
+    match read.node.checked_sub(history.nodes.len()) {
+        Some(node) => format!("the listener at {} has {content} at {at}", history.node_name_at(node, read.sent)),
+        None => format!("{} reads {content} at {at}", history.node_name_at(read.node, read.sent)),
+    }
 }

@@ -89,8 +89,8 @@ fn began_at_tandem(history: &HistoryIndex<'_>, (node, service): (usize, usize), 
         let mut meanwhile = looks.iter().filter(|it| it.sent + history.settled >= from && it.sent <= until).peekable();
         meanwhile.peek().is_none() || meanwhile.any(|it| it.present.is_empty())
     };
-    let mut official = (0..history.nodes.len()).filter(|it| !history.is_tandem(*it));
-    history.is_tandem(node) && !history.changes_kinds() && !official.any(had)
+    let mut official = (0..history.nodes.len()).filter(|it| !history.was_tandem(*it, from));
+    history.was_tandem(node, from) && !official.any(had)
 }
 
 fn count(instances: usize) -> String {

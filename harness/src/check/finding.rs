@@ -43,7 +43,7 @@ named! {
         LinearizableReads = "linearizable-reads",
         /// Persistent writes through nodes without a fault are acknowledged again in time.
         WritePause = "write-pause",
-        /// At the end, every node serves every acknowledged configuration.
+        /// Every node and listener gets the last acknowledged content of every configuration.
         NoLostConfig = "no-lost-config",
         /// No node serves a configuration whose publish was refused.
         NoRefusedConfig = "no-refused-config",
@@ -56,6 +56,11 @@ impl Check {
     /// The check with the given name.
     pub fn of_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
+    }
+
+    /// Whether its findings count the violations that began at a Tandem node. No other check has an excuse.
+    pub(crate) fn tells_origin(self) -> bool {
+        !matches!(self, Check::Availability | Check::LinearizableReads | Check::NoRefusedConfig | Check::EqualReplicas)
     }
 
     /// Whether a scenario that names no checks demands this check. The other checks are measurements until a scenario

@@ -1,10 +1,13 @@
 //! A history prepared for checkers: faults with their ends, owed and departed periods of instances, and looks compared
 //! with the owed instances.
 
+use std::cell::OnceCell;
+use std::collections::HashMap;
+
 use super::configs::content_name;
 use super::finding::{Evidence, seconds};
 use super::lifetimes::{self, Lifetime};
-use super::looks::{self, Looks};
+use super::looks::{self, Looks, Seen};
 use crate::cluster::spec::TargetSpec;
 use crate::history::{Action, Ended, Event, Fault, Header, OpKind, Outcome, Phase, Us};
 
@@ -20,6 +23,8 @@ pub(super) struct Spell<'a> {
     pub(super) healed: Option<(Us, Line)>,
     /// Evidence: whether the fault had an effect, and the line.
     pub(super) proofs: Vec<(bool, Line)>,
+    /// When another server took the place of the node, and the kind of that server.
+    pub(super) seated: Option<(Us, &'a str)>,
 }
 
 impl Spell<'_> {
@@ -63,6 +68,10 @@ pub(super) struct HistoryIndex<'a> {
     /// Histories of the instances, by number.
     pub(super) lifetimes: Vec<Lifetime>,
     pub(super) nodes: Vec<Looks<'a>>,
+    /// Whether the official nodes are of Nacos 2.x or 3.x.
+    pub(super) has_later_nacos: bool,
+    /// Time and node of the acknowledged registrations and heartbeats of each instance.
+    holders: OnceCell<HashMap<u32, Vec<(Us, usize)>>>,
 }
 
 impl<'a> HistoryIndex<'a> {
@@ -85,7 +94,9 @@ impl<'a> HistoryIndex<'a> {
         let lifetimes = lifetimes::lifetimes(events, header, &faults, end);
         let nodes = looks::looks(events, header, &lifetimes);
         let settled = lifetimes::settling_time(header, &faults);
-        Some(Self { header, events, end, settled, phases, faults, lifetimes, nodes })
+        let has_later_nacos = header.target.parse().is_ok_and(|it: TargetSpec| it.later_nacos().is_some());
+        let holders = OnceCell::new();
+        Some(Self { header, events, end, settled, phases, faults, lifetimes, nodes, has_later_nacos, holders })
     }
 
     /// The phase at a time. Before the first phase event, the population grows.
@@ -116,23 +127,32 @@ impl<'a> HistoryIndex<'a> {
         local.saturating_mul(self.services()).saturating_add(service as u32)
     }
 
-    /// `node 1 (nacos)`.
+    /// `node 1 (nacos)`, as the run began.
     pub(super) fn node_name(&self, node: usize) -> String {
-        match self.header.nodes.get(node) {
+        self.node_name_at(node, 0)
+    }
+
+    /// The same, with the kind at the given time.
+    pub(super) fn node_name_at(&self, node: usize, at: Us) -> String {
+        match self.kind_at(node, at) {
             Some(kind) => format!("node {node} ({kind})"),
             None => format!("node {node}"),
         }
     }
 
-    /// Whether a node was a Tandem node when the run began.
-    pub(super) fn is_tandem(&self, node: usize) -> bool {
-        self.header.nodes.get(node).is_some_and(|kind| kind == "tandem")
+    fn kind_at(&self, node: usize, at: Us) -> Option<&'a str> {
+        let mut seated = self.faults.iter().filter(|it| it.involves(node)).filter_map(|it| it.seated);
+        seated.rfind(|it| it.0 <= at).map(|it| it.1).or(self.header.nodes.get(node).map(String::as_str))
+    }
+
+    /// Whether a node was a Tandem node at the given time.
+    pub(super) fn was_tandem(&self, node: usize, at: Us) -> bool {
+        self.kind_at(node, at) == Some("tandem")
     }
 
     /// Whether this node is an official one of Nacos 2.x or 3.x.
     pub(super) fn is_later_nacos(&self, node: usize) -> bool {
-        self.header.nodes.get(node).is_some_and(|kind| kind == "nacos")
-            && self.header.target.parse().is_ok_and(|it: TargetSpec| it.later_nacos().is_some())
+        self.header.nodes.get(node).is_some_and(|kind| kind == "nacos") && self.has_later_nacos
     }
 
     /// Whether this node was looked at since the given time, answered or not.
@@ -145,13 +165,33 @@ impl<'a> HistoryIndex<'a> {
 
     /// Whether the node is an official member of a mixed cluster during the whole run.
     pub(super) fn is_official_beside_tandem(&self, node: usize) -> bool {
-        let is_mixed = (0..self.header.nodes.len()).any(|it| self.is_tandem(it));
-        is_mixed && !self.is_tandem(node) && !self.changes_kinds()
+        let is_mixed = (0..self.header.nodes.len()).any(|it| self.was_tandem(it, 0));
+        is_mixed && !self.was_tandem(node, 0) && self.faults.iter().all(|it| it.fault.kind != "become")
     }
 
-    /// Whether nodes change their kind during the run. It is then unknown whether a violation began at a Tandem node.
-    pub(super) fn changes_kinds(&self) -> bool {
-        self.faults.iter().any(|it| it.fault.kind == "become")
+    /// Whether an instance has been owed for the settling time at a look, and still is at its end.
+    pub(super) fn is_owed(&self, instance: u32, look: &Seen<'_>) -> bool {
+        let mut owed = self.lifetimes.get(instance as usize).into_iter().flat_map(|it| &it.owed);
+        owed.any(|it| it.from + self.settled <= look.sent && look.done < it.until)
+    }
+
+    /// Time and node of each registration and heartbeat of an instance that was acknowledged by the given time.
+    pub(super) fn holders(&self, instance: u32, by: Us) -> &[(Us, usize)] {
+        let all = self.holders.get_or_init(|| {
+            let mut all = HashMap::<_, Vec<_>>::new();
+            for event in self.events {
+                if let Event::Op(op) = event
+                    && op.ended == Ended::Acknowledged
+                    && matches!(op.kind, OpKind::Register | OpKind::Beat)
+                {
+                    all.entry(op.instance).or_default().extend(op.tries.last().map(|it| (op.done, it.node)));
+                }
+            }
+            all.values_mut().for_each(|it| it.sort_unstable());
+            all
+        });
+        let of_instance = all.get(&instance).map_or(&[][..], Vec::as_slice);
+        &of_instance[..of_instance.partition_point(|it| it.0 <= by)]
     }
 
     pub(super) fn event(&self, line: Line) -> Option<&'a Event> {
@@ -181,14 +221,17 @@ fn spells(events: &[Event]) -> Vec<Spell<'_>> {
     for (position, event) in events.iter().enumerate() {
         let line = position + 1;
         match event {
-            Event::Fault(fault) => spells.push(Spell { fault, healed: None, proofs: Vec::new() }),
+            Event::Fault(fault) => spells.push(Spell { fault, healed: None, proofs: Vec::new(), seated: None }),
             Event::Healed { at, fault } => {
                 let of_it = spells.iter_mut().filter(|it| it.fault.fault == *fault);
                 of_it.for_each(|it| it.healed = Some((*at, line)));
             }
-            Event::Proof { fault, bit, .. } => {
-                let of_it = spells.iter_mut().filter(|it| it.fault.fault == *fault);
-                of_it.for_each(|it| it.proofs.push((*bit, line)));
+            Event::Proof { at, fault, bit, what } => {
+                for spell in spells.iter_mut().filter(|it| it.fault.fault == *fault) {
+                    spell.proofs.push((*bit, line));
+                    let kinds = what.strip_prefix("now ").filter(|_| *bit && spell.fault.kind == "become");
+                    spell.seated = spell.seated.or(kinds.and_then(|it| Some((*at, it.split(',').next()?))));
+                }
             }
             _ => {}
         }

@@ -4,17 +4,23 @@
 //! is only measured. An instance is *late* while it has not been shown since its acknowledgement (to the last look
 //! without it), and *gone* when it is missing after that (to the first look that shows it again). While a node gives no
 //! answer, nothing counts as missing there.
+//!
+//! [`origin`] tells where a violation began. While nodes are replaced, every look counts ([`replacement`]).
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::finding::{Check, Figure, Finding, ms, when};
 use super::history_index::{HistoryIndex, Line};
 use super::looks::{Looks, Seen};
+use super::{origin, replacement};
 use crate::history::{Phase, Us};
 
 pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     history.lifetimes.iter().any(|it| !it.owed.is_empty()).then_some(())?;
     let mut finding = Finding::new(Check::NoLostInstance);
+    if let Some(excused) = replacement::gaps(history, &mut finding) {
+        finding.figures.push(Figure::new("looks with a gap that an official node caused", "1", vec![excused as f64]));
+    }
     let Some(calm) = history.began(Phase::Final) else {
         finding.unknown("the history does not come to its final phase");
         return Some(finding);
@@ -34,6 +40,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     for (instance, nodes) in &lost {
         let Some((_, at, line)) = nodes.first().copied() else { continue };
+        finding.of_tandem += u64::from(!origin::is_official(history, *instance, at, true));
         finding.violated(history, || {
             let names: Vec<_> = nodes.iter().map(|it| history.node_name(it.0)).collect();
             let ack = history.last_ack(*instance, at);

@@ -69,9 +69,9 @@ fn at_the_end(
     let Some(read) = wrong.first() else { return false };
     let value = read.read().flatten();
     let lost = last_write_after(register, value);
-    let by_tandem = lost.is_some_and(|it| history.is_tandem(it.op.node));
+    let by_tandem = lost.is_some_and(|it| history.was_tandem(it.op.node, it.op.sent));
     let is_lost_by_most = wrong.len() * 2 > history.nodes.len();
-    let is_lost_by_tandem = wrong.iter().any(|it| history.is_tandem(it.op.node));
+    let is_lost_by_tandem = wrong.iter().any(|it| history.was_tandem(it.op.node, it.op.sent));
     finding.of_tandem += u64::from(by_tandem && (is_lost_by_most || is_lost_by_tandem));
     finding.violated(history, || {
         let nodes: Vec<_> = wrong.iter().map(|it| history.node_name(it.op.node)).collect();
@@ -110,13 +110,13 @@ fn overwritten(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>,
             continue;
         }
         let until = next.call.sent;
-        let shown_from = if history.is_tandem(write.op.node) { done } else { done + history.settled };
+        let shown_from = if history.was_tandem(write.op.node, write.op.sent) { done } else { done + history.settled };
         let between = register.reads().filter(|it| it.call.sent >= shown_from && it.op.done < until);
         let seen: BTreeMap<usize, &Entry<'_>> = between.map(|it| (it.op.node, it)).collect();
         if seen.len() < history.nodes.len() || forgot(history, write.call.sent, until) {
             continue;
         }
-        finding.of_tandem += u64::from(history.is_tandem(write.op.node));
+        finding.of_tandem += u64::from(history.was_tandem(write.op.node, write.op.sent));
         finding.violated(history, || {
             let read = seen.values().map(|it| value_name(it.read().flatten())).collect::<BTreeSet<_>>();
             let read: Vec<_> = read.into_iter().collect();

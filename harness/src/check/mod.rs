@@ -21,11 +21,13 @@ mod looks;
 mod lost;
 mod lost_config;
 mod lost_write;
+mod origin;
 mod reads;
 mod ready;
 mod record;
 mod refused_config;
 mod registers;
+mod replacement;
 mod replicas;
 mod resurrection;
 mod sync;
@@ -35,6 +37,7 @@ mod write_pause;
 mod zombie;
 
 pub use finding::{Check, Evidence, Figure, Finding, Verdict, Violation};
+pub(crate) use replacement::RENEWAL;
 pub use visibility::Visible;
 
 use history_index::HistoryIndex;

@@ -1,11 +1,11 @@
-//! *no-refused-config*: no node ever serves a configuration whose publish was refused.
+//! *no-refused-config*: no node ever serves a content whose publish was refused.
 //!
 //! An indefinite publish may be applied or not. The verdict is unknown when a node did not answer one of the last reads.
 
 use super::configs;
 use super::finding::{Check, Finding};
 use super::history_index::HistoryIndex;
-use crate::history::Outcome;
+use crate::history::{Outcome, Us};
 
 pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let configs = configs::configs(history);
@@ -13,12 +13,18 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         return None;
     }
     let mut finding = Finding::new(Check::NoRefusedConfig);
-    let refused: Vec<_> = configs.values().filter(|it| it.publish.outcome == Outcome::Failed).collect();
-    configs::demand_last_reads(history, &refused, &mut finding);
-    for config in refused {
-        let Some(&read) = config.reads.iter().find(|(_, read)| read.content.is_some()) else { continue };
+    let refused = configs.values().filter_map(|it| Some((it, it.last_with(Outcome::Failed, Us::MAX)?)));
+    let refused: Vec<_> = refused.filter(|(_, (_, publish))| configs::content(publish).is_some()).collect();
+    configs::demand_last_reads(history, &Vec::from_iter(refused.iter().map(|it| it.0)), &mut finding);
+    for (config, publish) in refused {
+        let is_only = config.publishes.len() == 1;
+        let serves_it = |content: &String| is_only || *content == publish.1.content;
+        let Some(&read) = config.reads.iter().find(|(_, it)| it.content.as_ref().is_some_and(serves_it)) else {
+            continue;
+        };
         finding.violated(history, || {
-            (format!("{}; {}", config.published(history), configs::reads(history, read)), vec![config.line, read.0])
+            let says = format!("{}; {}", configs::published(history, publish), configs::reads(history, read));
+            (says, vec![publish.0, read.0])
         });
     }
     Some(finding)

@@ -20,8 +20,6 @@
 //!   node other than the acknowledging one had shown the instance and then dropped it: a removal reaches all nodes
 //!   within the settling time. If the node that dropped it is official, this proof counts only a settling time later,
 //!   because official nodes may also learn of a removal from a checksum, one after the other.
-//!
-//! If nodes change their kind, the origin is unknown.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -82,9 +80,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
 
 /// Whether a Tandem node brought the instance back.
 fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bool {
-    if history.changes_kinds() {
-        return false;
-    }
+    let is_tandem = |node: usize| history.was_tandem(node, back.sent);
     let (service, local) = ((instance % history.services()) as usize, instance / history.services());
     let shows = |look: &Seen<'_>| look.present.binary_search(&local).is_ok();
     let looks_before = |node: usize| {
@@ -94,23 +90,23 @@ fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bo
     let showed = |node: usize| looks_before(node).last().is_some_and(shows);
     let others_than = |node: Option<usize>| (0..history.nodes.len()).filter(move |it| Some(*it) != node);
     let others = || others_than(Some(back.node)).filter(|it| showed(*it));
-    let by_official = others().any(|it| !history.is_tandem(it));
+    let by_official = others().any(|it| !is_tandem(it));
     let forgot = |node: usize| {
         let looks = looks_before(node);
         let (before, after) = looks.split_at(looks.partition_point(|it| it.sent < back.departed.at));
-        let spread = if history.is_tandem(node) { 0 } else { history.settled };
+        let spread = if is_tandem(node) { 0 } else { history.settled };
         before.iter().any(shows) && after.iter().find(|it| !shows(it)).is_some_and(|it| it.sent + spread <= back.sent)
     };
     let by = back.departed.by;
-    let was_told = || by.is_some_and(|it| history.is_tandem(it)) || others_than(by).any(forgot);
+    let was_told = || by.is_some_and(is_tandem) || others_than(by).any(forgot);
     let had = |node: usize| {
         let lifetime = history.lifetimes.get(instance as usize);
         let took = lifetime.is_some_and(|it| it.owed.iter().any(|owed| owed.by == Some(node)));
         let looks = looks_before(node);
         took || looks[..looks.partition_point(|it| it.sent < back.sent)].iter().any(shows)
     };
-    let had_by_tandem = || (0..history.nodes.len()).any(|it| history.is_tandem(it) && had(it));
-    !by_official && (history.is_tandem(back.node) && had_by_tandem() || others().next().is_some() && was_told())
+    let had_by_tandem = || (0..history.nodes.len()).any(|it| is_tandem(it) && had(it));
+    !by_official && (is_tandem(back.node) && had_by_tandem() || others().next().is_some() && was_told())
 }
 
 /// Whether an official node of 2.x or 3.x is reading the messages that came during its pause.

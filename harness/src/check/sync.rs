@@ -36,7 +36,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         Figure::new("a probe's change → another node", "ms", seen.collect()).during(phase)
     };
     for (line, change) in changes.iter().filter(|it| it.1.shown.is_none() && apart(it.1)) {
-        finding.of_tandem += u64::from(history.is_tandem(change.from));
+        finding.of_tandem += u64::from(history.was_tandem(change.from, change.sent));
         finding.violated(history, || {
             let (from, to) = (history.node_name(change.from), history.node_name(change.to));
             let at = when(change.done, *line);
@@ -47,7 +47,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     match (before.quantiles(), during.quantiles()) {
         (Some([_, usual, _]), Some([_, p99, _])) if before.values.len().min(during.values.len()) >= CHANGES_MIN => {
             if p99 > SLOWER_MAX * usual {
-                finding.of_tandem += u64::from(changes.iter().any(|it| apart(it.1) && history.is_tandem(it.1.from)));
+                finding.of_tandem +=
+                    u64::from(changes.iter().any(|it| apart(it.1) && history.was_tandem(it.1.from, it.1.sent)));
                 slower(history, &changes, (usual, p99), apart, &mut finding);
             }
         }

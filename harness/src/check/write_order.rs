@@ -59,7 +59,7 @@ fn at_the_end(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, 
         Order::TooMany => finding.unknown(format!("too many writes to register {number} were under way at once")),
         Order::Impossible(at) => {
             let last_write = register.writes().filter(|it| it.call.done.is_some()).max_by_key(|it| it.call.done);
-            finding.of_tandem += u64::from(last_write.is_some_and(|it| history.is_tandem(it.op.node)));
+            finding.of_tandem += u64::from(last_write.is_some_and(|it| history.was_tandem(it.op.node, it.op.sent)));
             finding.violated(history, || {
                 let reads = last.values().map(|it| {
                     let value = value_name(it.read().flatten());
@@ -133,7 +133,7 @@ fn back_again(
 ) -> bool {
     for (node, value, other, read) in returns {
         let setter = register.setter(*value);
-        finding.of_tandem += u64::from(setter.is_some_and(|it| history.is_tandem(it.op.node)));
+        finding.of_tandem += u64::from(setter.is_some_and(|it| history.was_tandem(it.op.node, it.op.sent)));
         finding.violated(history, || {
             let (name, other_value) = (history.node_name(*node), value_name(other.read().flatten()));
             let (first, then) = (when(other.op.done, other.line), when(read.op.done, read.line));
@@ -160,7 +160,7 @@ fn backwards(
             match newest {
                 Some((newer, shown)) if write.call.done.is_some_and(|it| it < newer.call.sent) => {
                     found = true;
-                    finding.of_tandem += u64::from(history.is_tandem(write.op.node));
+                    finding.of_tandem += u64::from(history.was_tandem(write.op.node, write.op.sent));
                     finding.violated(history, || {
                         let (first, then) = (when(shown.op.done, shown.line), when(read.op.done, read.line));
                         let (old, new) = (value_name(Some(*value)), value_name(newer.written().flatten()));
@@ -195,7 +195,8 @@ fn opposite(
             let common: Vec<_> = first.iter().filter_map(|it| Some((it, *positions.get(&it.0)?))).collect();
             let Some([(a, a_at), (b, b_at)]) = common.array_windows().find(|[a, b]| a.1 > b.1) else { continue };
             let shown = [a.1.line, b.1.line];
-            let by_tandem = |value: u64| register.setter(value).is_some_and(|it| history.is_tandem(it.op.node));
+            let by_tandem =
+                |value: u64| register.setter(value).is_some_and(|it| history.was_tandem(it.op.node, it.op.sent));
             finding.of_tandem += u64::from(by_tandem(a.0) && by_tandem(b.0));
             finding.violated(history, || {
                 let (one, other) = (history.node_name(*one), history.node_name(*other));

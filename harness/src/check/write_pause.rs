@@ -40,7 +40,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         let extra = if history.is_later_nacos(node) { ROUTE_REFRESH } else { 0 };
         let limit = history.header.writes_within_us.saturating_add(extra);
         if history.header.writes_within_us > 0 && longest > limit {
-            finding.of_tandem += u64::from(history.is_tandem(node));
+            finding.of_tandem += u64::from(history.was_tandem(node, 0) || history.was_tandem(node, history.end));
             finding.violated(history, || {
                 let (name, last) = (history.node_name(node), when(from.0, from.1));
                 let says = format!(

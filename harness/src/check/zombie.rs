@@ -63,7 +63,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
                 if is_zombie {
                     zombies.entry(instance).or_insert((node, look.done, look.line, abandoned));
                 }
-                let last = match history.is_tandem(node) {
+                let last = match history.was_tandem(node, look.sent) {
                     true if is_zombie => by_tandem.entry(instance).or_default(),
                     true => continue,
                     false => by_official.entry(instance).or_default(),

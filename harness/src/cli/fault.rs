@@ -25,7 +25,7 @@ use crate::spelling;
 /// Break clusters the same way under load, and judge what each of them keeps.
 ///
 /// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
-/// target with a Tandem node does not hold what a scenario demands, or could not be judged. Targets of official nodes
+/// run with a Tandem node does not hold what a scenario demands, or could not be judged. Runs of official nodes
 /// alone are shown beside it. Exits with 2 when nothing could be run here. Clients speak gRPC by default only beside real
 /// Nacos 2.x or 3.x.
 #[derive(Debug, Args)]
@@ -179,9 +179,10 @@ async fn measured(
             begun.say(|| format!("{}: {says}", scenario.name));
         }
     }
+    let seats_tandem = |name: &String| begun.plan.scenarios.iter().any(|it| it.name == *name && it.seats_tandem());
     let held = done.iter().all(|it| match it {
         Done::Ran(judged) => judged.is_shown_only() || judged.held(),
-        Done::Skipped { is_unsuitable, .. } => *is_unsuitable || !is_required(),
+        Done::Skipped { scenario, is_unsuitable, .. } => *is_unsuitable || !is_required() && !seats_tandem(scenario),
     });
     begun.end(&results, ending, held)
 }

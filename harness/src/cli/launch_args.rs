@@ -12,6 +12,11 @@ use crate::cluster::access::{AUTHENTICATION_PROPERTY, AccessOptions};
 use crate::cluster::options::READY_TIMEOUT;
 use crate::cluster::{LaunchOptions, Mode, ReferenceChoice, stderr_progress};
 
+/// The help of `--setup`.
+pub(super) const SETUP_HELP: &str = "Give each cluster a database, with some of these choices: jvm-zone=Asia/Shanghai,\
+    database-zone=+00:00,server-timezone=none,database=mariadb|mysql,schema=VERSION. These defaults, those of the \
+    official image, also hold for mixed clusters without this flag";
+
 /// Flags of every subcommand that launches targets.
 #[derive(Debug, Clone, Args)]
 pub struct LaunchArgs {

@@ -13,9 +13,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::access_args::{AccessArgs, ProtocolName};
 use super::kubernetes_args::KubernetesArgs;
+use super::launch_args::SETUP_HELP;
 use super::{COULD_NOT_RUN, LaunchArgs};
 use crate::client::Protocol;
 use crate::client::text::visible;
+use crate::cluster::setup::Setup;
 use crate::cluster::spec::Kind;
 use crate::cluster::{LaunchOptions, Progress, TargetSpec, check_versions, interrupted, nacos2, remote};
 use crate::compare::expect::{Expectations, Judged};
@@ -88,6 +90,8 @@ pub(super) struct RunArgs {
     /// Start the servers with authentication; the user is nacos, with the password nacos
     #[arg(long)]
     auth: bool,
+    #[arg(long, value_name = "CHOICES", help = SETUP_HELP)]
+    setup: Option<Setup>,
     #[command(flatten)]
     pub(super) launch: LaunchArgs,
     #[command(flatten)]
@@ -167,6 +171,7 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     ensure!(!args.auth || has_own, "--auth is for servers that the harness starts; --user is for a running cluster");
     let mut options = args.launch.options_with(args.auth, args.access.options(&targets)?);
     options.kubernetes = args.kubernetes.options();
+    args.setup.iter().try_for_each(|it| options.set_up(it))?;
     if let Some(version) = later_version(&targets) {
         options.stand_in_for(version);
     }

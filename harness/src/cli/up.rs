@@ -6,10 +6,12 @@ use anyhow::anyhow;
 use clap::Args;
 
 use super::kubernetes_args::KubernetesArgs;
+use super::launch_args::SETUP_HELP;
 use super::{LaunchArgs, live};
 use crate::cluster::access::AccessOptions;
 use crate::cluster::nemesis::Clocks;
 use crate::cluster::network;
+use crate::cluster::setup::Setup;
 use crate::cluster::{Cluster, LaunchOptions, Network, TargetSpec, interrupted, launch};
 
 /// Seed of the network. It has no effect, because no link has a random rule.
@@ -29,6 +31,8 @@ pub(super) struct Up {
     /// Start the servers with authentication; the user is nacos, with the password nacos
     #[arg(long)]
     auth: bool,
+    #[arg(long, value_name = "CHOICES", help = SETUP_HELP)]
+    setup: Option<Setup>,
     #[command(flatten)]
     launch: LaunchArgs,
     #[command(flatten)]
@@ -48,8 +52,9 @@ pub(super) async fn run(args: Up) -> anyhow::Result<ExitCode> {
 async fn keep(args: Up, network: Network) -> anyhow::Result<ExitCode> {
     // The launch options own the progress line. They are dropped first, so that it does not disturb the view.
     let kubernetes = args.kubernetes.options();
-    let options =
+    let mut options =
         LaunchOptions { network, kubernetes, ..args.launch.options_with(args.auth, AccessOptions::default()) };
+    args.setup.iter().try_for_each(|it| options.set_up(it))?;
     let launched = tokio::select! {
         launched = launch(&args.target, &options) => Some(launched),
         signal = interrupted() => {

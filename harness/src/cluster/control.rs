@@ -22,6 +22,11 @@ impl Cluster {
         self.runtimes.get(i).is_some_and(|it| it.identity().is_some())
     }
 
+    /// The guard, which ends what is started for this cluster if the harness is killed.
+    pub(crate) fn guard(&self) -> anyhow::Result<&super::guard::Guard> {
+        self.guard.as_deref().with_context(|| format!("{} {}", self.target, super::NOT_OURS))
+    }
+
     /// Every member's `host:port`, as the nodes' lists have it now.
     pub(crate) fn members(&self) -> &BTreeSet<String> {
         &self.members

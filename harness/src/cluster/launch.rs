@@ -16,7 +16,7 @@ use super::mariadb::MariaDb;
 use super::nacos::{self, Nacos};
 use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::Ports;
-use super::process;
+use super::process::{self, CommandLine};
 use super::reference::{Artifact, CacheState, DEFAULT_VERSION};
 use super::rnacos::Rnacos;
 use super::runtime::Runtime;
@@ -47,7 +47,9 @@ pub(super) enum Launcher {
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
 /// [`LaunchOptions::keep_logs`] names a folder.
 pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
+    let has_setup = options.setup()?.is_some();
     if let Some(urls) = spec.urls() {
+        ensure!(!has_setup, "{spec} runs already, so it cannot be set up");
         let mut cluster = remote::join(spec, urls, options).await?;
         if let Some(kubernetes) = options.kubernetes.as_ref().filter(|it| it.workers.is_some()) {
             let guard = cluster.guard.insert(Arc::new(Guard::start(options.guard_program.as_deref())?));
@@ -55,9 +57,13 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
         }
         return Ok(cluster);
     }
-    let (mut options, is_nacos_2) = (options.for_target(spec), nacos2::is_meant(spec, options));
-    if is_nacos_2 {
-        // The tables come from the jars.
+    let mut options = options.for_target(spec);
+    let is_nacos_2 = nacos2::is_meant(spec, &options);
+    if has_setup && options.with_mariadb {
+        ensure!(spec.is_of_processes(), "{spec} cannot be set up: a container has the time zone of its image");
+    }
+    if is_nacos_2 || has_setup && options.with_mariadb {
+        // The tables come from the jars, and only a process takes the time zone.
         options.reference = ReferenceChoice::Maven;
     }
     let options = &options;
@@ -463,25 +469,37 @@ impl Launcher {
         cluster: &Cluster,
     ) -> anyhow::Result<(Node, Box<dyn Runtime>)> {
         let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
+        let runtime: Box<dyn Runtime> = match (self, &cluster.namespace) {
+            (Self::Image { .. }, _) if options.record => bail!("what containers say to each other cannot be recorded"),
+            (Self::Image { image, .. }, Some(namespace)) => {
+                Box::new(Pod::create(namespace, image, seat, options).await?)
+            }
+            (Self::Image { image, .. }, None) => {
+                Box::new(Container::create(image, seat, first_members, options, guard).await?)
+            }
+            _ => Box::new(Process::spawn(self.command(seat, options, cluster)?, guard)?),
+        };
+        Ok((Node { pid: runtime.pid(), ..self.describe(seat, options)? }, runtime))
+    }
+
+    /// The command of a node that is a process.
+    pub(super) fn command(
+        &self,
+        seat: &Seat,
+        options: &LaunchOptions,
+        cluster: &Cluster,
+    ) -> anyhow::Result<CommandLine> {
         let fabric = cluster.fabric.as_ref();
-        let mut node = self.describe(seat);
-        let stated = options.properties_of(seat.index).filter(|(key, _)| *key == COMPAT).last();
-        if let Some((_, version)) = stated.filter(|_| node.kind == NodeKind::Tandem && !node.is_former) {
-            node.launch = format!("{}, with {COMPAT}={version}", node.launch);
-        }
-        let started = |runtime: Box<dyn Runtime>| Ok((Node { pid: runtime.pid(), ..node }, runtime));
         let mut command = match self {
             Self::Tandem(tandem) => tandem.command(seat),
             Self::Nacos(nacos) => nacos.command(seat),
             Self::Rnacos(rnacos) => rnacos.command(seat, options)?,
-            Self::Image { .. } if options.record => bail!("what containers say to each other cannot be recorded"),
-            Self::Image { image, .. } => {
-                return started(match &cluster.namespace {
-                    Some(namespace) => Box::new(Pod::create(namespace, image, seat, options).await?),
-                    None => Box::new(Container::create(image, seat, first_members, options, guard).await?),
-                });
-            }
+            Self::Image { image, .. } => bail!("{image} is no program of this machine"),
         };
+        if let Some(setup) = options.setup()? {
+            let zone = if matches!(self, Self::Nacos(_)) { setup.jvm_zone } else { "UTC".to_owned() };
+            command.variables.push(("TZ".into(), zone.into()));
+        }
         if let Network::Own { clocks: Clocks::Settable, .. } = &options.network {
             nemesis::set_clock(&seat.home, 0)?;
             command.variables.extend(nemesis::clock_variables(&seat.home).map_err(|why| anyhow!(why))?);
@@ -491,11 +509,12 @@ impl Launcher {
             command.args.push(format!("-Dtandem.peer.trusted={}", fabric.address(Endpoint::Clients)).into());
         }
         command.namespace = fabric.and_then(|fabric| fabric.namespace(seat.index)).cloned();
-        started(Box::new(Process::spawn(command, guard)?))
+        Ok(command)
     }
 
-    fn describe(&self, seat: &Seat) -> Node {
-        let (kind, version, launch, artifact) = match self {
+    /// A node before its start.
+    pub(super) fn describe(&self, seat: &Seat, options: &LaunchOptions) -> anyhow::Result<Node> {
+        let (kind, version, mut launch, artifact) = match self {
             Self::Tandem(tandem) => (NodeKind::Tandem, &tandem.version, tandem.launch(), tandem.artifact()),
             Self::Nacos(nacos) => (NodeKind::Nacos, &nacos.version, nacos.launch(seat), nacos.artifact()),
             Self::Rnacos(rnacos) => (NodeKind::Rnacos, &rnacos.version, "process".to_owned(), rnacos.artifact()),
@@ -503,17 +522,25 @@ impl Launcher {
                 (contents.kind, &contents.version, contents.launch.to_owned(), contents.artifact.clone())
             }
         };
-        Node {
+        let is_former = matches!(self, Self::Tandem(tandem) if tandem.is_former());
+        let stated = options.properties_of(seat.index).filter(|(key, _)| *key == COMPAT).last();
+        if let Some((_, version)) = stated.filter(|_| kind == NodeKind::Tandem && !is_former) {
+            launch = format!("{launch}, with {COMPAT}={version}");
+        }
+        if let Some(setup) = options.setup()?.filter(|_| !matches!(self, Self::Image { .. })) {
+            launch = format!("{launch}, set-up {setup}");
+        }
+        Ok(Node {
             kind,
             version: version.clone(),
             launch,
             artifact,
-            is_former: matches!(self, Self::Tandem(tandem) if tandem.is_former()),
+            is_former,
             address: seat.address(),
             context_path: CONTEXT_PATH.to_owned(),
             access: seat.access.clone(),
             pid: None,
             logs: Some(seat.logs()),
-        }
+        })
     }
 }

@@ -106,7 +106,7 @@ impl Runtime for Process {
 
 /// Copies files and directories. A missing source copies as nothing, and so do files that disappear meanwhile, such as
 /// rotated logs.
-fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {
+pub(super) fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {
     if !from.is_dir() {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! A MariaDB for clusters that keep their configurations in a MySQL server.
+//! A MariaDB or MySQL 8 for clusters that keep their configurations in a MySQL server.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tempfile::TempDir;
 
+use super::nacos::Nacos;
 use super::process::Running;
-use super::{LaunchOptions, launch};
+use super::setup::{self, DatabaseServer, Setup};
+use super::{LaunchOptions, java, launch};
 use crate::cluster::guard::Guard;
 
 /// The property that chooses the database of a node.
@@ -21,11 +23,14 @@ const START_LIMIT: Duration = Duration::from_secs(60);
 /// Folders of Debian's package `mariadb-server`.
 const FOLDERS: [&str; 3] = ["/usr/sbin", "/usr/bin", "/usr/local/bin"];
 
+/// Environment variable with the path of the program of MySQL 8.
+const MYSQLD_VARIABLE: &str = "TANDEM_MYSQLD";
+
 /// The database `nacos`, which only its user `tandem` may use.
 const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE utf8_bin;\n\
     CREATE USER 'tandem'@'%' IDENTIFIED BY 'tandem';\nGRANT ALL ON nacos.* TO 'tandem'@'%';\n";
 
-/// A running MariaDB on a free port. It ends when dropped.
+/// A running database server on a free port. It ends when dropped.
 #[derive(Debug)]
 pub struct MariaDb {
     address: SocketAddr,
@@ -63,15 +68,26 @@ impl MariaDb {
         host: Option<Ipv4Addr>,
         options: &mut LaunchOptions,
     ) -> Result<Self> {
-        let (at_start, host) = (options.clone(), host.unwrap_or(Ipv4Addr::LOCALHOST));
-        let database = tokio::task::spawn_blocking(move || Self::start(&schema, host, &at_start)).await??;
-        options.properties.extend(database.properties());
+        let setup = options.setup()?.unwrap_or_default();
+        let schema = match &setup.schema {
+            Some(version) => setup::migrated(&schema_of(version, options).await?, &schema),
+            None => setup::statements(&schema).to_owned(),
+        };
+        let (at_start, chosen, host) = (options.clone(), setup.clone(), host.unwrap_or(Ipv4Addr::LOCALHOST));
+        let database = tokio::task::spawn_blocking(move || Self::start(&schema, &chosen, host, &at_start)).await??;
+        options.properties.extend(database.properties(&setup).chain([(setup::PROPERTY.to_owned(), setup.to_string())]));
         Ok(database)
     }
 
     /// Starts the server and waits until it accepts connections. Blocks.
-    fn start(schema: &str, host: Ipv4Addr, options: &LaunchOptions) -> Result<Self> {
-        let (install, daemon) = (program("mariadb-install-db")?, program("mariadbd")?);
+    fn start(schema: &str, setup: &Setup, host: Ipv4Addr, options: &LaunchOptions) -> Result<Self> {
+        let (install, daemon, empty, serving): (_, _, &[&str], &[&str]) = match setup.database {
+            DatabaseServer::MariaDb => {
+                let empty = &["--auth-root-authentication-method=normal", "--skip-test-db"];
+                (program("mariadb-install-db")?, program("mariadbd")?, empty, &[])
+            }
+            DatabaseServer::MySql => (mysqld()?, mysqld()?, &["--initialize-insecure"], &["--mysqlx=OFF"]),
+        };
         let guard = Guard::start(options.guard_program.as_deref())?;
         let dir = tempfile::Builder::new().prefix("tandem-mariadb-").tempdir().context("cannot create a directory")?;
         guard.dir(dir.path());
@@ -81,15 +97,14 @@ impl MariaDb {
         // A starting MariaDB removes the temporary files of all others in this folder.
         let temporary = path("tmp");
         std::fs::create_dir(&temporary).context("cannot create a directory")?;
-        let installed = Command::new(install)
+        let installed = Command::new(&install)
             .env("TMPDIR", &temporary)
-            .args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db", &user])
+            .args(["--no-defaults", &user])
+            .args(empty)
             .arg(format!("--datadir={}", path("data")))
             .output()
-            .context("cannot run mariadb-install-db")?;
-        ensure!(installed.status.success(), "mariadb-install-db: {}", String::from_utf8_lossy(&installed.stderr));
-        // The server ends a statement at a semicolon in a comment too, and the official licence header has one.
-        let schema = &schema[schema.find("CREATE TABLE").unwrap_or(0)..];
+            .with_context(|| format!("cannot run {}", install.display()))?;
+        ensure!(installed.status.success(), "{}: {}", install.display(), String::from_utf8_lossy(&installed.stderr));
         std::fs::write(dir.path().join("setup.sql"), format!("{SETUP}USE nacos;\n{schema}\n"))
             .context("cannot write the database's set-up")?;
         let port = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).context("no free port")?.port();
@@ -99,6 +114,8 @@ impl MariaDb {
             .args(["--no-defaults", &format!("--bind-address={host}"), "--skip-name-resolve", &user])
             .args([format!("--port={port}"), format!("--datadir={}", path("data"))])
             .args([format!("--socket={}", path("socket")), format!("--init-file={}", path("setup.sql"))])
+            .arg(format!("--default-time-zone={}", setup.database_zone))
+            .args(serving)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null());
@@ -106,19 +123,24 @@ impl MariaDb {
         let begun = Instant::now();
         while TcpStream::connect((host, port)).is_err() {
             if let Some(status) = process.ended() {
-                bail!("MariaDB ended with {status}");
+                bail!("the database server ended with {status}");
             }
-            ensure!(begun.elapsed() < START_LIMIT, "MariaDB did not start within {} s", START_LIMIT.as_secs());
+            ensure!(
+                begun.elapsed() < START_LIMIT,
+                "the database server did not start within {} s",
+                START_LIMIT.as_secs()
+            );
             std::thread::sleep(Duration::from_millis(100));
         }
         Ok(Self { address: (host, port).into(), process, _dir: dir, _guard: guard })
     }
 
     /// Properties of nodes that use this server.
-    fn properties(&self) -> impl Iterator<Item = (String, String)> {
+    fn properties(&self, setup: &Setup) -> impl Iterator<Item = (String, String)> + use<> {
+        let zone = setup.server_timezone.as_ref().map(|it| format!("&serverTimezone={it}")).unwrap_or_default();
         let url = format!(
             "jdbc:mysql://{}/nacos?characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&\
-             autoReconnect=true&useUnicode=true&useSSL=false&serverTimezone=UTC",
+             autoReconnect=true&useUnicode=true&useSSL=false&allowPublicKeyRetrieval=true{zone}",
             self.address
         );
         let all = [
@@ -130,6 +152,26 @@ impl MariaDb {
         ];
         all.map(|(key, value)| (key.to_owned(), value.to_owned())).into_iter()
     }
+}
+
+/// The statements that create the tables of a reference. It is fetched first, by this machine's own network.
+async fn schema_of(version: &str, options: &LaunchOptions) -> Result<String> {
+    let (version, of_reference) = (version.to_owned(), LaunchOptions { nacos_home: None, ..options.clone() });
+    let read = move || {
+        let guard = Guard::start(of_reference.guard_program.as_deref())?;
+        Nacos::find(Some(&version), &of_reference, &guard)?.schema()
+    };
+    options.network.outside(async { tokio::task::spawn_blocking(read).await? }).await
+}
+
+/// The program of MySQL 8. The package of MariaDB has one of the same name.
+fn mysqld() -> Result<PathBuf> {
+    let named = std::env::var_os(MYSQLD_VARIABLE).map(PathBuf::from);
+    let found = named.or_else(|| program("mysqld").ok());
+    let is_mysql = |it: &PathBuf| java::ask(it, "--version").is_ok_and(|said| !said.contains("MariaDB"));
+    found
+        .filter(is_mysql)
+        .with_context(|| format!("there is no MySQL on this machine; set {MYSQLD_VARIABLE} to its mysqld"))
 }
 
 fn program(name: &str) -> Result<PathBuf> {

@@ -8,10 +8,11 @@
 //!   harness' data at a cluster that lives on; [`secrets`]: keeps passwords of a command line out of all output
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
-//! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share
+//! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database
 //! - `runtime`: where a node runs, implemented by `local`, `docker` and [`kubernetes`]
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
-//!   start; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
+//!   start; `swap`: the steps of the guide that replace one; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
+//! - `ring`: the member that owns a service
 //! - [`guard`]: releases everything when the harness itself is killed
 //! - [`network`]: a network between the nodes that the harness can break; [`nemesis`]: faults, each with a proof of its
 //!   effect; [`recorder`]: records the messages between members
@@ -52,11 +53,14 @@ mod reconfigure;
 pub mod recorder;
 pub(crate) mod reference;
 pub mod remote;
+pub(crate) mod ring;
 mod rnacos;
 mod runtime;
 mod seat;
 pub mod secrets;
+pub(crate) mod setup;
 pub mod spec;
+mod swap;
 mod tandem;
 mod wait;
 
@@ -119,6 +123,8 @@ pub struct Cluster {
     database: Option<mariadb::MariaDb>,
     /// The properties of all nodes, if Tandem nodes can be members of this cluster of Nacos 2.x or 3.x.
     shared: Option<std::collections::BTreeMap<String, String>>,
+    /// The stopped nodes that have given their seat to another one.
+    retired: Vec<swap::Retired>,
 }
 
 /// A member of a running cluster.
@@ -158,6 +164,11 @@ impl Node {
             NodeKind::Tandem | NodeKind::Url => true,
             _ => !spec::is_first_generation(self.version.trim_start_matches('v')),
         }
+    }
+
+    /// Whether gRPC clients must register persistent instances over HTTP, as before Nacos 2.3.
+    pub(crate) fn lacks_persistent_requests(&self) -> bool {
+        self.kind == NodeKind::Nacos && ["2.0.", "2.1.", "2.2."].iter().any(|it| self.version.starts_with(it))
     }
 }
 
@@ -239,6 +250,7 @@ impl Cluster {
             upgrade: None,
             database: None,
             shared: None,
+            retired: Vec::new(),
         })
     }
 
@@ -366,6 +378,9 @@ impl Cluster {
         for (i, (node, runtime)) in self.nodes.iter().zip(&self.runtimes).enumerate() {
             let kept = runtime.keep_logs(&dest.join(format!("node{i}"))).await;
             kept.with_context(|| format!("cannot keep the logs of {}", node.address))?;
+        }
+        for (number, swap::Retired { seat, runtime, .. }) in self.retired.iter().enumerate() {
+            runtime.keep_logs(&dest.join(format!("node{seat}-retired-{number}"))).await?;
         }
         Ok(())
     }

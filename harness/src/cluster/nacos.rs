@@ -134,7 +134,8 @@ impl Nacos {
                 let mut jars = std::fs::read_dir(dir.join("lib"))?.flatten();
                 let jar = jars.find(|it| it.file_name().to_string_lossy().starts_with(&name)).context("no jar")?;
                 let mut jar = zip::ZipArchive::new(std::fs::File::open(jar.path())?)?;
-                anyhow::Ok(std::io::read_to_string(jar.by_name("META-INF/mysql-schema.sql")?)?)
+                let file = SCHEMAS.iter().find_map(|it| jar.index_for_name(it)).context("the jar has no schema")?;
+                anyhow::Ok(std::io::read_to_string(jar.by_index(file)?)?)
             }
         };
         read().with_context(|| format!("the tables of Nacos {} cannot be read", self.version))
@@ -258,6 +259,9 @@ fn official_heap_mb(standalone: bool) -> u32 {
     if standalone { 512 } else { 2048 }
 }
 
+/// The file with the tables for MySQL in the jar of the configuration service, and its name before 2.3.
+const SCHEMAS: [&str; 2] = ["META-INF/mysql-schema.sql", "META-INF/nacos-db.sql"];
+
 /// Path of the fat jar in the distribution.
 const DISTRIBUTION_JAR: &str = "target/nacos-server.jar";
 
@@ -273,7 +277,7 @@ pub(crate) fn ip_for(version: &str) -> &'static str {
 }
 
 /// For 1.4.1 the console's classes come first, then config, then naming, as in the official archive: with another
-/// order other exception handlers win and 72 of the observed error statuses change (§4.1 there). From 2.3.2 on, the old
+/// order other exception handlers win and 72 of the observed error statuses change (§4.1 there). From 2.0 on, the old
 /// Hessian of JRaft must not come first (§11 there).
 fn class_path(version: &str, dir: &Path) -> OsString {
     let dir = dir.display();
@@ -281,9 +285,9 @@ fn class_path(version: &str, dir: &Path) -> OsString {
         "1.4.1" => format!(
             "{dir}/lib/nacos-console-1.4.1.jar:{dir}/lib/nacos-config-1.4.1.jar:{dir}/lib/nacos-naming-1.4.1.jar:{dir}/lib/*"
         ),
-        "2.3.2" => format!(
-            "{dir}/lib/nacos-console-2.3.2.jar:{dir}/lib/hessian-4.0.63.jar:{dir}/lib/nacos-config-2.3.2.jar:\
-             {dir}/lib/nacos-naming-2.3.2.jar:{dir}/lib/*"
+        "2.2.3" | "2.3.2" => format!(
+            "{dir}/lib/nacos-console-{version}.jar:{dir}/lib/hessian-4.0.63.jar:{dir}/lib/nacos-config-{version}.jar:\
+             {dir}/lib/nacos-naming-{version}.jar:{dir}/lib/*"
         ),
         "3.1.0" => format!(
             "{dir}/launcher:{dir}/lib/nacos-server-3.1.0-bugfix.jar:{dir}/lib/hessian-4.0.63.jar:{dir}/lib/*"
@@ -296,7 +300,7 @@ fn class_path(version: &str, dir: &Path) -> OsString {
 
 fn main_class(version: &str) -> &'static str {
     match version {
-        "1.4.1" | "2.3.2" => "com.alibaba.nacos.Nacos",
+        "1.4.1" | "2.2.3" | "2.3.2" => "com.alibaba.nacos.Nacos",
         "3.1.0" => "ServerLauncher",
         "1.3.0" => "NamingLauncher",
         _ => "com.alibaba.nacos.naming.NamingApp",

@@ -11,7 +11,9 @@ use crate::cluster::network::ClientSide;
 
 use super::access::AccessOptions;
 use super::kubernetes::Kubernetes;
+use super::mariadb::PLATFORM;
 use super::progress::{Progress, Silent};
+use super::setup;
 use super::spec::TargetSpec;
 
 /// Default time limit for a start. The slowest observed start took 110 s, on a machine with load 40
@@ -67,6 +69,19 @@ pub enum Network {
         /// Whether their clocks can jump.
         clocks: Clocks,
     },
+}
+
+impl Network {
+    /// Does work that needs the network of this machine, such as a download.
+    pub(crate) async fn outside<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = anyhow::Result<T>> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        match self {
+            Self::Loopback => work.await,
+            Self::Own { side, .. } => side.outside(work).await,
+        }
+    }
 }
 
 /// Options for the launch of a target.
@@ -144,9 +159,11 @@ impl Default for LaunchOptions {
 }
 
 impl LaunchOptions {
-    /// These options with what the suffixes of a target say. Properties that are set stay.
+    /// These options with what the suffixes of a target and the set-up say. Properties that are set stay.
     pub(super) fn for_target(&self, target: &TargetSpec) -> Self {
         let mut options = self.clone();
+        options.with_mariadb |=
+            self.properties.contains_key(setup::PROPERTY) && !self.properties.contains_key(PLATFORM);
         options.access.protocol = target.protocol.unwrap_or(self.access.protocol);
         for delay in DELAYS.into_iter().filter(|_| target.is_tuned) {
             options.properties.entry(delay.to_owned()).or_insert_with(|| "0".to_owned());
@@ -180,7 +197,8 @@ impl LaunchOptions {
 
     /// The additional properties of a node. Later ones take precedence.
     pub(crate) fn properties_of(&self, node: usize) -> impl Iterator<Item = (&String, &String)> {
-        self.properties.iter().chain(self.node_properties.get(&node).into_iter().flatten())
+        let of_all = self.properties.iter().filter(|(key, _)| *key != setup::PROPERTY);
+        of_all.chain(self.node_properties.get(&node).into_iter().flatten())
     }
 }
 

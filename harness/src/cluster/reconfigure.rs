@@ -21,7 +21,11 @@ use crate::cluster::nemesis::{self, Action};
 /// Time limit until the official members are usable as a separate cluster.
 const GROUP_LIMIT: Duration = Duration::from_secs(180);
 
-async fn find_one(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>) -> anyhow::Result<Arc<Launcher>> {
+pub(super) async fn find_one(
+    kind: &Kind,
+    options: &LaunchOptions,
+    guard: &Arc<Guard>,
+) -> anyhow::Result<Arc<Launcher>> {
     find_launchers(&TargetSpec::of(1, kind.clone()), options, guard)
         .await?
         .pop()
@@ -141,7 +145,7 @@ impl Cluster {
     }
 
     /// The data of a node as at its start.
-    fn seat(&self, i: usize, options: &LaunchOptions) -> anyhow::Result<Seat> {
+    pub(super) fn seat(&self, i: usize, options: &LaunchOptions) -> anyhow::Result<Seat> {
         let node = self.node(i)?;
         let (ip, port) = node.address.rsplit_once(':').context("an address without a port")?;
         Ok(Seat {

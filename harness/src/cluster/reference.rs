@@ -62,7 +62,7 @@ macro_rules! pinned {
 pub(crate) const DEFAULT_VERSION: &str = "1.4.1";
 
 /// All available versions, oldest first.
-pub(crate) const ARTIFACTS: [Artifact; 5] = [
+pub(crate) const ARTIFACTS: [Artifact; 6] = [
     pinned!("1.1.4", "com.pig4cloud.nacos:nacos-naming:1.1.4", None),
     pinned!(
         "1.3.0",
@@ -70,6 +70,7 @@ pub(crate) const ARTIFACTS: [Artifact; 5] = [
         Some(("NamingLauncher", pinned_file!("1.3.0", "NamingLauncher.java")))
     ),
     pinned!("1.4.1", "com.pig4cloud.nacos:nacos-console:1.4.1", None),
+    pinned!("2.2.3", "org.jeecgframework.nacos:nacos-console:2.2.3", None),
     pinned!("2.3.2", "org.jeecgframework.nacos:nacos-console:2.3.2", None),
     pinned!(
         "3.1.0",
@@ -348,7 +349,7 @@ mod tests {
 
     #[test]
     fn every_version_pins_its_main_jar() {
-        for (artifact, jars) in ARTIFACTS.iter().zip([76, 114, 130, 130, 165]) {
+        for (artifact, jars) in ARTIFACTS.iter().zip([76, 114, 130, 128, 130, 165]) {
             assert_eq!(artifact.pins().len(), jars, "{}", artifact.version);
             assert_eq!(artifact.main_hash().len(), 64, "{}", artifact.version);
             assert!(artifact.pom.contains(artifact.version));

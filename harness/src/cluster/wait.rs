@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 
 use super::ready::UNANNOUNCED_LEADER;
+use super::runtime::Runtime as _;
 use super::spec::is_first_generation;
 use super::{Cluster, HangWatch, LaunchOptions, Node, NodeKind, Progress, hang, is_of_jraft};
 
@@ -119,9 +120,7 @@ impl Cluster {
             progress.status(&format!("{what}: {up} of {} nodes usable ({first}: {why})", nodes.len()));
             if let Some((i, how, output)) = self.ended().await {
                 if retries >= START_RETRIES_MAX || !output.contains(NO_LEADER) {
-                    let lines: Vec<&str> = output.lines().collect();
-                    let said = lines[lines.len().saturating_sub(LAST_LINES)..].join("\n");
-                    bail!("{} at {} ended by itself ({how}):\n{said}", self.target, self.node(i)?.address);
+                    return self.has_ended(i, &how, &output);
                 }
                 retries += 1;
                 self.stop_node(i).await?;
@@ -165,6 +164,25 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Fails if one of these nodes is a Tandem process that has ended by itself.
+    pub(crate) async fn demand_running(&mut self, among: &[usize]) -> anyhow::Result<()> {
+        for &i in among {
+            let is_tandem = self.node(i)?.kind == NodeKind::Tandem;
+            let Some(process) = self.runtime(i)?.as_process().filter(|_| is_tandem) else { continue };
+            if let Some(how) = process.ended().await {
+                let output = process.output().await;
+                return self.has_ended(i, &how, &output);
+            }
+        }
+        Ok(())
+    }
+
+    fn has_ended<T>(&self, i: usize, how: &str, output: &str) -> anyhow::Result<T> {
+        let lines: Vec<&str> = output.lines().collect();
+        let said = lines[lines.len().saturating_sub(LAST_LINES)..].join("\n");
+        bail!("{} at {} ended by itself ({how}):\n{said}", self.target, self.node(i)?.address)
     }
 
     /// A node that should run and has ended: its position, how it ended, and its output.

@@ -13,9 +13,10 @@ use super::record::Record;
 use super::{Ending, Parts, Plan};
 use crate::client::Protocol;
 use crate::cluster::access::AccessOptions;
-use crate::cluster::{Cluster, NodeKind, Progress, TargetSpec};
+use crate::cluster::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec};
+use crate::conformance::clients::{self, sdk::Sdk};
 use crate::results::Results;
-use crate::scenario::{self, JudgedRun, Scenario};
+use crate::scenario::{self, JudgedRun, Program, Scenario, Shape};
 
 /// Time limit until a cluster is usable again between two scenarios. It includes the restart of an official node that
 /// hangs during its start.
@@ -262,8 +263,17 @@ fn lacks_database(cluster: &Cluster, scenario: &Scenario) -> bool {
 
 /// Runs a scenario at a cluster and judges it.
 async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::Context<'_>) -> Done {
-    let (shape, target) = (scenario::shape_of(cluster), cluster.target.clone());
-    let outcome = scenario::run_with_costs(cluster, scenario, context).await;
+    let shape = match scenario::shape_of(cluster) {
+        Shape::Nacos if scenario.seats_tandem() => Shape::Mixed,
+        shape => shape,
+    };
+    let target = cluster.target.clone();
+    let run = async {
+        let programs =
+            if scenario::is_rehearsal(cluster, scenario) { applications(context.options).await? } else { Vec::new() };
+        scenario::run_with_costs(cluster, scenario, context, programs).await
+    };
+    let outcome = run.await;
     match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(shape, events)?, costs))) {
         Ok((mut judged, costs)) => {
             judged.judgement.figures.extend(costs);
@@ -275,6 +285,18 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
             Done::Skipped { scenario, target, is_unsuitable: false, reason }
         }
     }
+}
+
+/// Installs the official clients of a rehearsal.
+async fn applications(options: &LaunchOptions) -> Result<Vec<Program>> {
+    let of_clients = options.clone();
+    let install = move || {
+        let program = |(sdk, speaks_grpc): (Sdk, bool)| {
+            Ok(Program { name: sdk.to_string(), command: clients::command(sdk, &of_clients)?, speaks_grpc })
+        };
+        [(Sdk::Java, false), (Sdk::Java3, true)].into_iter().map(program).collect()
+    };
+    options.network.outside(async { tokio::task::spawn_blocking(install).await? }).await
 }
 
 /// Waits until the cluster is as usable as after its launch. After the time limit, a new cluster replaces it.

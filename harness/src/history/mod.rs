@@ -5,6 +5,7 @@
 //! clock. An operation is *indefinite* if it got no answer, or an answer that does not tell whether the server applied
 //! it. Checkers must accept both possibilities.
 
+pub(crate) mod addresses;
 mod file;
 mod recorder;
 mod restarts;
@@ -294,12 +295,15 @@ pub struct Persistent {
     pub outcome: Outcome,
 }
 
-/// The publish that creates a configuration. No other operation of the run changes it.
+/// Time in which a publish must reach every node and listener. The history has their contents by then at the latest.
+pub(crate) const NOTICE_LIMIT: Us = 10_000_000;
+
+/// A publish or a removal of a configuration. Those of one configuration follow each other.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Publish {
     /// Number of the configuration.
     pub config: u32,
-    /// The published content.
+    /// The published content; empty for a removal.
     pub content: String,
     /// Node that received the request.
     pub node: usize,
@@ -318,7 +322,7 @@ pub struct Publish {
 pub struct ConfigRead {
     /// Number of the configuration.
     pub config: u32,
-    /// Node that received the request.
+    /// Node that received the request. The number of nodes plus `n` stands for the listener at node `n`.
     pub node: usize,
     /// Time at which the request was sent.
     pub sent: Us,

@@ -35,20 +35,20 @@ pub fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     changed
 }
 
-/// Tells each mixed cluster of Nacos 2.x or 3.x which checks the official one has violated. Returns the positions of the
+/// Tells each mixed cluster of Nacos 2.x or 3.x how often the official one has violated each check. Returns the positions of the
 /// runs whose verdict changed.
 pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     let violated = |run: &JudgedRun| {
         let failed = run.judgement.findings.iter().filter(|it| it.verdict == Verdict::Fail);
-        (run.later_version(), failed.map(|it| it.check).collect::<Vec<_>>())
+        (run.later_version(), failed.map(|it| (it.check, it.count)).collect())
     };
     let official: Vec<_> = runs.iter().filter(|it| it.shape == Shape::Nacos).map(|it| violated(it)).collect();
     let mut changed = Vec::new();
     for (position, run) in runs.iter_mut().enumerate() {
         let Some((_, checks)) = official.iter().find(|(version, _)| *version == run.later_version()) else { continue };
-        let before = (run.verdict(), run.is_shown_only());
+        let before = run.verdict();
         run.official_violations.clone_from(checks);
-        changed.extend((before != (run.verdict(), run.is_shown_only())).then_some(position));
+        changed.extend((before != run.verdict()).then_some(position));
     }
     changed
 }

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use tokio::time::Instant;
 
 use super::file::{Action, Direction, Step};
 use super::leader;
+use super::rehearsal::Rehearsal;
 use super::run::Context;
 use crate::cluster::nemesis::{self, Action as Deed, Applied};
 use crate::cluster::network::{Endpoint, Rule};
@@ -19,6 +21,8 @@ const EFFECT_LIMIT: Duration = Duration::from_secs(12);
 pub(super) struct Begun {
     /// Description in words.
     pub(super) what: String,
+    /// When it began, if no deed tells that.
+    pub(super) since: Option<Instant>,
     /// The applied deeds, in order.
     pub(super) done: Vec<Applied>,
     /// The deeds that end the fault; empty for one-time faults.
@@ -27,6 +31,13 @@ pub(super) struct Begun {
     pub(super) restarted: Vec<usize>,
     /// Whether the fault had an effect, with the evidence, if this is known at once.
     pub(super) proof: Option<(bool, String)>,
+}
+
+impl Begun {
+    fn of(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> Self {
+        let what = words(cluster, action, step, nodes, from);
+        Self { what, since: None, done: Vec::new(), undo: Vec::new(), restarted: Vec::new(), proof: None }
+    }
 }
 
 /// The reason why a step is impossible at this cluster, if any: one sentence that also tells what would make it
@@ -45,34 +56,43 @@ pub(super) fn impossible(cluster: &Cluster, step: &Step) -> Option<String> {
     })
 }
 
+/// Gives the seats of `nodes` to the kind of the step, as the fault of this number.
+pub(super) async fn replace(
+    cluster: &mut Cluster,
+    context: &Context<'_>,
+    (step, fault): (&Step, usize),
+    nodes: &[usize],
+    rehearsal: Option<&Rehearsal>,
+) -> Result<Begun> {
+    let mut begun = Begun::of(cluster, Action::Become, step, nodes, &[]);
+    let kind = step.kind.as_deref().context("nothing is to take the seat")?.parse()?;
+    for &node in nodes {
+        let successor = cluster.successor(node, &kind, context.options).await?;
+        if let Some(rehearsal) = rehearsal {
+            rehearsal.before(cluster, node, fault).await?;
+        }
+        begun.since.get_or_insert_with(Instant::now);
+        cluster.hand_over(node, successor, context.options).await?;
+        rehearsal.iter().for_each(|it| it.seated(cluster, node));
+    }
+    let now: Vec<_> = nodes.iter().filter_map(|it| Some(cluster.nodes.get(*it)?.kind.name())).collect();
+    (begun.restarted, begun.proof) = (nodes.to_vec(), Some((true, format!("now {}", now.join(", ")))));
+    Ok(begun)
+}
+
 /// Applies `action` to `nodes`; `from` is the other side of a link.
 ///
 /// # Errors
 /// When the cluster does not support the action.
 pub(super) async fn begin(
     cluster: &mut Cluster,
-    context: &Context<'_>,
     action: Action,
     step: &Step,
     nodes: &[usize],
     from: &[usize],
 ) -> Result<Begun> {
-    let mut begun = Begun {
-        what: words(cluster, action, step, nodes, from),
-        done: Vec::new(),
-        undo: Vec::new(),
-        restarted: Vec::new(),
-        proof: None,
-    };
+    let mut begun = Begun::of(cluster, action, step, nodes, from);
     match action {
-        Action::Become => {
-            let kind = step.kind.as_deref().context("nothing is to take the seat")?.parse()?;
-            for &node in nodes {
-                cluster.replace_node(node, &kind, context.options).await?;
-            }
-            let now: Vec<_> = nodes.iter().filter_map(|it| Some(cluster.nodes.get(*it)?.kind.name())).collect();
-            (begun.restarted, begun.proof) = (nodes.to_vec(), Some((true, format!("now {}", now.join(", ")))));
-        }
         Action::TouchMembers => {
             for &node in nodes {
                 cluster.touch_members(node).await?;

@@ -2,6 +2,7 @@
 //!
 //! - `file`: a scenario as written in its file: steps, load and requirements
 //! - [`run()`]: runs a scenario at a cluster; `timeline`: its steps; `inject`: beginning and end of a fault
+//! - `rehearsal`: what an operator does and checks while the nodes of Nacos 2.x or 3.x are replaced
 //! - `choose`, `leader`: selection of nodes; `costs`: their CPU time and memory
 //! - [`JudgedRun`]: the judgement of the history ([`check`](crate::check)), and the requirements for the target;
 //!   `beside`: comparison with the official cluster
@@ -12,6 +13,7 @@ mod costs;
 pub mod file;
 mod inject;
 mod leader;
+mod rehearsal;
 mod run;
 mod timeline;
 mod verdict;
@@ -19,6 +21,7 @@ mod verdict;
 pub use beside::compare_with_official;
 pub(crate) use beside::share_violations;
 pub use file::{Action, Scenario, Setting, Shape};
-pub(crate) use run::run_with_costs;
+pub(crate) use rehearsal::Program;
 pub use run::{Context, run, shape_of};
+pub(crate) use run::{is_rehearsal, run_with_costs};
 pub use verdict::JudgedRun;

@@ -18,11 +18,13 @@ use super::costs::Meter;
 use super::file::{Scenario, Shape};
 use super::inject;
 use super::leader;
+use super::rehearsal::{Program, Rehearsal};
 use super::timeline::Timeline;
 use crate::check::Figure;
 use crate::client::Protocol;
 use crate::cluster::network::Fabric;
-use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress};
+use crate::cluster::spec::Kind;
+use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress, TargetSpec, obtain};
 use crate::history::{Event, Header, Phase, Recorder, Us};
 use crate::results::stats::derived_seed;
 use crate::workload::{
@@ -69,14 +71,20 @@ pub fn shape_of(cluster: &Cluster) -> Shape {
 /// When the run cannot begin, because the target is unsuitable or lacks a capability. The message is the reason for
 /// skipping the scenario.
 pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_>) -> Result<Vec<Event>> {
-    Ok(run_with_costs(cluster, scenario, context).await?.0)
+    Ok(run_with_costs(cluster, scenario, context, Vec::new()).await?.0)
 }
 
-/// As [`run`], and also returns the costs of each node.
+/// Whether the scenario replaces nodes as `docs/operate-a-cluster.md` does for Nacos 2.x and 3.x.
+pub(crate) fn is_rehearsal(cluster: &Cluster, scenario: &Scenario) -> bool {
+    scenario.replaces() && cluster.is_nacos_2()
+}
+
+/// As [`run`], and also returns the costs of each node. A rehearsal runs the `applications`.
 pub(crate) async fn run_with_costs(
     cluster: &mut Cluster,
     scenario: &Scenario,
     context: Context<'_>,
+    applications: Vec<Program>,
 ) -> Result<(Vec<Event>, Vec<Figure>)> {
     let shape = shape_of(cluster);
     if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len(), cluster.nodes.iter().any(|it| it.is_former)) {
@@ -87,6 +95,10 @@ pub(crate) async fn run_with_costs(
     }
     if scenario.load.grpc_at.is_some() && cluster.nodes.iter().filter(|it| it.serves_grpc()).count() < 2 {
         bail!("fewer than two of its nodes serve clients that speak gRPC");
+    }
+    if scenario.seats_tandem() {
+        // Cargo may have to build it, which must not happen under load.
+        obtain(&TargetSpec::of(1, Kind::Tandem), context.options).await;
     }
     if scenario.upgrades() {
         cluster.prepare_upgrade(context.options).await?;
@@ -101,12 +113,20 @@ pub(crate) async fn run_with_costs(
     }
     let clients = Clients::of(cluster, scenario, &context).await?;
     let recorder = clients.recorder.clone();
+    let mut rehearsal = None;
+    if is_rehearsal(cluster, scenario) {
+        let shared = (recorder.clone(), clients.configs.clone());
+        let prepared =
+            context.stop.run_until_cancelled(Rehearsal::prepare(cluster, applications, &context.tag, shared));
+        rehearsal = Some(Arc::new(prepared.await.context("the run was interrupted")??));
+    }
     recorder.add(Event::Run(header(cluster, scenario, shape, &clients, &context)));
     let over = CancellationToken::new();
     // Cancels the tasks on every return path.
     let _guard = over.clone().drop_guard();
     let working = over.child_token();
-    let tasks = clients.start(&over, &working);
+    let mut tasks = clients.start(&over, &working);
+    tasks.extend(rehearsal.clone().map(|it| it.watch(over.clone())));
     let mut loading = JoinSet::new();
     loading.spawn(clients.load.clone().run());
     let random = StdRng::seed_from_u64(derived_seed(context.seed, &["timeline", &scenario.name]));
@@ -118,6 +138,7 @@ pub(crate) async fn run_with_costs(
         clients.load.population.names(),
         random,
     );
+    timeline.rehearsal = rehearsal;
     let phases = Phases { scenario, shape, clients: &clients, working, context: &context };
     let outcome = phases.all(&mut timeline).await;
     timeline.heal_all().await;
@@ -255,6 +276,8 @@ impl Clients {
                 tag: context.tag.clone(),
                 recorder: recorder.clone(),
                 count: AtomicU32::new(0),
+                spared: Mutex::new(None),
+                seed: context.seed,
             })
         });
         let mut clients = Self { recorder, load, observers, subscribers, registers: None, configs, probe: None };
@@ -267,6 +290,7 @@ impl Clients {
                     pause: spec.pause.get(),
                 },
                 servers: all.clone(),
+                writes_over_http: cluster.nodes.iter().any(Node::lacks_persistent_requests),
                 population: spread("kept", spec.registers),
                 recorder: clients.recorder.clone(),
                 seed: context.seed,
@@ -375,6 +399,9 @@ impl Phases<'_> {
         }
         if let Some(configs) = &self.clients.configs {
             configs.read_all().await;
+        }
+        if let Some(rehearsal) = &timeline.rehearsal {
+            self.context.stop.run_until_cancelled(rehearsal.end()).await.context("the run was interrupted")?;
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::choose::chosen;
 use super::file::{Action, READY_WITHIN, Selector, Step};
 use super::inject::{self, Begun};
+use super::rehearsal::Rehearsal;
 use super::run::Context;
 use crate::cluster::nemesis::{Action as Deed, Applied};
 use crate::cluster::{Cluster, HangWatch};
@@ -59,6 +60,8 @@ pub(super) struct Timeline<'a> {
     random: StdRng,
     active: Vec<Active>,
     faults: usize,
+    /// What goes with each replacement of a node.
+    pub(super) rehearsal: Option<Arc<Rehearsal>>,
 }
 
 impl<'a> Timeline<'a> {
@@ -71,7 +74,7 @@ impl<'a> Timeline<'a> {
         random: StdRng,
     ) -> Self {
         let services = services.to_vec();
-        Self { cluster, context, recorder, observers, services, random, active: Vec::new(), faults: 0 }
+        Self { cluster, context, recorder, observers, services, random, active: Vec::new(), faults: 0, rehearsal: None }
     }
 
     pub(super) fn cluster(&self) -> &Cluster {
@@ -129,6 +132,12 @@ impl<'a> Timeline<'a> {
                     self.pass(step.lasts.unwrap_or_default().get()).await?;
                     self.all_over().await?;
                     self.ready(step).await?;
+                    if let Some(rehearsal) = self.rehearsal.as_ref().filter(|_| action == Action::Become) {
+                        let checked = self.context.stop.run_until_cancelled(rehearsal.after(self.cluster, node)).await;
+                        checked
+                            .context("the run was interrupted")?
+                            .with_context(|| format!("the check after node {node}"))?;
+                    }
                     self.pass(step.after.unwrap_or_default().get()).await?;
                 }
                 Ok(())
@@ -150,7 +159,13 @@ impl<'a> Timeline<'a> {
 
     async fn begin(&mut self, step: &Step, action: Action, nodes: Vec<usize>) -> Result<()> {
         let from = self.other_side(step, &nodes).await?;
-        let begun = inject::begin(self.cluster, self.context, action, step, &nodes, &from).await?;
+        let begun = match action {
+            Action::Become => {
+                inject::replace(self.cluster, self.context, (step, self.faults), &nodes, self.rehearsal.as_deref())
+                    .await?
+            }
+            _ => inject::begin(self.cluster, action, step, &nodes, &from).await?,
+        };
         // A fault of a link affects the nodes at both ends.
         let about = if Step::is_about_links(action) { [nodes, from].concat() } else { nodes };
         self.in_force(action, about, begun, step.lasts.map(|it| it.get()));
@@ -159,7 +174,8 @@ impl<'a> Timeline<'a> {
 
     fn in_force(&mut self, action: Action, nodes: Vec<usize>, begun: Begun, lasts: Option<Duration>) {
         let number = self.faults;
-        let at = begun.done.first().map_or_else(|| self.recorder.now(), |it| self.recorder.at(it.at.into()));
+        let since = begun.since.or(begun.done.first().map(|it| it.at.into()));
+        let at = since.map_or_else(|| self.recorder.now(), |it| self.recorder.at(it));
         self.faults += 1;
         self.context.progress.line(&format!("{}: {}", self.cluster.target, begun.what));
         self.recorder.add(Event::Fault(Fault { at, fault: number, kind: action.to_string(), nodes, what: begun.what }));
@@ -221,7 +237,7 @@ impl<'a> Timeline<'a> {
             let now = Instant::now();
             self.end(|it| it.until.is_some_and(|until| until <= now)).await?;
             self.look_for_answers()?;
-            self.start_hung_again().await?;
+            self.watch_starts().await?;
             if now >= end {
                 return Ok(());
             }
@@ -266,12 +282,12 @@ impl<'a> Timeline<'a> {
         failure
     }
 
-    /// Restarts official nodes that hang during their start.
-    async fn start_hung_again(&mut self) -> Result<()> {
+    /// Restarts official nodes that hang during their start, and fails for a Tandem node that has ended.
+    async fn watch_starts(&mut self) -> Result<()> {
         for it in &mut self.active {
-            if let State::Answering { nodes, began, hung, .. } = &mut it.state
-                && hung.is_due(began.elapsed())
-            {
+            let State::Answering { nodes, began, hung, .. } = &mut it.state else { continue };
+            self.cluster.demand_running(nodes).await?;
+            if hung.is_due(began.elapsed()) {
                 self.cluster.start_hung_again(nodes, hung, self.context.progress).await?;
             }
         }

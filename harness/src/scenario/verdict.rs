@@ -1,7 +1,8 @@
-//! Compares a judgement with the requirements for the target. In a mixed cluster, known flaws of official members do
-//! not count, unless the violation began at a Tandem node. The report shows them all the same. Beside Nacos 2.x and
-//! 3.x, a flaw is known only if the official cluster of the same run has it.
+//! Compares a judgement with the requirements for the target. In a mixed cluster, a flaw of official members does not count
+//! if every violation began at an official node. The report shows it all the same. The flaws of 1.4 are known by their
+//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use anyhow::{Context as _, Result};
@@ -25,25 +26,25 @@ pub struct JudgedRun {
     pub issues: Vec<u32>,
     /// The result of the comparison with the official cluster of the same run, unless the target held.
     pub(super) beside: Option<(Verdict, String)>,
-    /// The checks that the official cluster of the same version has violated in the same run.
-    pub(super) official_violations: Vec<Check>,
+    /// How often the official cluster of the same version has violated each check in the same run.
+    pub(super) official_violations: BTreeMap<Check, u64>,
 }
 
 impl JudgedRun {
-    /// Judges a run at a target of the given shape.
+    /// Judges a run at a target of the given shape. An official cluster is mixed once a Tandem node takes a seat.
     ///
     /// # Errors
     /// When the history has no header.
     pub fn of(shape: Shape, events: Vec<Event>) -> Result<Self> {
+        let seats_tandem = |it: &Event| matches!(it, Event::Proof { what, .. } if what.starts_with("now tandem"));
+        let shape = if shape == Shape::Nacos && events.iter().any(seats_tandem) { Shape::Mixed } else { shape };
         let judgement = judge(&events).context("the history has no beginning")?;
-        Ok(Self { judgement, shape, events, issues: Vec::new(), beside: None, official_violations: Vec::new() })
+        Ok(Self { judgement, shape, events, issues: Vec::new(), beside: None, official_violations: BTreeMap::new() })
     }
 
-    /// Whether the result is only shown and does not count. This applies to clusters of official nodes, and to mixed
-    /// clusters in which official nodes caused every result of a demanded check.
+    /// Whether the result is only shown and does not count. This applies to clusters without a Tandem node.
     pub fn is_shown_only(&self) -> bool {
         self.shape == Shape::Nacos
-            || self.judgement.unready.is_empty() && self.beside.is_none() && self.counting().next().is_none()
     }
 
     fn demanded(&self) -> impl Iterator<Item = &Finding> {
@@ -58,12 +59,12 @@ impl JudgedRun {
     /// The reason why a finding does not count for the target, if any.
     fn excuse(&self, finding: &Finding) -> Option<&'static str> {
         // Only failures are excused, not checks without a verdict.
-        // In Nacos 2.x, members of both kinds keep the clients of a dead member for three minutes.
-        let is_of_protocol = finding.check == Check::NoResurrection && self.later_version().is_some();
-        let is_of_others = finding.verdict == Verdict::Fail && (finding.of_tandem == 0 || is_of_protocol);
+        let is_failure = finding.verdict == Verdict::Fail && finding.unknown.len() == finding.of_silence;
+        let is_of_others = is_failure && finding.check.tells_origin() && finding.of_tandem == 0;
         let flaw = match self.later_version() {
             Some(_) => {
-                self.official_violations.contains(&finding.check).then_some("official nodes alone violate it too")
+                let is_within = self.official_violations.get(&finding.check).is_some_and(|it| finding.count <= *it);
+                is_within.then_some("it began at official nodes, which alone violate it as often")
             }
             None => official_flaw(finding.check),
         };
@@ -76,14 +77,14 @@ impl JudgedRun {
         target.later_nacos().cloned()
     }
 
-    /// The verdict on the findings that count, or on all demanded findings if none counts.
+    /// The verdict on the findings that count.
     pub fn verdict(&self) -> Verdict {
         if !self.judgement.unready.is_empty() {
             return Verdict::Unknown;
         }
         let worst = self.counting().map(|it| it.verdict).chain(self.beside.iter().map(|it| it.0)).max();
         // If nothing was judged, the verdict is not a pass.
-        worst.or_else(|| self.demanded().map(|it| it.verdict).max()).unwrap_or(Verdict::Unknown)
+        worst.or_else(|| self.demanded().next().map(|_| Verdict::Pass)).unwrap_or(Verdict::Unknown)
     }
 
     /// Whether the verdict is a pass. An unknown verdict is not.

@@ -1,4 +1,5 @@
-//! Publishes of configurations. Every publish creates a configuration of its own, so no later one hides its loss.
+//! Publishes of configurations. At each node, every publish creates a configuration of its own, so no later one hides its
+//! loss. [`edits`](super::edits) changes and removes further ones.
 //!
 //! | response to a publish | outcome |
 //! |---|---|
@@ -13,12 +14,16 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::ring::Server;
 use crate::client::{Call, ClientError, NacosClient, Reply};
 use crate::history::{ConfigRead, Event, Outcome, Publish, Recorder};
+use crate::results::stats::derived_seed;
 
 /// Texts by which a Tandem node says that a change may still be committed.
 const UNCERTAIN: [&str; 2] = ["it is not known whether the change was committed", "the cluster has no leader"];
@@ -36,24 +41,40 @@ pub(crate) struct Configs {
     /// Start of every data id.
     pub(crate) tag: String,
     pub(crate) recorder: Arc<Recorder>,
-    /// Number of publishes so far.
+    /// Number of configurations so far.
     pub(crate) count: AtomicU32,
+    /// The node that gets no writes at present.
+    pub(crate) spared: Mutex<Option<usize>>,
+    pub(crate) seed: u64,
 }
 
 impl Configs {
     /// Publishes at every node until `over` is cancelled.
     pub(crate) async fn run(self: Arc<Self>, over: CancellationToken) {
-        join_all(self.servers.iter().map(|server| self.work(server, &over))).await;
+        let random = StdRng::seed_from_u64(derived_seed(self.seed, &["editor"]));
+        tokio::join!(join_all(self.servers.iter().map(|server| self.work(server, &over))), self.edit(random, &over));
+    }
+
+    /// The number of a new configuration.
+    pub(super) fn next(&self) -> u32 {
+        self.count.fetch_add(1, Ordering::Relaxed)
+    }
+
+    pub(super) fn spares(&self, node: usize) -> bool {
+        *self.spared.lock() == Some(node)
     }
 
     async fn work(&self, server: &Server, over: &CancellationToken) {
         let mut ticks = interval(self.pace);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while over.run_until_cancelled(ticks.tick()).await.is_some() && !over.is_cancelled() {
-            let config = self.count.fetch_add(1, Ordering::Relaxed);
+            if self.spares(server.0) {
+                continue;
+            }
+            let config = self.next();
             // A node may serve a refused configuration now, and lose it before the end.
-            if self.publish(server, config).await == Outcome::Failed {
-                self.read(server, config).await;
+            if self.publish(server, config, format!("value={config}")).await == Outcome::Failed {
+                self.record(server, config).await;
             }
         }
     }
@@ -63,7 +84,7 @@ impl Configs {
         let count = self.count.load(Ordering::Relaxed);
         let at = async |server| {
             for config in 0..count {
-                self.read(server, config).await;
+                self.record(server, config).await;
             }
         };
         join_all(self.servers.iter().map(at)).await;
@@ -81,10 +102,10 @@ impl Configs {
         let _ = timeout(CLEAR_LIMIT, all).await;
     }
 
-    async fn publish(&self, (node, client): &Server, config: u32) -> Outcome {
-        let content = format!("value={config}");
-        let sent = self.recorder.now();
-        let answer = send(client, client.api().publish(&self.data_id(config), &content)).await;
+    /// An empty content removes the configuration.
+    pub(super) async fn publish(&self, (node, client): &Server, config: u32, content: String) -> Outcome {
+        let (api, id, sent) = (client.api(), self.data_id(config), self.recorder.now());
+        let answer = send(client, if content.is_empty() { api.remove(&id) } else { api.publish(&id, &content) }).await;
         let done = self.recorder.now();
         let outcome = outcome(&answer, self.is_all_tandem);
         let response = match answer {
@@ -96,20 +117,31 @@ impl Configs {
         outcome
     }
 
-    async fn read(&self, (node, client): &Server, config: u32) {
-        let sent = self.recorder.now();
-        let content = match client.config(&self.data_id(config)).await {
-            // A response without a readable content still says that the configuration exists.
-            Ok(content) => Some(content.unwrap_or_default()),
-            Err(ClientError::Refused { status: 404, .. }) => None,
-            Err(_) => return,
-        };
-        let done = self.recorder.now();
-        self.recorder.add(Event::ConfigRead(ConfigRead { config, node: *node, sent, done, content }));
+    async fn record(&self, server: &Server, config: u32) {
+        if let Some(read) = self.read(server, config).await {
+            self.recorder.add(Event::ConfigRead(read));
+        }
     }
 
-    fn data_id(&self, config: u32) -> String {
+    /// `None` without an answer.
+    pub(super) async fn read(&self, (node, client): &Server, config: u32) -> Option<ConfigRead> {
+        let sent = self.recorder.now();
+        let content = content(client, &self.data_id(config)).await.ok()?;
+        Some(ConfigRead { config, node: *node, sent, done: self.recorder.now(), content })
+    }
+
+    pub(super) fn data_id(&self, config: u32) -> String {
         format!("{}-config-{config}", self.tag)
+    }
+}
+
+/// What a node serves; `None` if it has no such configuration.
+pub(super) async fn content(client: &NacosClient, data_id: &str) -> Result<Option<String>, ClientError> {
+    match client.config(data_id).await {
+        // A response without a readable content still says that the configuration exists.
+        Ok(content) => Ok(Some(content.unwrap_or_default())),
+        Err(ClientError::Refused { status: 404, .. }) => Ok(None),
+        Err(error) => Err(error),
     }
 }
 

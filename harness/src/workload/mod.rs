@@ -3,13 +3,14 @@
 //!
 //! - [`Population`]: services and instances, and their wire format
 //! - [`Load`]: clients of ephemeral instances, over HTTP or gRPC (`connected`); [`Subscribers`]: receivers of pushes; [`Registers`]: persistent data
-//! - [`Configs`]: publishes of configurations
+//! - [`Configs`]: publishes of configurations; `edits`: their updates and removals, with listeners
 //! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
 //! - [`PushSocket`]: the receiving end of pushes
 //! - [`replicas`]: reads the data of all nodes, and finds where they differ
 
 mod configs;
 mod connected;
+mod edits;
 mod load;
 mod observer;
 mod population;
@@ -25,7 +26,7 @@ pub(crate) use load::{Load, Stay};
 use observer::Shown;
 
 pub(crate) use observer::Observer;
-pub(crate) use population::{KEEP, Population, loopback};
+pub(crate) use population::{KEEP, Population};
 pub(crate) use probe::Probe;
 pub(crate) use push_socket::PushSocket;
 pub(crate) use registers::{RegisterPlan, Registers};
@@ -33,6 +34,8 @@ pub(crate) use ring::Server;
 pub(crate) use subscribers::Subscribers;
 
 use std::sync::Arc;
+
+pub(crate) use crate::history::addresses::loopback;
 
 /// Whether the latest looks at every node show exactly the live instances. The result only ends the waiting; the judge
 /// decides on the verdict.

@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use crate::client::Instance;
 use crate::client::nacos::ListedHost;
+use crate::history::addresses::{PORT, loopback};
 use crate::workload::replicas::ring::service_of;
 
 /// How long the servers keep an instance of the harness without heartbeats. The value exceeds the duration of every
 /// profile, so that nothing expires during a measurement. Instances that a killed run leaves on an external server
 /// expire the same day.
 pub(crate) const KEEP: Duration = Duration::from_secs(6 * 3600);
-
-/// Port of every instance. The address contains the number of the instance.
-const PORT: u16 = 8080;
 
 /// The official timeouts until an instance is unhealthy, and until it is removed, as multiples of the heartbeat
 /// interval.
@@ -99,11 +97,6 @@ impl Population {
         (port == PORT).then_some(())?;
         Some(index_of(ip)? / self.services().max(1))
     }
-}
-
-/// An address in 127.0.0.0/8 for instance number `index`. Addresses repeat after some four million.
-pub(crate) fn loopback(index: usize) -> String {
-    format!("127.{}.{}.{}", 16 + index / 62_500 % 64, index / 250 % 250, index % 250 + 1)
 }
 
 /// The number of the instance in an address of [`loopback`].

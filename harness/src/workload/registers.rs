@@ -60,6 +60,8 @@ pub(crate) struct RegisterPlan {
 pub(crate) struct Registers {
     pub(crate) plan: RegisterPlan,
     pub(crate) servers: Vec<Server>,
+    /// Whether gRPC clients write over HTTP.
+    pub(crate) writes_over_http: bool,
     /// The services of the registers, one for each.
     pub(crate) population: Population,
     pub(crate) recorder: Arc<Recorder>,
@@ -223,7 +225,9 @@ impl Registers {
     async fn act(&self, process: u32, at: usize, register: u32, action: Action) -> Outcome {
         let Some((node, client)) = self.servers.get(at) else { return Outcome::Failed };
         let name = self.population.service_name(register);
-        let Ok(call) = rendered(client.api(), name, self.is_instance(register), action) else { return Outcome::Failed };
+        let is_grpc = client.api().protocol == Protocol::Grpc && (action == Action::Read || !self.writes_over_http);
+        let call = rendered(client.api(), is_grpc, name, self.is_instance(register), action);
+        let Ok(call) = call else { return Outcome::Failed };
         let sent = self.recorder.now();
         let answer = client.send(&call).await;
         let done = self.recorder.now();
@@ -278,12 +282,12 @@ fn says_absent(body: &str) -> bool {
     ["no service", "no ips found", "no matched ip"].iter().any(|it| body.contains(it))
 }
 
-fn rendered(api: &Api, service: &str, is_instance: bool, action: Action) -> Result<Call, ClientError> {
+fn rendered(api: &Api, is_grpc: bool, service: &str, is_instance: bool, action: Action) -> Result<Call, ClientError> {
     let value = match action {
         Action::Set(value) => format!(r#"{{"value":"{value}"}}"#),
         Action::Remove | Action::Read => String::new(),
     };
-    if api.protocol == Protocol::Grpc {
+    if is_grpc {
         let port = PORT.parse().unwrap_or_default();
         let instance = Instance { service: service.to_owned(), ip: IP.to_owned(), port, metadata: value };
         return match action {
@@ -301,6 +305,7 @@ fn rendered(api: &Api, service: &str, is_instance: bool, action: Action) -> Resu
             Action::Read => return call(Method::GET, context, "/v1/ns/instance", &query, Expect::Any),
         };
         query.extend([("ephemeral", "false"), ("metadata", &value)]);
+        query.extend((api.protocol == Protocol::Grpc).then_some(("healthy", "false")));
         return call(method, context, "/v1/ns/instance", &query, Expect::Ok);
     }
     if action == Action::Read {
@@ -328,7 +333,7 @@ mod tests {
     fn an_operation_is_one_call() {
         let api = Api { context: "/nacos".to_owned(), ..Api::default() };
         let text = |is_instance, action| {
-            let call = rendered(&api, "s", is_instance, action).unwrap();
+            let call = rendered(&api, false, "s", is_instance, action).unwrap();
             format!("{} {}", call.method, call.target)
         };
         assert_eq!(
@@ -343,8 +348,8 @@ mod tests {
     #[test]
     fn over_grpc_a_register_is_read_from_the_list() {
         let api = Api { protocol: Protocol::Grpc, ..Api::default() };
-        let names =
-            [Action::Set(7), Action::Remove, Action::Read].map(|it| rendered(&api, "s", true, it).unwrap().name());
+        let names = [Action::Set(7), Action::Remove, Action::Read]
+            .map(|it| rendered(&api, true, "s", true, it).unwrap().name());
         assert_eq!(names, ["PersistentInstanceRequest", "PersistentInstanceRequest", "ServiceQueryRequest"]);
         assert_eq!(value(&api, br#"{"serviceInfo":{"hosts":[{"metadata":{"value":"7"}}]}}"#).unwrap(), Some(7));
         assert_eq!(value(&api, br#"{"serviceInfo":{"hosts":[]}}"#).unwrap(), None);

@@ -18,7 +18,7 @@ fn read(config: u32, node: usize, at: Us, content: Option<&str>) -> Event {
 }
 
 /// Configuration 0 is acknowledged and kept. Configuration 1 has this outcome, and these last reads from node 0 on.
-fn tale(outcome: Outcome, last: &[Option<&str>]) -> Tale {
+pub(super) fn tale(outcome: Outcome, last: &[Option<&str>]) -> Tale {
     let mut tale = Tale { others: vec![publish(0, Outcome::Ok), publish(1, outcome)], ..Tale::default() };
     tale.others.extend((0..3).map(|node| read(0, node, 75, THERE)));
     tale.others.extend(last.iter().enumerate().map(|(node, content)| read(1, node, 75, *content)));
@@ -47,7 +47,7 @@ fn an_acknowledged_configuration_is_lost_or_changed() {
 
 #[test]
 fn a_refused_configuration_is_served_at_the_end_or_for_a_while() {
-    fails(&tale(Outcome::Failed, &[THERE; 3]), &[Check::NoRefusedConfig], "answers \"Failed\" at 31.000 s");
+    fails(&tale(Outcome::Failed, &[THERE; 3]), &[Check::NoRefusedConfig], "answers \"Failed\" to \"a=1\" at 31.000 s");
     let mut for_a_while = tale(Outcome::Failed, &[None; 3]);
     for_a_while.others.push(read(1, 1, 32, THERE));
     fails(&for_a_while, &[Check::NoRefusedConfig], "node 1 (tandem) reads \"a=1\" at 32.000 s");
@@ -71,4 +71,49 @@ fn a_cluster_that_refuses_every_publish_does_not_pass() {
     tale.others.remove(0);
     let judgement = judged(&tale);
     assert_eq!((judgement.verdict, criers(&judgement)), (Verdict::Unknown, vec![Check::NoLostConfig]));
+}
+
+/// Configuration 0 gets this further content at node 1 at `at` s. All nodes have `last` at the end.
+fn edited(at: Us, content: &str, outcome: Outcome, last: Option<&str>) -> Tale {
+    let Event::Publish(first) = publish(0, Outcome::Ok) else { unreachable!() };
+    let edit = Publish { content: content.to_owned(), node: 1, sent: at * S, done: at * S, outcome, ..first.clone() };
+    let mut tale = Tale { others: vec![Event::Publish(first), Event::Publish(edit)], ..Tale::default() };
+    tale.others.extend((0..3).map(|node| read(0, node, 75, last)));
+    tale
+}
+
+#[test]
+fn an_update_or_a_removal_is_ignored() {
+    for (content, outcome, last) in [
+        ("a=2", Outcome::Ok, Some("a=2")),
+        ("", Outcome::Ok, None),
+        ("a=2", Outcome::Indefinite, Some("a=2")),
+        ("", Outcome::Indefinite, THERE),
+        ("a=2", Outcome::Failed, THERE),
+    ] {
+        assert_eq!(judged(&edited(32, content, outcome, last)).verdict, Verdict::Pass, "{content:?} {outcome:?}");
+    }
+    fails(&edited(32, "a=2", Outcome::Ok, THERE), &[Check::NoLostConfig], "to \"a=2\" at 32.000 s");
+    fails(&edited(32, "", Outcome::Ok, THERE), &[Check::NoLostConfig], "to its removal");
+    fails(
+        &edited(32, "a=2", Outcome::Failed, Some("a=2")),
+        &[Check::NoLostConfig, Check::NoRefusedConfig],
+        "reads \"a=2\"",
+    );
+}
+
+#[test]
+fn a_node_or_its_listener_learns_too_late() {
+    let late = |published, node, at| {
+        let mut tale = edited(published, "a=2", Outcome::Ok, Some("a=2"));
+        tale.others.push(read(0, node, at, THERE));
+        tale
+    };
+    fails(&late(32, 0, 42), &[Check::NoLostConfig], "node 0 (tandem) reads \"a=1\" at 42.000 s");
+    fails(&late(32, 4, 42), &[Check::NoLostConfig], "the listener at node 1 (tandem) has \"a=1\"");
+    // Node 2 is cut off until 40 s.
+    fails(&late(56, 2, 66), &[Check::NoLostConfig], "node 2 (tandem) reads");
+    for in_time in [late(32, 0, 41), late(32, 2, 42), late(54, 5, 64)] {
+        assert_eq!(judged(&in_time).verdict, Verdict::Pass);
+    }
 }

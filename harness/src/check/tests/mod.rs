@@ -6,6 +6,7 @@ use crate::results::Outcome;
 use tale::{Fate, S, Tale, op};
 
 mod configs;
+mod excuses;
 mod order;
 mod registers;
 mod tale;
@@ -582,23 +583,4 @@ fn a_target_is_held_to_the_official_cluster_of_the_same_run() {
     }
     let mut alone = run(Shape::Tandem, 9);
     assert!(compare_with_official(&mut [&mut alone]).is_empty() && alone.held());
-}
-
-#[test]
-fn beside_nacos_2_only_a_violation_of_the_official_cluster_excuses() {
-    use crate::scenario::{JudgedRun, Shape, share_violations};
-    let run = |shape, target: &str, loses: bool| {
-        let mut tale = if loses { Tale::lying(1, 5, 60, 80, false) } else { Tale::default() };
-        tale.header.target = target.to_owned();
-        JudgedRun::of(shape, tale.events()).unwrap()
-    };
-    for (official, loses, is_excused) in
-        [("3xnacos@2.3.2", true, true), ("3xnacos@2.3.2", false, false), ("3xnacos@3.1.0", true, false)]
-    {
-        let (mut own, mut official) =
-            (run(Shape::Mixed, "2xnacos@2.3.2+tandem", true), run(Shape::Nacos, official, loses));
-        assert!(!own.is_shown_only() && !own.held());
-        assert_eq!(share_violations(&mut [&mut own, &mut official]).len(), usize::from(is_excused));
-        assert_eq!(own.held(), is_excused);
-    }
 }

@@ -281,6 +281,12 @@ impl Scenario {
         self.steps.iter().any(|it| it.action == Action::Become)
     }
 
+    /// Whether a step replaces nodes by Tandem nodes.
+    pub(crate) fn seats_tandem(&self) -> bool {
+        let mut kinds = self.steps.iter().filter(|it| it.action == Action::Become).filter_map(|it| it.kind.as_deref());
+        kinds.any(|kind| kind.starts_with("tandem"))
+    }
+
     /// Whether a step needs to know the leader of the persistent group.
     pub fn needs_leader(&self) -> bool {
         self.steps.iter().any(Step::needs_leader)

@@ -1,7 +1,7 @@
 //! Tandem nodes as members of real Nacos 2.x and 3.x clusters, with authentication on.
 
 mod restore;
-mod there_and_back;
+mod settings;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -21,7 +21,6 @@ const PATIENT: &str = "metadata=preserved.heart.beat.timeout=3600000,preserved.i
 
 struct Mixed {
     cluster: Cluster,
-    options: LaunchOptions,
     client: reqwest::Client,
     /// The token of one member, which all members accept.
     token: String,
@@ -63,7 +62,6 @@ impl Mixed {
         let cluster = launch(&target.parse().unwrap(), &options).await.unwrap();
         let mut mixed = Mixed {
             cluster,
-            options,
             client: reqwest::Client::builder().no_proxy().timeout(WAIT / 4).build().unwrap(),
             token: String::new(),
         };
@@ -75,12 +73,6 @@ impl Mixed {
         };
         mixed.token = eventually_ok(WAIT, log_in).await;
         mixed
-    }
-
-    /// Takes the control of the nodes. Their addresses stay here.
-    fn take_cluster(&mut self) -> Cluster {
-        let addresses = Cluster::of_running(&self.cluster.target, self.cluster.nodes.clone()).unwrap();
-        std::mem::replace(&mut self.cluster, addresses)
     }
 
     async fn ask(&self, node: usize, line: &str, params: &str) -> (u16, String) {
@@ -141,7 +133,7 @@ impl Mixed {
         Connected { client, pushed, _stream: AbortOnDropHandle::new(reading) }
     }
 
-    /// Checks that every kind of write at one node reaches all nodes. [`Self::has_kept`] checks the data that stays.
+    /// Checks that every kind of write at one node reaches all nodes.
     async fn writes_at(&self, node: usize, name: &str) {
         tokio::join!(
             self.by_grpc(node, name),
@@ -266,12 +258,6 @@ impl Mixed {
             |_, body: &str| body.contains(r#""team":"b""#) && body.contains("0.25") && body.contains("NONE");
         self.until_all("GET /v1/ns/service", &format!("serviceName=stored-{name}"), has_settings).await;
     }
-
-    async fn has_kept(&self, name: &str) {
-        self.has_stored(name).await;
-        self.until_listed(&format!("http-{name}"), "5*1.0 6*1.0").await;
-        self.until_all("GET /v1/cs/configs", &format!("dataId=kept-{name}&group=G"), |_, body| body == "new").await;
-    }
 }
 
 async fn writes_reach_the_other_kind(target: &str) {
@@ -288,6 +274,9 @@ async fn writes_reach_the_other_kind(target: &str) {
     options.properties.insert("management.endpoints.web.exposure.include".to_owned(), "prometheus".to_owned());
     let mixed = Mixed::start(target, options).await;
     tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"), mixed.moves_offline(2, 0));
+    tokio::task::block_in_place(|| mixed.checks_settings(2));
+    let (_, load) = mixed.ask(2, "GET /v2/core/loader/cluster", "").await;
+    assert!(load.contains(r#""completed":true"#), "official members tell their connections: {load}");
     let (_, metrics) = mixed.ask(2, "GET /actuator/prometheus", "").await;
     for name in ["latency_seconds_count", "lag_seconds", "queue_services"] {
         assert!(
@@ -305,8 +294,8 @@ async fn writes_at_each_kind_of_node_reach_the_other_kind() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes; .ci/nightly runs it"]
-async fn so_they_do_at_both_versions_and_with_either_majority() {
-    for target in ["nacos@2.3.2+2xtandem", "2xnacos@3.1.0+tandem", "nacos@3.1.0+2xtandem"] {
+async fn so_they_do_at_every_version_and_with_either_majority() {
+    for target in ["2xnacos@2.2.3+tandem", "nacos@2.3.2+2xtandem", "2xnacos@3.1.0+tandem", "nacos@3.1.0+2xtandem"] {
         eprintln!("{target}");
         writes_reach_the_other_kind(target).await;
     }

@@ -1,0 +1,102 @@
+//! The rules for a cluster of Nacos 2.x or 3.x whose nodes are replaced one by one, which clients must not notice.
+//!
+//! For *no-lost-instance*, every look counts then. It has a *gap* if it lacks an instance that has been owed for the
+//! [settling time](super::lifetimes::settling_time), or shows it as unhealthy. Official nodes that replace each other have
+//! three kinds of gap. They are excused for the instances of the official node that is their origin, and for no others:
+//!
+//! | an official node | the gap | lasts until |
+//! |---|---|---|
+//! | stops | the instances of its connections are missing | [`SPREAD`] after their client has registered again |
+//! | starts | the HTTP clients that it owns expire, because it takes no heartbeats yet | [`RENEWAL`] after it answers |
+//! | hangs | the same | [`RENEWAL`] after a look that it has left unanswered for [`HANG`] |
+//!
+//! For *agreement*, a check of the rehearsal that has failed is a violation. The history has it as a further proof of the
+//! replacement, without effect.
+
+use std::collections::BTreeSet;
+
+use super::finding::{Finding, when};
+use super::history_index::{HistoryIndex, Spell};
+use super::looks::Seen;
+use crate::cluster::ring::responsible;
+use crate::history::addresses::client_address;
+use crate::history::{Event, OpKind, Us};
+
+/// Official nodes send a registration on after a second, and read their lists anew half a second later.
+const SPREAD: Us = 3_000_000;
+
+/// A heartbeat is due within 5 s, and members learn of a new owner within 15 s.
+pub(crate) const RENEWAL: Us = 20_000_000;
+
+/// A node that answers nothing for so long misses a heartbeat of most of its clients.
+const HANG: Us = 4_000_000;
+
+fn replacements<'a, 'b>(history: &'b HistoryIndex<'a>) -> impl Iterator<Item = &'b Spell<'a>> {
+    history.faults.iter().filter(|it| it.fault.kind == "become" && history.has_later_nacos)
+}
+
+/// Reports the checks of the rehearsal that have failed.
+pub(super) fn failed_checks(history: &HistoryIndex<'_>, finding: &mut Finding) {
+    for &(_, line) in replacements(history).flat_map(|it| &it.proofs).filter(|it| !it.0) {
+        let Some(Event::Proof { at, what, .. }) = history.event(line) else { continue };
+        finding.of_tandem += 1;
+        finding.violated(history, || (format!("{what}, at {}", when(*at, line)), vec![line]));
+    }
+}
+
+/// Reports the first gap of each instance that has no excuse. Returns the number of looks with an excused gap.
+pub(super) fn gaps(history: &HistoryIndex<'_>, finding: &mut Finding) -> Option<usize> {
+    let first = replacements(history).next()?.fault.at;
+    let (mut reported, mut excused) = (BTreeSet::new(), BTreeSet::new());
+    for (node, looks) in history.nodes.iter().enumerate() {
+        for (service, look) in looks.answered().filter(|it| it.1.sent >= first) {
+            let missing = look.short(history.settled).map(|it| (history.instance(service, it), true));
+            let unhealthy = look.unhealthy.iter().map(|it| (history.instance(service, *it), false));
+            for (instance, is_missing) in missing.chain(unhealthy.filter(|it| history.is_owed(it.0, look))) {
+                if is_missing && is_withdrawn(history, instance, look) || has_no_owner(history, instance, look.sent) {
+                    excused.insert(look.line);
+                } else if reported.insert(instance) {
+                    finding.of_tandem += 1;
+                    finding.violated(history, || {
+                        let (name, at) = (history.node_name_at(node, look.sent), when(look.done, look.line));
+                        let verb = if is_missing { "lacks" } else { "shows as unhealthy" };
+                        let ack = history.last_ack(instance, look.sent).map(|it| it.1);
+                        let says = format!("{name} {verb} instance {instance} at {at}, whose client lives");
+                        (says, ack.into_iter().chain([look.line]).collect())
+                    });
+                }
+            }
+        }
+    }
+    Some(excused.len())
+}
+
+/// Whether the client had its connection at an official node that has stopped, and has only just registered again.
+fn is_withdrawn(history: &HistoryIndex<'_>, instance: u32, look: &Seen<'_>) -> bool {
+    replacements(history).map(|it| (it, it.fault.at)).filter(|it| it.1 <= look.done).any(|(spell, stop)| {
+        let again = history.events.iter().find_map(|event| match event {
+            Event::Op(op) if op.instance == instance && op.kind == OpKind::Register && op.due >= stop => Some(op),
+            _ => None,
+        });
+        let holder = history.holders(instance, stop).last().map(|it| it.1);
+        holder.is_some_and(|node| spell.involves(node) && !history.was_tandem(node, stop))
+            && again.is_some_and(|op| op.due <= spell.until() && look.sent <= op.done + SPREAD)
+    })
+}
+
+/// Whether the member that owns the address of the instance is an official node that starts or hangs.
+fn has_no_owner(history: &HistoryIndex<'_>, instance: u32, at: Us) -> bool {
+    let members: Vec<&str> = history.header.addresses.iter().map(String::as_str).collect();
+    let owner = responsible(&client_address(instance), &members);
+    let Some(node) = members.iter().position(|it| Some(*it) == owner) else { return false };
+    let starts = |it: &Spell<'_>| {
+        it.involves(node) && it.seated.is_some_and(|(from, _)| (from..it.until().saturating_add(RENEWAL)).contains(&at))
+    };
+    let hangs = |(_, line): &(Us, usize)| {
+        let Some(Event::Look(look)) = history.event(*line) else { return false };
+        look.done - look.sent > HANG && (look.sent..look.done + RENEWAL).contains(&at)
+    };
+    !history.was_tandem(node, at)
+        && (replacements(history).any(starts)
+            || history.nodes.get(node).is_some_and(|it| it.unanswered.iter().any(hangs)))
+}

@@ -1,0 +1,156 @@
+//! Each excuse for official nodes of 2.x and 3.x, with bugs of a Tandem node that are planted into its window.
+
+use super::super::{Check, Verdict};
+use super::judged;
+use super::tale::{S, Tale, op};
+use crate::cluster::ring::responsible;
+use crate::history::addresses::client_address;
+use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, Us};
+use crate::scenario::{JudgedRun, Shape, share_violations};
+
+const ADDRESSES: [&str; 3] = ["10.0.0.1:8848", "10.0.0.2:8848", "10.0.0.3:8848"];
+
+type Lie = (usize, u32, Us, Us, bool);
+
+/// Node 2 is of this kind, the others are official. Instance `i` has its client at node `i % 3`.
+fn tale(third: &str, check: Check, lies: &[Lie]) -> Tale {
+    let mut tale = Tale { lies: lies.to_vec(), ..Tale::default() };
+    tale.header.target = if third == "nacos" { "3xnacos@2.3.2" } else { "2xnacos@2.3.2+tandem" }.to_owned();
+    tale.header.nodes = ["nacos", "nacos", third].map(str::to_owned).into();
+    (tale.header.addresses, tale.header.checks) = (ADDRESSES.map(str::to_owned).into(), vec![check.name().to_owned()]);
+    tale
+}
+
+/// Whether a mixed cluster with a violation passes beside an official one.
+fn is_excused(mixed: &Tale, official: &Tale) -> bool {
+    let run = |shape, tale: &Tale| JudgedRun::of(shape, tale.events()).unwrap();
+    let (mut own, mut official) = (run(Shape::Mixed, mixed), run(Shape::Nacos, official));
+    assert!(!own.is_shown_only() && own.verdict() == Verdict::Fail, "{own}");
+    share_violations(&mut [&mut own, &mut official]);
+    own.held()
+}
+
+#[test]
+fn a_lost_instance_is_excused_only_between_official_nodes_and_as_often() {
+    for check in [Check::Agreement, Check::NoLostInstance] {
+        let lacks = |node, instance| (node, instance, 60, 80, false);
+        let official = tale("nacos", check, &[lacks(1, 3)]);
+        let excused = |lies: &[Lie]| is_excused(&tale("tandem", check, lies), &official);
+        assert!(excused(&[lacks(1, 3)]));
+        assert!(!excused(&[lacks(2, 3)]), "only the Tandem node lacks it");
+        assert!(!excused(&[lacks(1, 5)]), "the Tandem node had to send it");
+        assert!(!excused(&[lacks(1, 3), lacks(1, 6)]), "official nodes alone lose fewer");
+        let more = tale("nacos", check, &[lacks(1, 0), lacks(1, 3), lacks(1, 6)]);
+        assert!(!is_excused(&tale("tandem", check, &[lacks(1, 0), lacks(1, 5)]), &more), "one hides no other");
+
+        let (mixed, mut other) = (tale("tandem", check, &[lacks(1, 3)]), official.clone());
+        other.header.target = "3xnacos@3.1.0".to_owned();
+        assert!(!is_excused(&mixed, &other) && !is_excused(&mixed, &tale("nacos", check, &[])));
+    }
+}
+
+#[test]
+fn an_instance_that_a_tandem_node_brings_back_is_not_excused() {
+    let back_at = |third, node| tale(third, Check::NoResurrection, &[(node, 12, 42, 44, true)]);
+    assert!(is_excused(&back_at("tandem", 1), &back_at("nacos", 1)));
+    assert!(!is_excused(&back_at("tandem", 2), &back_at("nacos", 1)));
+}
+
+#[test]
+fn an_old_content_is_excused_only_if_no_tandem_node_has_written_or_alone_serves_it() {
+    let stale = |third, writers: [usize; 2], reader| {
+        let mut tale = tale(third, Check::NoLostConfig, &[]);
+        for (at, node) in (50..).zip(writers) {
+            let (content, response, sent) = (format!("v{at}"), String::new(), at * S);
+            tale.others.push(Event::Publish(Publish {
+                config: 0,
+                content,
+                node,
+                sent,
+                done: sent,
+                response,
+                outcome: Outcome::Ok,
+            }));
+        }
+        tale.others.extend((0..3).map(|node| {
+            let content = Some(if node == reader { "v50" } else { "v51" }.to_owned());
+            Event::ConfigRead(ConfigRead { config: 0, node, sent: 75 * S, done: 75 * S, content })
+        }));
+        tale
+    };
+    let excused = |writers, reader| is_excused(&stale("tandem", writers, reader), &stale("nacos", [0, 0], 1));
+    assert_eq!(
+        [excused([0, 0], 1), excused([0, 0], 2), excused([0, 2], 1), excused([2, 0], 1)],
+        [true, false, false, false]
+    );
+}
+
+#[test]
+fn replicas_that_differ_have_no_origin_and_so_no_excuse() {
+    let torn = |third| {
+        let mut tale = super::configs::tale(Outcome::Indefinite, &[Some("a=1"), None, None]);
+        tale.header = self::tale(third, Check::EqualReplicas, &[]).header;
+        tale
+    };
+    assert!(!is_excused(&torn("tandem"), &torn("nacos")));
+}
+
+/// Node 2 is stopped at 20 s. Its successor runs from 22 s on, and answers at 40 s. The client of instance 5 has registered
+/// again at 23 s.
+fn replaced(old: &str, new: &str, lies: &[Lie]) -> Tale {
+    let mut tale = Tale { fault: "become", proof: None, ..tale(old, Check::NoLostInstance, lies) };
+    tale.others.push(Event::Proof { at: 22 * S, fault: 0, bit: true, what: format!("now {new}") });
+    tale.others.push(Event::Op(Op { due: 21 * S, ..op(OpKind::Register, 5, 23 * S) }));
+    tale
+}
+
+fn passes(tale: &Tale) -> bool {
+    judged(tale).verdict == Verdict::Pass
+}
+
+/// An instance that stays, and whose address this node owns.
+fn owned_by(node: usize) -> u32 {
+    (0..10).find(|it| responsible(&client_address(*it), &ADDRESSES) == Some(ADDRESSES[node])).unwrap()
+}
+
+#[test]
+fn an_official_node_that_stops_excuses_only_its_own_clients_until_they_are_back() {
+    let missing = |old, instance, until| passes(&replaced(old, "tandem", &[(2, instance, 22, until, false)]));
+    assert!(missing("nacos", 5, 26));
+    assert!(!missing("nacos", 4, 26), "its client is at another node");
+    assert!(!missing("nacos", 5, 27), "its client is back");
+    assert!(!missing("tandem", 5, 26), "a Tandem node has withdrawn it");
+}
+
+#[test]
+fn an_official_node_that_starts_excuses_only_the_clients_that_it_owns() {
+    let missing = |new, owner, until| passes(&replaced("tandem", new, &[(0, owned_by(owner), 45, until, false)]));
+    assert!(missing("nacos", 2, 60));
+    assert!(!missing("nacos", 1, 60) && !missing("nacos", 2, 61) && !missing("tandem", 2, 60));
+}
+
+#[test]
+fn an_official_node_that_hangs_excuses_only_the_clients_that_it_owns() {
+    let missing = |node, owner, seconds: Us| {
+        let mut tale = replaced("nacos", "tandem", &[(0, owned_by(owner), 56, 58, false)]);
+        let look =
+            Look { node, service: 0, sent: 50 * S, done: (50 + seconds) * S, present: None, unhealthy: Vec::new() };
+        tale.others.push(Event::Look(look));
+        passes(&tale)
+    };
+    assert_eq!([missing(1, 1, 5), missing(1, 2, 5), missing(2, 2, 5), missing(1, 1, 3)], [true, false, false, false]);
+}
+
+#[test]
+fn a_run_counts_once_a_tandem_node_takes_a_seat() {
+    let run = |new, is_check_failed: bool| {
+        let mut tale = replaced("nacos", new, &[]);
+        tale.header.checks = vec![Check::Agreement.name().to_owned()];
+        let what = "node 1 serves the offline instance".to_owned();
+        tale.others.extend(is_check_failed.then_some(Event::Proof { at: 50 * S, fault: 0, bit: false, what }));
+        let judged = JudgedRun::of(Shape::Nacos, tale.events()).unwrap();
+        (judged.is_shown_only(), judged.verdict())
+    };
+    assert_eq!([run("tandem", false), run("tandem", true)], [(false, Verdict::Pass), (false, Verdict::Fail)]);
+    assert_eq!(run("nacos", true), (true, Verdict::Fail));
+}

@@ -1,0 +1,144 @@
+//! The rehearsal of `docs/operate-a-cluster.md`: what an operator does and checks while the nodes of a cluster of Nacos 2.x or
+//! 3.x are replaced one by one. A check after a replacement that fails ends the run. Other failures go into the history.
+//!
+//! - `estate`: the operator's own data, with offline instances
+//! - `applications`: official Java clients that stay through the run; `connections`: moves them between nodes
+
+mod applications;
+mod connections;
+mod estate;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::Result;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use self::applications::Applications;
+pub(crate) use self::applications::Program;
+use self::estate::{Estate, SERVING};
+use crate::check::RENEWAL;
+use crate::cluster::ring::responsible;
+use crate::cluster::{Cluster, Node, NodeKind};
+use crate::history::{Event, Recorder};
+use crate::workload::Configs;
+
+/// Time for a change to reach every node. Official members repeat a lost one after their next verification.
+const SPREAD_LIMIT: Duration = Duration::from_secs(40);
+
+/// Time in which a node has announced its last publish. An official node that stops announces nothing any more.
+const ANNOUNCED: Duration = Duration::from_secs(2);
+
+/// A rehearsal in progress.
+pub(super) struct Rehearsal {
+    recorder: Arc<Recorder>,
+    configs: Option<Arc<Configs>>,
+    estate: Estate,
+    applications: Applications,
+    /// Number of the fault that is the latest replacement.
+    replacement: AtomicUsize,
+}
+
+impl Rehearsal {
+    /// Starts the applications, and writes the operator's data. All names begin with `tag`.
+    pub(super) async fn prepare(
+        cluster: &Cluster,
+        programs: Vec<Program>,
+        tag: &str,
+        (recorder, configs): (Arc<Recorder>, Option<Arc<Configs>>),
+    ) -> Result<Self> {
+        let applications = Applications::start(cluster, programs, tag).await?;
+        let estate = Estate::create(cluster, tag, applications.services()).await?;
+        Ok(Self { recorder, configs, estate, applications, replacement: AtomicUsize::new(0) })
+    }
+
+    /// Watches the offline instances until `over` is cancelled.
+    pub(super) async fn watch(self: Arc<Self>, over: CancellationToken) {
+        over.run_until_cancelled(self.estate.watch(|what| self.failed(what))).await;
+    }
+
+    /// Prepares the stop of a node, which the fault of this number replaces.
+    pub(super) async fn before(&self, cluster: &Cluster, node: usize, fault: usize) -> Result<()> {
+        if cluster.node(node)?.kind == NodeKind::Nacos {
+            self.spare(Some(node));
+            sleep(ANNOUNCED).await;
+            if !connections::at(cluster.node(node)?).await?.is_empty() {
+                self.applications.withdrawals.begin();
+            }
+        }
+        self.replacement.store(fault, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Notes that another process has taken the seat.
+    pub(super) fn seated(&self, cluster: &Cluster, node: usize) {
+        self.spare(None);
+        self.applications.withdrawals.end(applications::RETURN);
+        let members: Vec<_> = cluster.nodes.iter().map(|it| it.address.as_str()).collect();
+        let owner = responsible(&format!("{}:{}", SERVING.0, SERVING.1), &members);
+        if cluster.nodes.get(node).is_some_and(|it| it.kind == NodeKind::Nacos && Some(it.address.as_str()) == owner) {
+            self.applications.starts.begin();
+        }
+    }
+
+    /// The checks after a replacement, when all nodes are ready. Applications move to a new Tandem node, and from the first
+    /// one back.
+    pub(super) async fn after(&self, cluster: &Cluster, node: usize) -> Result<()> {
+        self.applications.starts.end(Duration::from_micros(RENEWAL));
+        self.estate.agrees().await?;
+        self.estate.spreads(&format!("after-{}", self.replacement.load(Ordering::Relaxed))).await?;
+        let new = cluster.node(node)?;
+        if new.kind == NodeKind::Tandem {
+            self.move_applications(cluster, new).await?;
+            let officials: Vec<_> = cluster.nodes.iter().filter(|it| it.kind == NodeKind::Nacos).collect();
+            if let Some(official) = officials.first().filter(|_| officials.len() + 1 == cluster.nodes.len()) {
+                self.move_applications(cluster, official).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The last checks, which end the applications.
+    pub(super) async fn end(&self) {
+        if let Err(error) = self.estate.agrees_when_renewed().await {
+            self.failed(format!("{error:#}"));
+        }
+        self.applications.end().await.into_iter().for_each(|what| self.failed(what));
+    }
+
+    async fn move_applications(&self, cluster: &Cluster, to: &Node) -> Result<()> {
+        for from in cluster.nodes.iter().filter(|it| it.address != to.address) {
+            let moving = connections::at(from).await?;
+            if !moving.is_empty() && from.kind == NodeKind::Nacos {
+                self.applications.withdrawals.begin();
+            }
+            connections::send(&moving, from, to).await?;
+            self.applications.withdrawals.end(applications::RETURN);
+        }
+        // The next move must not fall into the gap that this one may cause.
+        sleep(applications::RETURN).await;
+        self.estate.agrees().await
+    }
+
+    fn spare(&self, node: Option<usize>) {
+        self.configs.iter().for_each(|it| *it.spared.lock() = node);
+    }
+
+    fn failed(&self, what: String) {
+        let fault = self.replacement.load(Ordering::Relaxed);
+        self.recorder.add(Event::Proof { at: self.recorder.now(), fault, bit: false, what });
+    }
+}
+
+/// Repeats a check until it passes. Returns its last error at the time limit.
+async fn within<F: Future<Output = Result<()>>>(limit: Duration, check: impl Fn() -> F) -> Result<()> {
+    let deadline = Instant::now() + limit;
+    loop {
+        match check().await {
+            Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(200)).await,
+            outcome => return outcome,
+        }
+    }
+}
