@@ -4,11 +4,15 @@
 //! acknowledged the instance last must be an official one, because that node tells the others. An instance that is shown
 //! too long may also be of a node that a fault has taken away: members of both kinds keep its clients for three minutes.
 
-use super::history_index::HistoryIndex;
+use super::history_index::{HistoryIndex, Spell};
 use crate::history::Us;
 
 /// Faults after which a node tells nobody that its clients have gone.
 const REMOVALS: [&str; 4] = ["kill", "stop", "empty", "become"];
+
+/// How long a member keeps the copy of a gRPC client that nobody verifies (`compat/spec/members-2.md` §3). A member that has
+/// started again counts from then on.
+const COPY_KEPT: Us = 180_000_000;
 
 /// Whether it began at an official node that an instance is missing at this time, or is shown although it has left.
 pub(super) fn is_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_missing: bool) -> bool {
@@ -19,11 +23,16 @@ pub(super) fn is_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_
         let mut near = near.take_while(|it| it.sent <= at + history.settled);
         near.any(|it| !history.was_tandem(node, it.sent) && it.present.binary_search(&local).is_ok() != is_missing)
     };
-    let was_orphaned = |&(acknowledged, node): &(Us, usize)| {
-        let mut removals = history.faults.iter().filter(|it| REMOVALS.contains(&it.fault.kind.as_str()));
-        removals.any(|it| it.involves(node) && (acknowledged..at).contains(&it.fault.at))
-    };
-    let holders = history.holders(instance, at);
-    let is_of_official = holders.last().is_some_and(|(acknowledged, node)| !history.was_tandem(*node, *acknowledged));
-    (0..history.nodes.len()).any(has_error) && (is_of_official || !is_missing && holders.iter().any(was_orphaned))
+    let holder = history.holders(instance, at).last();
+    let is_of_official = holder.is_some_and(|(acknowledged, node)| !history.was_tandem(*node, *acknowledged));
+    (0..history.nodes.len()).any(has_error) && (is_of_official || !is_missing && is_orphan(history, instance, at))
+}
+
+/// Whether members of Nacos 2.x or 3.x still keep the instance for a node that a fault has taken away.
+pub(super) fn is_orphan(history: &HistoryIndex<'_>, instance: u32, at: Us) -> bool {
+    let removals = history.faults.iter().filter(|it| REMOVALS.contains(&it.fault.kind.as_str()));
+    let mut recent = removals.filter(|it| (it.fault.at..it.until().saturating_add(COPY_KEPT)).contains(&at));
+    let held_it =
+        |it: &Spell<'_>| history.holders(instance, it.fault.at).last().is_some_and(|(_, node)| it.involves(*node));
+    history.has_later_nacos && recent.any(held_it)
 }

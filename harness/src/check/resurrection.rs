@@ -20,6 +20,8 @@
 //!   node other than the acknowledging one had shown the instance and then dropped it: a removal reaches all nodes
 //!   within the settling time. If the node that dropped it is official, this proof counts only a settling time later,
 //!   because official nodes may also learn of a removal from a checksum, one after the other.
+//!
+//! For the client of a node that was taken away from a cluster of 2.x or 3.x, [`origin`] decides.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -28,6 +30,7 @@ use super::finding::{Check, Figure, Finding, ms, when};
 use super::history_index::{HistoryIndex, Line};
 use super::lifetimes::Departed;
 use super::looks::Seen;
+use super::origin;
 use crate::history::{Phase, Us};
 
 /// A departed instance that a node still shows or shows again.
@@ -80,6 +83,9 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
 
 /// Whether a Tandem node brought the instance back.
 fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bool {
+    if back.gone.is_none() && origin::is_orphan(history, instance, back.sent) {
+        return !origin::is_official(history, instance, back.sent, false);
+    }
     let is_tandem = |node: usize| history.was_tandem(node, back.sent);
     let (service, local) = ((instance % history.services()) as usize, instance / history.services());
     let shows = |look: &Seen<'_>| look.present.binary_search(&local).is_ok();

@@ -2,7 +2,7 @@
 
 use super::super::{Check, Verdict};
 use super::judged;
-use super::tale::{S, Tale, op};
+use super::tale::{Fate, S, Tale, op};
 use crate::cluster::ring::responsible;
 use crate::history::addresses::client_address;
 use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, Us};
@@ -54,6 +54,21 @@ fn an_instance_that_a_tandem_node_brings_back_is_not_excused() {
     let back_at = |third, node| tale(third, Check::NoResurrection, &[(node, 12, 42, 44, true)]);
     assert!(is_excused(&back_at("tandem", 1), &back_at("nacos", 1)));
     assert!(!is_excused(&back_at("tandem", 2), &back_at("nacos", 1)));
+}
+
+#[test]
+fn the_client_of_a_killed_node_may_stay_only_if_official_nodes_keep_it_too() {
+    for check in [Check::Agreement, Check::NoResurrection] {
+        let kept = |third, instance: u32, nodes: &[usize]| {
+            let lies: Vec<_> = nodes.iter().map(|node| (*node, instance, 30, 80, true)).collect();
+            let mut tale = Tale { fault: "kill", ..tale(third, check, &lies) };
+            tale.fates[instance as usize] = Fate::LeavesAt(30);
+            tale
+        };
+        let excused = |instance, nodes| is_excused(&kept("tandem", instance, nodes), &kept("nacos", 5, &[0, 1, 2]));
+        assert!(excused(5, &[0, 1, 2]));
+        assert!(!excused(5, &[2]) && !excused(4, &[2]));
+    }
 }
 
 #[test]
