@@ -118,14 +118,17 @@ impl Prober {
         }
     }
 
-    /// Gives a new server of Nacos 3 the first user that earlier versions have from the start. Running servers are left
-    /// alone.
+    /// Gives a new server from Nacos 2.4 on the first user that earlier versions have from the start. Running servers are
+    /// left alone.
     async fn create_administrator(&self, node: &Node) {
-        if node.is_nacos_3() {
-            let url = format!("{}/v3/auth/user/admin?password={FIRST_USER}", node.base_url());
-            // The next login shows whether it worked.
-            let _ = self.client.post(url).timeout(PROBE_TIMEOUT).send().await;
-        }
+        let path = match node.is_nacos_3() {
+            true => "/v3/auth/user/admin",
+            false if node.is_nacos("2.4.") || node.is_nacos("2.5.") => "/v1/auth/users/admin",
+            false => return,
+        };
+        // The next login shows whether it worked.
+        let url = format!("{}{path}?password={FIRST_USER}", node.base_url());
+        let _ = self.client.post(url).timeout(PROBE_TIMEOUT).send().await;
     }
 
     pub(crate) async fn get_json(&self, node: &Node, path: &str) -> Result<Value, String> {
