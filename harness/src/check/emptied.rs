@@ -69,7 +69,7 @@ fn service_empties(
             });
             let says = format!(
                 "{} shows service {service} empty at {}, for {}, while clients keep {} alive{}",
-                history.node_name(node),
+                history.node_name_at(node, look.sent),
                 when(look.done, look.line),
                 seconds(length),
                 count(alive.len()),

@@ -21,7 +21,8 @@
 //!   within the settling time. If the node that dropped it is official, this proof counts only a settling time later,
 //!   because official nodes may also learn of a removal from a checksum, one after the other.
 //!
-//! For the client of a node that was taken away from a cluster of 2.x or 3.x, [`origin`] decides.
+//! It did not if an official node acknowledged the deregistration, and was taken away before any other node had dropped the
+//! instance. For the client of a node that was taken away from a cluster of 2.x or 3.x, [`origin`] decides.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -70,7 +71,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.of_tandem += u64::from(began_at_tandem(history, *instance, back));
         finding.violated(history, || {
             let left = when(back.departed.at, back.departed.line);
-            let (name, shown) = (history.node_name(back.node), when(back.shown.0, back.shown.1));
+            let (name, shown) = (history.node_name_at(back.node, back.sent), when(back.shown.0, back.shown.1));
             let before = back.gone.map(|it| format!(", after it had been gone there at {}", when(it.0, it.1)));
             let how = before.unwrap_or_else(|| " at the end".to_owned());
             let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is shown by {name} at {shown}{how}");
@@ -112,7 +113,11 @@ fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bo
         took || looks[..looks.partition_point(|it| it.sent < back.sent)].iter().any(shows)
     };
     let had_by_tandem = || (0..history.nodes.len()).any(|it| is_tandem(it) && had(it));
-    !by_official && (is_tandem(back.node) && had_by_tandem() || others().next().is_some() && was_told())
+    let was_never_sent =
+        by.is_some_and(|it| origin::left_too_soon(history, it, back.departed.at)) && !others_than(by).any(forgot);
+    !by_official
+        && !was_never_sent
+        && (is_tandem(back.node) && had_by_tandem() || others().next().is_some() && was_told())
 }
 
 /// Whether an official node of 2.x or 3.x is reading the messages that came during its pause.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
 
@@ -79,12 +79,23 @@ impl Cluster {
     /// # Errors
     /// When the node is not ours, or no such server can be started.
     pub async fn replace_node(&mut self, i: usize, kind: &Kind, options: &LaunchOptions) -> anyhow::Result<()> {
+        self.replace_by_empty(i, kind, options).await.map(drop)
+    }
+
+    /// The same. Returns when the old node had ended.
+    pub(super) async fn replace_by_empty(
+        &mut self,
+        i: usize,
+        kind: &Kind,
+        options: &LaunchOptions,
+    ) -> anyhow::Result<Instant> {
         let options = &self.with_shared(options);
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         self.can(i, Capability::Replace).map_err(|why| anyhow!(why))?;
         // Find the new server first, so that the old node survives if there is none.
         let launcher = find_one(&self.with_version(kind), options, &guard).await?;
         self.stop_node(i).await?;
+        let ended = Instant::now();
         let wipe = Action::Wipe { nodes: vec![i] };
         nemesis::apply(self, &wipe).await?;
         let seat = self.seat(i, options)?;
@@ -102,7 +113,7 @@ impl Cluster {
             self.wait_members(group, GROUP_LIMIT, options.progress.as_ref()).await?;
             seat.write_members(&self.members)?;
         }
-        Ok(())
+        Ok(ended)
     }
 
     /// Finds the server of this tree for [`Self::upgrade_node`]. Cargo may have to build it, so call this before any load.

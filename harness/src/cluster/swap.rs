@@ -59,11 +59,17 @@ impl Cluster {
         }
     }
 
-    /// Stops node `i` and starts its successor. Does not wait until the cluster is ready.
-    pub(crate) async fn hand_over(&mut self, i: usize, successor: Successor, options: &LaunchOptions) -> Result<()> {
+    /// Stops node `i` and starts its successor. Returns when the old node had ended. Does not wait until the cluster
+    /// is ready.
+    pub(crate) async fn hand_over(
+        &mut self,
+        i: usize,
+        successor: Successor,
+        options: &LaunchOptions,
+    ) -> Result<Instant> {
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         let (mut node, mut runtime) = match successor {
-            Successor::Empty(kind) => return self.replace_node(i, &kind, options).await,
+            Successor::Empty(kind) => return self.replace_by_empty(i, &kind, options).await,
             Successor::Checked(checked) => {
                 self.stop_node(i).await?;
                 (checked.0, Box::new(Process::spawn(checked.1, &guard)?) as Box<dyn Runtime>)
@@ -82,7 +88,7 @@ impl Cluster {
         }
         self.retired.push(Retired { seat: i, node, runtime });
         self.update_pid(i);
-        Ok(())
+        Ok(Instant::now())
     }
 
     fn retired_official(&self, i: usize) -> Option<usize> {

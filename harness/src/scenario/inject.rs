@@ -23,6 +23,8 @@ pub(super) struct Begun {
     pub(super) what: String,
     /// When it began, if no deed tells that.
     pub(super) since: Option<Instant>,
+    /// When another server took the seat.
+    pub(super) seated: Option<Instant>,
     /// The applied deeds, in order.
     pub(super) done: Vec<Applied>,
     /// The deeds that end the fault; empty for one-time faults.
@@ -36,7 +38,7 @@ pub(super) struct Begun {
 impl Begun {
     fn of(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> Self {
         let what = words(cluster, action, step, nodes, from);
-        Self { what, since: None, done: Vec::new(), undo: Vec::new(), restarted: Vec::new(), proof: None }
+        Self { what, since: None, seated: None, done: Vec::new(), undo: Vec::new(), restarted: Vec::new(), proof: None }
     }
 }
 
@@ -72,7 +74,7 @@ pub(super) async fn replace(
             rehearsal.before(cluster, node, fault).await?;
         }
         begun.since.get_or_insert_with(Instant::now);
-        cluster.hand_over(node, successor, context.options).await?;
+        begun.seated = Some(cluster.hand_over(node, successor, context.options).await?.into());
         rehearsal.iter().for_each(|it| it.seated(cluster, node));
     }
     let now: Vec<_> = nodes.iter().filter_map(|it| Some(cluster.nodes.get(*it)?.kind.name())).collect();

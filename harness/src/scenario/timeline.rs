@@ -180,7 +180,8 @@ impl<'a> Timeline<'a> {
         self.context.progress.line(&format!("{}: {}", self.cluster.target, begun.what));
         self.recorder.add(Event::Fault(Fault { at, fault: number, kind: action.to_string(), nodes, what: begun.what }));
         if let Some((bit, what)) = begun.proof {
-            self.recorder.add(Event::Proof { at: self.recorder.now(), fault: number, bit, what });
+            let at = self.recorder.at(begun.seated.unwrap_or_else(Instant::now));
+            self.recorder.add(Event::Proof { at, fault: number, bit, what });
         }
         let state = if !begun.undo.is_empty() {
             State::Holds { done: begun.done, undo: begun.undo }

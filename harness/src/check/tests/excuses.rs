@@ -72,6 +72,21 @@ fn the_client_of_a_killed_node_may_stay_only_if_official_nodes_keep_it_too() {
 }
 
 #[test]
+fn a_deregistration_ends_with_an_official_node_only_if_it_has_told_nobody() {
+    // Node 2 acknowledges it, and is replaced at 20 s. Its successor learns of the instance from the Tandem nodes.
+    let of_tandem = |old: &str, left, other_until| {
+        let mut tale =
+            replaced(old, "tandem", &[(0, 5, left, 60, true), (1, 5, left, other_until, true), (2, 5, 30, 60, true)]);
+        (tale.header.target, tale.fates[5]) = ("3xnacos".to_owned(), Fate::LeavesAt(left));
+        tale.header.nodes[..2].fill("tandem".to_owned());
+        tale.others.pop();
+        judged(&tale).finding(Check::NoResurrection).map(|it| (it.count, it.of_tandem)).unwrap()
+    };
+    assert_eq!(of_tandem("nacos", 19, 60), (1, 0));
+    assert_eq!([of_tandem("nacos", 19, 20), of_tandem("nacos", 14, 60), of_tandem("tandem", 19, 60)], [(1, 1); 3]);
+}
+
+#[test]
 fn an_old_content_is_excused_only_if_no_tandem_node_has_written_or_alone_serves_it() {
     let stale = |third, writers: [usize; 2], reader| {
         let mut tale = tale(third, Check::NoLostConfig, &[]);
