@@ -28,19 +28,10 @@ pub(super) fn is_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_
     (0..history.nodes.len()).any(has_error) && (is_of_official || !is_missing && is_orphan(history, instance, at))
 }
 
-/// Whether this is an official node that a fault took away before a change of this time had to reach the others.
-pub(super) fn left_too_soon(history: &HistoryIndex<'_>, node: usize, changed: Us) -> bool {
-    let is_soon = |it: &Spell<'_>| (changed..changed + history.settled).contains(&it.fault.at) && it.involves(node);
-    !history.was_tandem(node, changed) && removals(history).any(is_soon)
-}
-
-fn removals<'a, 'b>(history: &'b HistoryIndex<'a>) -> impl Iterator<Item = &'b Spell<'a>> {
-    history.faults.iter().filter(|it| REMOVALS.contains(&it.fault.kind.as_str()))
-}
-
 /// Whether members of Nacos 2.x or 3.x still keep the instance for a node that a fault has taken away.
 pub(super) fn is_orphan(history: &HistoryIndex<'_>, instance: u32, at: Us) -> bool {
-    let mut recent = removals(history).filter(|it| (it.fault.at..it.until().saturating_add(COPY_KEPT)).contains(&at));
+    let removals = history.faults.iter().filter(|it| REMOVALS.contains(&it.fault.kind.as_str()));
+    let mut recent = removals.filter(|it| (it.fault.at..it.until().saturating_add(COPY_KEPT)).contains(&at));
     let held_it =
         |it: &Spell<'_>| history.holders(instance, it.fault.at).last().is_some_and(|(_, node)| it.involves(*node));
     history.has_later_nacos && recent.any(held_it)

@@ -21,8 +21,8 @@
 //!   within the settling time. If the node that dropped it is official, this proof counts only a settling time later,
 //!   because official nodes may also learn of a removal from a checksum, one after the other.
 //!
-//! It did not if an official node acknowledged the deregistration, and was taken away before any other node had dropped the
-//! instance. For the client of a node that was taken away from a cluster of 2.x or 3.x, [`origin`] decides.
+//! A Tandem node that took an official seat after the deregistration has inherited the instance, and counts as official unless it
+//! alone shows it. For the client of a node that was taken away from a cluster of 2.x or 3.x, [`origin`] decides.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -87,7 +87,7 @@ fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bo
     if back.gone.is_none() && origin::is_orphan(history, instance, back.sent) {
         return !origin::is_official(history, instance, back.sent, false);
     }
-    let is_tandem = |node: usize| history.was_tandem(node, back.sent);
+    let is_tandem = |node: usize| [back.departed.at, back.sent].iter().all(|at| history.was_tandem(node, *at));
     let (service, local) = ((instance % history.services()) as usize, instance / history.services());
     let shows = |look: &Seen<'_>| look.present.binary_search(&local).is_ok();
     let looks_before = |node: usize| {
@@ -112,12 +112,11 @@ fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bo
         let looks = looks_before(node);
         took || looks[..looks.partition_point(|it| it.sent < back.sent)].iter().any(shows)
     };
-    let had_by_tandem = || (0..history.nodes.len()).any(|it| is_tandem(it) && had(it));
-    let was_never_sent =
-        by.is_some_and(|it| origin::left_too_soon(history, it, back.departed.at)) && !others_than(by).any(forgot);
-    !by_official
-        && !was_never_sent
-        && (is_tandem(back.node) && had_by_tandem() || others().next().is_some() && was_told())
+    let was_tandem = |node: usize| history.was_tandem(node, back.sent);
+    let had_by_tandem = || (0..history.nodes.len()).any(|it| was_tandem(it) && had(it));
+    let is_alone = others().next().is_none();
+    let is_first = if is_alone { was_tandem(back.node) } else { is_tandem(back.node) };
+    !by_official && (is_first && had_by_tandem() || !is_alone && was_told())
 }
 
 /// Whether an official node of 2.x or 3.x is reading the messages that came during its pause.

@@ -72,18 +72,21 @@ fn the_client_of_a_killed_node_may_stay_only_if_official_nodes_keep_it_too() {
 }
 
 #[test]
-fn a_deregistration_ends_with_an_official_node_only_if_it_has_told_nobody() {
-    // Node 2 acknowledges it, and is replaced at 20 s. Its successor learns of the instance from the Tandem nodes.
-    let of_tandem = |old: &str, left, other_until| {
+fn a_successor_inherits_an_instance_only_from_nodes_that_were_not_told() {
+    // Node 2 acknowledges the deregistration at 19 s, and is replaced. Its successor shows the instance from 30 s on.
+    let of_tandem = |old: &str, [first, second]: [Us; 2]| {
         let mut tale =
-            replaced(old, "tandem", &[(0, 5, left, 60, true), (1, 5, left, other_until, true), (2, 5, 30, 60, true)]);
-        (tale.header.target, tale.fates[5]) = ("3xnacos".to_owned(), Fate::LeavesAt(left));
+            replaced(old, "tandem", &[(0, 5, 19, first, true), (1, 5, 19, second, true), (2, 5, 30, 60, true)]);
+        (tale.header.target, tale.fates[5]) = ("3xnacos".to_owned(), Fate::LeavesAt(19));
         tale.header.nodes[..2].fill("tandem".to_owned());
         tale.others.pop();
         judged(&tale).finding(Check::NoResurrection).map(|it| (it.count, it.of_tandem)).unwrap()
     };
-    assert_eq!(of_tandem("nacos", 19, 60), (1, 0));
-    assert_eq!([of_tandem("nacos", 19, 20), of_tandem("nacos", 14, 60), of_tandem("tandem", 19, 60)], [(1, 1); 3]);
+    assert_eq!(of_tandem("nacos", [60, 60]), (1, 0));
+    assert_eq!(
+        [of_tandem("nacos", [60, 20]), of_tandem("nacos", [20, 20]), of_tandem("tandem", [60, 60])],
+        [(1, 1); 3]
+    );
 }
 
 #[test]
