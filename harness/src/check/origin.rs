@@ -7,14 +7,14 @@
 use super::history_index::{HistoryIndex, Spell};
 use crate::history::Us;
 
-/// Faults after which a node tells nobody that its clients have gone.
+/// Faults after which a node sends no deletions for its clients.
 const REMOVALS: [&str; 4] = ["kill", "stop", "empty", "become"];
 
-/// How long a member keeps the copy of a gRPC client that nobody verifies (`compat/spec/members-2.md` §3). A member that has
-/// started again counts from then on.
+/// How long a member keeps the copy of a gRPC client without a verification (`compat/spec/members-2.md` §3). A restarted
+/// member counts from its start.
 const COPY_KEPT: Us = 180_000_000;
 
-/// Whether it began at an official node that an instance is missing at this time, or is shown although it has left.
+/// Whether an official node is the origin of a missing instance, or of a listed one that has left.
 pub(super) fn is_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_missing: bool) -> bool {
     let (service, local) = ((instance % history.services()) as usize, instance / history.services());
     let has_error = |node: usize| {

@@ -1,8 +1,8 @@
-//! The rules for a cluster of Nacos 2.x or 3.x whose nodes are replaced one by one, which clients must not notice.
+//! The rules for a cluster of Nacos 2.x or 3.x whose nodes are replaced one by one. Clients must not notice that.
 //!
-//! For *no-lost-instance*, every look counts then. It has a *gap* if it lacks an instance that has been owed for the
+//! For *no-lost-instance*, every look counts then. A look has a *gap* if it lacks an instance that has been owed for the
 //! [settling time](super::lifetimes::settling_time), or shows it as unhealthy. Official nodes that replace each other have
-//! three kinds of gap. They are excused for the instances of the official node that is their origin, and for no others:
+//! three kinds of gap. A gap is excused only for the instances of the official node that causes it:
 //!
 //! | an official node | the gap | lasts until |
 //! |---|---|---|

@@ -17,7 +17,7 @@ use crate::survey::{REACH_MAX, Seen};
 const OF_CLIENTS: &str = "/v1/ns/instance/list?serviceName=tandem-survey";
 const OF_CLIENTS_3: &str = "/v3/client/ns/instance/list?serviceName=tandem-survey";
 const OF_OPERATORS_3: &str = "/v3/admin/ns/service/list?pageNo=1&pageSize=1";
-/// Nobody has this name, so that its token opens nothing.
+/// A user that does not exist, so that the test token grants no access.
 const NOBODY: &str = "tandem-survey-no-user";
 /// Lifetime of that token. It outlasts any difference between clocks.
 const TOKEN_LIFE: Duration = Duration::from_secs(86_400);
