@@ -2,9 +2,8 @@
 //!
 //! It follows the system clock, but not at once when that jumps. Timestamps of beats are compared with each other, so
 //! an hour of wrong time could keep a dead instance for an hour on every member. After a jump this clock goes on by the
-//! monotonic clock. Clock jumps shorter than a minute are ignored. A lasting forward jump is adopted, and missing beats
-//! count only from then on. A backward jump is ignored until the next start, because time that runs backwards would do
-//! more harm than time that is ahead.
+//! monotonic clock. Clock jumps shorter than a minute are ignored. A lasting jump is adopted in both directions, and missing
+//! beats count only from then on.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -14,7 +13,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 const LOOK: Duration = Duration::from_secs(1);
 /// Smaller differences are adopted at once, because clocks are adjusted all the time.
 const FOLLOWED_MS: i64 = 500;
-/// How long a forward jump must last before it is adopted.
+/// How long a jump must last before it is adopted.
 const BELIEVED_AFTER: Duration = Duration::from_secs(60);
 
 /// Both clocks at the first call in this process.
@@ -23,6 +22,9 @@ static BEGIN: LazyLock<(Instant, i64)> = LazyLock::new(|| (Instant::now(), machi
 static ADJUSTED: AtomicI64 = AtomicI64::new(0);
 /// The last jump that was adopted, ms since the epoch.
 static JUMPED_AT: AtomicI64 = AtomicI64::new(0);
+
+/// The latest result of [`next_ms`].
+static LAST: AtomicI64 = AtomicI64::new(0);
 
 /// Now, ms since the epoch.
 pub fn now_ms() -> i64 {
@@ -34,9 +36,8 @@ pub fn now_ms() -> i64 {
     BEGIN.1.saturating_add(since).saturating_add(ADJUSTED.load(Ordering::Relaxed))
 }
 
-/// As [`now_ms`], but later than at every earlier call: lists with these timestamps can be put in order.
+/// As [`now_ms`], but later than at every earlier call since the last jump: lists with these timestamps can be put in order.
 pub fn next_ms() -> i64 {
-    static LAST: AtomicI64 = AtomicI64::new(0);
     let now = now_ms();
     if LAST.fetch_max(now, Ordering::Relaxed) < now { now } else { LAST.fetch_add(1, Ordering::Relaxed) + 1 }
 }
@@ -82,6 +83,7 @@ pub async fn watch() {
         ADJUSTED.fetch_add(step, Ordering::Relaxed);
         if step.abs() > FOLLOWED_MS {
             JUMPED_AT.store(now_ms(), Ordering::Relaxed);
+            LAST.store(0, Ordering::Relaxed);
             tracing::warn!(by_ms = step, "the system clock jumped for good: missing beats count from now on");
         } else if jump.is_none() && next.is_some() {
             tracing::warn!(by_ms = ahead_ms, "the system clock jumped: ignored unless it lasts");
@@ -94,7 +96,7 @@ pub async fn watch() {
 /// differed.
 fn judge(ahead_ms: i64, off_since: Option<Instant>, now: Instant) -> (i64, Option<Instant>) {
     let off_since_or_now = off_since.unwrap_or(now);
-    let is_believed = ahead_ms > 0 && now.duration_since(off_since_or_now) >= BELIEVED_AFTER;
+    let is_believed = now.duration_since(off_since_or_now) >= BELIEVED_AFTER;
     if ahead_ms.abs() <= FOLLOWED_MS || is_believed { (ahead_ms, None) } else { (0, Some(off_since_or_now)) }
 }
 
@@ -119,7 +121,7 @@ mod tests {
         assert_eq!(judge(1, Some(begin), after(15)), (1, None));
         assert_eq!(judge(HOUR_MS, Some(begin), after(59)), (0, Some(begin)));
         assert_eq!(judge(HOUR_MS, Some(begin), after(60)), (HOUR_MS, None));
-        // An hour behind: never adopted.
-        assert_eq!(judge(-HOUR_MS, Some(begin), after(3_600)), (0, Some(begin)));
+        assert_eq!(judge(-HOUR_MS, Some(begin), after(59)), (0, Some(begin)));
+        assert_eq!(judge(-HOUR_MS, Some(begin), after(60)), (-HOUR_MS, None));
     }
 }

@@ -32,6 +32,8 @@ pub enum ClientFlaw {
     NeverPulls,
     /// The instances of a dead node are never removed.
     KeepsDeadHolders,
+    /// A node believes that instances have gone, whichever members it reaches.
+    CleansAlone,
 }
 
 #[cfg(feature = "simulation")]

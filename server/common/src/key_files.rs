@@ -7,6 +7,7 @@ use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
+use crate::certificates;
 use crate::settings::layers::SettingsError;
 use crate::settings::text;
 
@@ -81,6 +82,7 @@ impl KeyFile {
                 .map(|certificate| certificate.as_der().to_vec().into())
                 .collect(),
         };
+        certificates::note(&self.setting, &found);
         if found.is_empty() { Err(self.unusable("it has no certificate")) } else { Ok(found) }
     }
 
@@ -132,7 +134,8 @@ impl Identity {
         });
         let alias = self.alias.as_ref().map(|alias| format!(" under the alias {alias:?}")).unwrap_or_default();
         let chain = chain.ok_or_else(|| file.unusable(format!("it has no private key with a certificate{alias}")))?;
-        let certificates = chain.certs().iter().map(|certificate| certificate.as_der().to_vec().into());
-        Ok((certificates.collect(), PrivatePkcs8KeyDer::from(chain.key().as_der().to_vec()).into()))
+        let found = Vec::from_iter(chain.certs().iter().map(|certificate| certificate.as_der().to_vec().into()));
+        certificates::note(&file.setting, &found);
+        Ok((found, PrivatePkcs8KeyDer::from(chain.key().as_der().to_vec()).into()))
     }
 }

@@ -9,12 +9,13 @@
 //! - [`tasks`]: background work
 //! - [`telemetry`]: log and metrics
 //! - [`clock`]: the clock for timestamps
-//! - [`yaml`], [`key_files`]: read YAML; read certificates and keys
+//! - [`yaml`], [`key_files`]: read YAML; read certificates and keys; [`certificates`]: when those expire
 //! - [`java`]: behaviour of Java that is visible on the wire
 //! - `simulation`, [`flaw`]: several nodes in one process, and bugs that tests plant; only with the feature
 //!   `simulation`
 
 pub mod budget;
+pub mod certificates;
 pub mod clock;
 pub mod compat;
 pub mod flaw;

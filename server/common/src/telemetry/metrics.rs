@@ -9,9 +9,12 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use metrics::{Gauge, counter, gauge, histogram};
+use metrics_exporter_prometheus::formatting::sanitize_label_value;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
+use super::logs::printable;
 use super::process;
+use crate::certificates::{self, Expiry};
 use crate::clock;
 
 /// Official gauges: `nacos_monitor{module="naming",name=…}`.
@@ -38,6 +41,7 @@ const ALARM: &str = "tandem_alarm";
 const DISK_AVAILABLE: &str = "tandem_disk_available_bytes";
 const DISK_SIZE: &str = "tandem_disk_size_bytes";
 const LOGINS: &str = "tandem_logins_total";
+const CERTIFICATE_EXPIRY: &str = "tandem_certificate_expiry_timestamp_seconds";
 const AUDIT_LOST: &str = "tandem_audit_records_lost_total";
 
 /// Upper bounds of the buckets of all histograms, seconds. Requests take about a millisecond, replication a few, and a
@@ -358,7 +362,31 @@ pub fn render(figures: &Figures) -> Option<String> {
     }
     process::publish();
     handle.run_upkeep();
-    Some(handle.render())
+    Some(handle.render() + &expiries())
+}
+
+/// The series of certificates. The recorder would keep those of replaced ones.
+fn expiries() -> String {
+    let series = |Expiry { setting, subject, at_s }| {
+        let [setting, subject] = [setting, subject].map(|text| sanitize_label_value(&printable(&text)));
+        format!("{CERTIFICATE_EXPIRY}{{setting=\"{setting}\",subject=\"{subject}\"}} {at_s}\n")
+    };
+    match String::from_iter(certificates::expiries().into_iter().map(series)) {
+        all if all.is_empty() => all,
+        all => format!(
+            "# HELP {CERTIFICATE_EXPIRY} When a certificate expires\n# TYPE {CERTIFICATE_EXPIRY} gauge\n{all}\n"
+        ),
+    }
+}
+
+/// Rendered metrics without the series of peers that are no members any more. The recorder cannot forget a series, so the
+/// backlog of such a peer is reset for the case that it returns.
+pub fn of_members(rendered: &str, is_member: impl Fn(&str) -> bool) -> String {
+    let gone = backlogs_of(rendered).into_keys().filter(|peer| !is_member(peer));
+    gone.for_each(|peer| sync_backlog(&peer, 0, Duration::ZERO));
+    let is_kept =
+        |line: &&str| line.split_once("{peer=\"").and_then(|it| it.1.split_once('"')).is_none_or(|it| is_member(it.0));
+    rendered.split_inclusive('\n').filter(is_kept).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Writes audit records on a thread of its own, so that a slow or full disk delays no request.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -65,26 +65,19 @@ impl Files {
 }
 
 fn write(folder: &Path, bytes_max: u64, messages: &Receiver<Message>) {
-    let mut open = [None, None];
     for message in messages {
         match message {
             Message::Flush(done) => _ = done.send(()),
-            Message::Line(trail, line) => match append(folder, trail, bytes_max, open[trail as usize].take(), &line) {
-                Ok(file) => open[trail as usize] = Some(file),
-                Err(error) => lost(folder, &error),
-            },
+            Message::Line(trail, line) => {
+                append(folder, trail, bytes_max, &line).unwrap_or_else(|error| lost(folder, &error));
+            }
         }
     }
 }
 
-/// Appends a line to the open file with its length, or to the next one. Returns that file.
-fn append(
-    folder: &Path,
-    trail: Trail,
-    bytes_max: u64,
-    open: Option<(File, u64)>,
-    line: &str,
-) -> io::Result<(File, u64)> {
+/// Appends a line to the present file, or to the next one. The file is opened for each line, because another program may
+/// have moved, cut or removed it.
+fn append(folder: &Path, trail: Trail, bytes_max: u64, line: &str) -> io::Result<()> {
     let name = if matches!(trail, Trail::Access) { "audit-access" } else { "audit-changes" };
     let path = |age: u64| folder.join(if age == 0 { format!("{name}.jsonl") } else { format!("{name}.{age}.jsonl") });
     let present = || {
@@ -92,7 +85,7 @@ fn append(
         let file = OpenOptions::new().append(true).create(true).mode(0o600).open(path(0))?;
         file.metadata().map(|it| (file, it.len()))
     };
-    let (mut file, mut length) = open.map_or_else(present, Ok)?;
+    let (mut file, mut length) = present()?;
     if length + line.len() as u64 > bytes_max {
         for age in (1..GENERATIONS).rev().filter(|age| path(age - 1).exists()) {
             fs::rename(path(age - 1), path(age))?;
@@ -100,8 +93,7 @@ fn append(
         (file, length) = present()?;
     }
     // A part of a line would spoil the next one.
-    file.write_all(line.as_bytes()).inspect_err(|_| _ = file.set_len(length))?;
-    Ok((file, length + line.len() as u64))
+    file.write_all(line.as_bytes()).inspect_err(|_| _ = file.set_len(length))
 }
 
 fn lost(folder: &Path, error: &io::Error) {

@@ -13,6 +13,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use futures::future::Either;
 use parking_lot::Mutex;
 use serde::Serialize;
 use smol_str::SmolStr;
@@ -21,12 +22,13 @@ use time::format_description::well_known::Rfc3339;
 
 use self::files::{Files, Trail};
 use crate::limits::truncated;
+use crate::telemetry::logs::printable;
 
 /// Maximum bytes of a text in a record. Longer ones are cut.
 const TEXT_BYTES_MAX: usize = 600;
 
 tokio::task_local! {
-    static CALLER: Caller;
+    static CALLER: Arc<Caller>;
 }
 
 /// The audit log of a node. The default one writes nothing.
@@ -82,9 +84,9 @@ impl AuditLog {
         CALLER.sync_scope(self.caller(via, address, ""), work);
     }
 
-    fn caller(&self, via: &'static str, address: Option<IpAddr>, forwarded_for: &str) -> Caller {
+    fn caller(&self, via: &'static str, address: Option<IpAddr>, forwarded_for: &str) -> Arc<Caller> {
         let (address, forwarded_for) = (address.map(|it| it.to_canonical()), truncated(forwarded_for, 100).into());
-        Caller { log: self.clone(), user: Mutex::default(), via, address, forwarded_for }
+        Arc::new(Caller { log: self.clone(), user: Mutex::default(), via, address, forwarded_for })
     }
 
     /// Waits a moment until all records are written. Blocks.
@@ -96,6 +98,44 @@ impl AuditLog {
 /// Names the user of the present request.
 pub fn identified(user: &str) {
     let _ = CALLER.try_with(|caller| *caller.user.lock() = Some(truncated(user, TEXT_BYTES_MAX).into()));
+}
+
+/// Lets work that moves to a task of its own keep the present caller.
+pub fn carried<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    match CALLER.try_with(Arc::clone) {
+        Ok(caller) => Either::Left(CALLER.scope(caller, work)),
+        Err(_) => Either::Right(work),
+    }
+}
+
+/// Makes a change and records it. A change that is dropped halfway may still be stored, so it gets the outcome `unknown`.
+///
+/// # Errors
+/// The error of the change, as it is.
+pub async fn change<T, E: Display>(
+    action: &'static str,
+    subject: String,
+    work: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    let mut pending = Pending { caller: CALLER.try_with(Arc::clone).ok(), action, subject };
+    let result = work.await;
+    pending.caller = None;
+    changed(action, &pending.subject, result)
+}
+
+/// A change whose outcome is not known yet.
+struct Pending {
+    caller: Option<Arc<Caller>>,
+    action: &'static str,
+    subject: String,
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        let Some(caller) = self.caller.take() else { return };
+        let reason = "the request ended before the change was confirmed";
+        CALLER.sync_scope(caller, || record(Trail::Changes, self.action, &self.subject, "unknown", Some(&reason)));
+    }
 }
 
 /// Records an attempted change, and returns its result.
@@ -138,7 +178,7 @@ fn record(trail: Trail, action: &str, subject: &dyn Display, outcome: &str, reas
             outcome,
             reason: reason.as_deref().map(|reason| truncated(reason, TEXT_BYTES_MAX)),
         };
-        files.append(trail, serde_json::to_string(&record).unwrap_or_default() + "\n");
+        files.append(trail, format!("{}\n", printable(&serde_json::to_string(&record).unwrap_or_default())));
     });
 }
 
