@@ -50,6 +50,7 @@ mod working_copy;
 use std::fmt;
 use std::future::Future;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -98,7 +99,7 @@ impl DatabaseError {
     }
 
     /// The database cannot hold a value, such as a text with NUL.
-    pub(crate) fn unfit(why: impl fmt::Display) -> Self {
+    pub fn unfit(why: impl fmt::Display) -> Self {
         DatabaseError::Failed(format!("{UNFIT}{why}"))
     }
 
@@ -245,6 +246,11 @@ impl Database {
             Pool::Embedded(embedded) => Some(embedded.revision()),
             Pool::Shared(_) => None,
         }
+    }
+
+    /// As [`Database::revision`], for the tables of users, roles and permissions.
+    pub fn rights_revision(&self) -> Option<u64> {
+        self.embedded().ok().map(|embedded| embedded.rights_revision.load(Ordering::SeqCst))
     }
 
     /// Executes all statements or none. Returns how many rows each one matched.

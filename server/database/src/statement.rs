@@ -78,12 +78,14 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 pub struct Statement {
     pub(super) text: Cow<'static, str>,
     pub(super) values: Vec<Value>,
+    #[serde(skip)]
+    finds_any_size: bool,
 }
 
 /// A statement without the values of its placeholders `?`. The text consists of constants only: all foreign input is
 /// bound to placeholders.
 pub fn sql(text: impl Into<Cow<'static, str>>) -> Statement {
-    Statement { text: text.into(), values: Vec::new() }
+    Statement { text: text.into(), values: Vec::new(), finds_any_size: false }
 }
 
 impl Statement {
@@ -108,6 +110,18 @@ impl Statement {
         self
     }
 
+    /// Lifts the limit on the size of the result. For rows that a node keeps in memory anyway: a limit there would
+    /// lock it out of data that it has accepted.
+    #[must_use]
+    pub fn of_any_size(self) -> Self {
+        Statement { finds_any_size: true, ..self }
+    }
+
+    /// Whether it names a table of users, roles or permissions.
+    pub(super) fn names_rights(&self) -> bool {
+        [" users", " roles", " permissions"].iter().any(|table| self.text.contains(table))
+    }
+
     pub(super) fn is_kept(&self) -> bool {
         self.text.len() <= KEPT_BYTES_MAX
     }
@@ -127,20 +141,24 @@ pub struct Row {
 }
 
 /// The rows of one query.
-#[derive(Default)]
 pub(super) struct Found {
     pub(super) rows: Vec<Row>,
     bytes: usize,
+    takes_any_size: bool,
 }
 
 impl Found {
+    pub(super) fn by(statement: &Statement) -> Self {
+        Found { rows: Vec::new(), bytes: 0, takes_any_size: statement.finds_any_size }
+    }
+
     /// Adds a row, unless the rows get too large.
     pub(super) fn add(&mut self, row: Row) -> Result<(), String> {
         self.bytes += row.values.iter().map(Value::text_bytes).sum::<usize>();
         self.rows.push(row);
-        match self.bytes {
-            ..=FOUND_BYTES_MAX => Ok(()),
-            _ => Err(format!("there are more than {} MiB to read; ask for less", FOUND_BYTES_MAX >> 20)),
+        match self.takes_any_size || self.bytes <= FOUND_BYTES_MAX {
+            true => Ok(()),
+            false => Err(format!("there are more than {} MiB to read; ask for less", FOUND_BYTES_MAX >> 20)),
         }
     }
 }

@@ -86,7 +86,7 @@ impl WorkingCopy {
     }
 
     fn read(&self, connection: &Connection, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
-        let mut found = Found::default();
+        let mut found = Found::by(statement);
         let read = drivers::each(connection, statement, &mut |row| found.add(row).map_err(anyhow::Error::msg));
         let read = read.map_err(|error| match error.downcast::<rusqlite::Error>() {
             Ok(error) => {

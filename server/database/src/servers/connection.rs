@@ -81,7 +81,7 @@ impl Connection {
 
     /// The rows that a statement finds, as long as they are not too many.
     pub(crate) async fn rows(&mut self, statement: &Statement) -> Result<Vec<Row>, Failure> {
-        let mut found = Found::default();
+        let mut found = Found::by(statement);
         self.each(statement, |row| found.add(row).map_err(Failure::Broken)).await?;
         Ok(found.rows)
     }
