@@ -150,18 +150,20 @@ impl Cache {
         concerned
     }
 
-    /// Keeps the contents of an item that a client has read, if it has the versions that are in memory.
+    /// Keeps the contents that a client has read, as far as they are those of the versions in memory.
     pub(super) fn fill(&self, key: &ConfigKey, read: &Item) {
         let (mut state, bytes) = (self.state.write(), read.content_bytes());
-        let is_current = state.items.get(key).is_some_and(|known| known.versions() == read.versions());
+        let is_current =
+            state.items.get(key).is_some_and(|known| known.releases().any(|it| read.content_of(it).is_some()));
         if !is_current || !self.content_bytes_max.checked_sub(bytes).is_some_and(|others| state.shrink_to(others)) {
             return;
         }
         let State { items, content_bytes, .. } = &mut *state;
         let Some(known) = items.get_mut(key).map(Arc::make_mut) else { return };
-        *content_bytes = *content_bytes - known.content_bytes() + bytes;
-        for (known, read) in known.releases_mut().zip(read.clone().releases_mut()) {
-            known.content = read.content.take();
+        for release in known.releases_mut().filter(|release| release.content.is_none()) {
+            let fits = |content: &Bytes| *content_bytes + content.len() <= self.content_bytes_max;
+            release.content = read.content_of(release).filter(fits);
+            *content_bytes += release.content.as_ref().map_or(0, Bytes::len);
         }
     }
 }

@@ -1,24 +1,44 @@
-//! Changes of one configuration: the write, and the notices that follow it.
+//! Changes of one configuration: the write, its record in the audit log, and the notices that follow it.
 //!
-//! A client that cancels its call may leave a commit under way at a database server. Official members hear of that change
-//! only by a notice, so there a write runs to its end in a task of its own. The embedded database has the log for that.
+//! A client that cancels its call may leave a commit under way. That change still needs its record, and official members hear
+//! of it only by a notice. So a write runs to its end in a task of its own.
 
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tandem_common::telemetry::audit;
 use tandem_common::{clock, tasks};
 use tandem_database::DatabaseError;
 
 use super::Configs;
+use super::error::ConfigError;
 use super::key::ConfigKey;
+use super::labels::LabelRule;
 use super::notices::Kind;
 
 /// Bytes of the contents in such tasks, and the least that each counts for. Further writes wait, and can be cancelled.
 pub(super) const UNDER_WAY_BYTES: usize = 32 << 20;
 const LEAST_BYTES: usize = 64 << 10;
 
+pub(super) const PUBLISH: &str = "config.publish";
+pub(super) const DELETE: &str = "config.delete";
+
+/// How the audit log names a release.
+pub(super) fn subject(key: &ConfigKey, kind: &Kind) -> String {
+    match kind {
+        Kind::Formal => key.resource(),
+        Kind::Beta => format!("{} (beta)", key.resource()),
+        Kind::Tag(tag) => match LabelRule::of_tag(tag) {
+            Some(rule) => format!("{} (gray {})", key.resource(), rule.name),
+            None => format!("{} (tag {tag})", key.resource()),
+        },
+    }
+}
+
 /// A write of one release.
 pub(super) struct Change {
+    /// Its name in the audit log.
+    pub(super) action: &'static str,
     pub(super) key: ConfigKey,
     pub(super) kind: Kind,
     /// The size of its content.
@@ -26,27 +46,22 @@ pub(super) struct Change {
 }
 
 impl Configs {
-    /// Runs a write, which says whether it has changed anything.
+    /// Runs a write.
     pub(super) async fn change(
         self: &Arc<Self>,
-        Change { key, kind, bytes }: Change,
-        write: BoxFuture<'static, Result<bool, DatabaseError>>,
-    ) -> Result<bool, DatabaseError> {
+        Change { action, key, kind, bytes }: Change,
+        write: BoxFuture<'static, Result<(), ConfigError>>,
+    ) -> Result<(), ConfigError> {
         let configs = Arc::clone(self);
-        let work = async move {
-            let has_changed = write.await?;
-            if has_changed {
-                configs.changed(&key, &kind).await;
-            }
-            Ok(has_changed)
-        };
-        if !self.is_shared() {
-            return work.await;
-        }
         let room =
             Arc::clone(&self.under_way).acquire_many_owned(bytes.clamp(LEAST_BYTES, UNDER_WAY_BYTES) as u32).await;
-        let task = tasks::spawn(async move { (work.await, room).0 });
-        task.await.unwrap_or_else(|_| Err(DatabaseError::Failed("this node stops".to_owned())))
+        let task = tasks::spawn(audit::carried(async move {
+            let _room = room;
+            audit::change(action, subject(&key, &kind), write).await?;
+            configs.changed(&key, &kind).await;
+            Ok(())
+        }));
+        task.await.unwrap_or_else(|_| Err(DatabaseError::failed("this node stops").into()))
     }
 
     /// This node changed the database: other members are told, and listeners of this node hear of it before the client

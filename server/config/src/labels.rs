@@ -15,7 +15,6 @@ pub use tandem_database::label_rule::LabelRule;
 
 use crate::Configs;
 use crate::error::ConfigError;
-use crate::key::ConfigKey;
 use crate::releases::{Item, Release};
 use crate::validate;
 
@@ -29,8 +28,6 @@ pub const LABELS_BYTES_MAX: usize = 4096;
 /// Maximum characters of the name of a release, as in the official table, and of its expression.
 const NAME_MAX: usize = 128;
 const EXPRESSION_MAX: usize = 1024;
-/// Maximum number of releases by labels of one configuration, as in Nacos.
-const RELEASES_MAX: usize = 10;
 /// The data format of the first release that serves them.
 const SINCE_FORMAT: u32 = 4;
 
@@ -181,24 +178,18 @@ pub(crate) fn first_match<'a, T>(
 }
 
 impl Configs {
-    /// Checks that this cluster can hold and serve one more release by labels.
-    pub(crate) fn check_room(&self, key: &ConfigKey, rule: LabelRule<'_>) -> Result<(), ConfigError> {
+    /// Checks that this cluster can hold and serve releases by labels.
+    pub(crate) fn check_labels(&self) -> Result<(), ConfigError> {
         self.store.check_labels()?;
         let is_able = |it: &Member| match self.members.is_of_nacos_2() {
             true => it.is_tandem() || !it.has_reported(),
             false => it.data_format().is_none_or(|format| format >= SINCE_FORMAT),
         };
-        if let Some(Member { address, .. }) = self.members.peers().into_iter().find(|it| !is_able(it)) {
-            return Err(ConfigError::Illegal(format!(
+        match self.members.peers().into_iter().find(|it| !is_able(it)) {
+            None => Ok(()),
+            Some(Member { address, .. }) => Err(ConfigError::Illegal(format!(
                 "the member {address} knows no gray releases by labels, and would give its clients the ordinary content"
-            )));
-        }
-        let item = self.cache.get(key).unwrap_or_default();
-        match item.by_labels().filter(|(other, _)| other.name != rule.name).count() {
-            ..RELEASES_MAX => Ok(()),
-            _ => {
-                Err(ConfigError::Illegal(format!("a configuration has at most {RELEASES_MAX} gray releases by labels")))
-            }
+            ))),
         }
     }
 }

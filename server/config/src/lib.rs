@@ -61,20 +61,22 @@ use tokio::sync::Semaphore;
 use tracing::{debug, info};
 
 use self::cache::Cache;
-use self::change::Change;
+use self::change::{Change, DELETE};
 use self::error::ConfigError;
 use self::key::ConfigKey;
 use self::labels::Labels;
 use self::notices::{Kind, Notices};
 use self::polls::Polls;
 use self::probe::Probe;
-use self::releases::{Reader, Release};
+use self::releases::{Item, Reader, Release};
 use self::store::Store;
 use self::store::write::{Source, Special};
 use self::sync::Reading;
 
 /// Pause before a configuration is read again that could not be read.
 const READ_AGAIN: Duration = Duration::from_secs(1);
+/// How often the database is asked for a content that a client needs.
+const FETCHES_MAX: usize = 3;
 
 /// Beside an embedded database, contents take only one of this many parts of the memory for them.
 const EMBEDDED_SHARE: usize = 4;
@@ -103,7 +105,7 @@ pub struct Configs {
     pub lists: Semaphore,
     /// Held while many configurations are written for one request.
     pub transfers: Semaphore,
-    /// The room for writes to a database server, bytes.
+    /// The room for writes, bytes.
     under_way: Arc<Semaphore>,
     /// Reads and publications since the start.
     calls: [AtomicU64; 2],
@@ -202,12 +204,19 @@ impl Configs {
         labels: &Labels,
     ) -> Result<Option<Served>, DatabaseError> {
         self.calls[0].fetch_add(1, Ordering::Relaxed);
-        let Some(mut item) = self.cache.get(key) else { return Ok(None) };
-        if item.version_for(reader, labels).is_some_and(|(_, release)| release.content.is_none()) {
-            item = Arc::new(self.fetch(key).await?);
+        let Some(mut item) = self.cache.get(key) else { return self.reading.failure(key).map_or(Ok(None), Err) };
+        // The tag whose content is missing. After a read it may be another one, if the releases have changed meanwhile.
+        let missing = |item: &Item| {
+            let release = item.version_for(reader, labels).map(|(_, it)| it).filter(|it| it.content.is_none())?;
+            Some(item.tags.iter().find(|(_, it)| std::ptr::eq(*it, release)).map(|(tag, _)| tag.clone()))
+        };
+        for _ in 0..FETCHES_MAX {
+            let Some(tag) = missing(&item) else { break };
+            item = Arc::new(self.fetch(key, tag.as_deref()).await?);
         }
         let version = item.version_for(reader, labels).map(|(kind, release)| {
-            release.content.clone().map(|content| (kind, release.clone(), content)).ok_or_else(|| store::damaged(key))
+            let content = release.content.clone().ok_or_else(|| self.reading.failed(key, store::damaged(key)));
+            content.map(|content| (kind, release.clone(), content))
         });
         let version = version.transpose()?;
         let file_type = item.file_type.clone().unwrap_or_else(|| file_type::DEFAULT.into());
@@ -224,10 +233,9 @@ impl Configs {
     /// # Errors
     /// Those of the database.
     pub async fn remove(self: &Arc<Self>, key: &ConfigKey, source: &Source) -> Result<(), ConfigError> {
-        let change = Change { key: key.clone(), kind: Kind::Formal, bytes: 0 };
+        let change = Change { action: DELETE, key: key.clone(), kind: Kind::Formal, bytes: 0 };
         let (store, key, source) = (self.store.clone(), key.clone(), source.clone());
-        let write = async move { store.remove(&key, &source).await.map(|()| true) };
-        Ok(self.change(change, Box::pin(write)).await.map(drop)?)
+        self.change(change, Box::pin(async move { Ok(store.remove(&key, &source).await?) })).await
     }
 
     /// Removes the formal versions with these ids, as far as there are any.
@@ -235,9 +243,12 @@ impl Configs {
     /// # Errors
     /// Those of the database.
     pub async fn remove_ids(self: &Arc<Self>, ids: &[i64], source: &Source) -> Result<(), ConfigError> {
-        for key in self.store.remove_ids(ids, source).await? {
-            audit::done("config.delete", key.resource());
-            self.changed(&key, &Kind::Formal).await;
+        // In parts, so that a failure leaves no removal without its record and its notices.
+        for ids in ids.chunks(store::write::IDS_MAX) {
+            for key in self.store.remove_ids(ids, source).await? {
+                audit::done(DELETE, key.resource());
+                self.changed(&key, &Kind::Formal).await;
+            }
         }
         Ok(())
     }
@@ -262,10 +273,9 @@ impl Configs {
         special: &Special,
         source: Source,
     ) -> Result<(), ConfigError> {
-        let change = Change { key: key.clone(), kind: special.kind(), bytes: 0 };
+        let change = Change { action: DELETE, key: key.clone(), kind: special.kind(), bytes: 0 };
         let (store, key, special) = (self.store.clone(), key.clone(), special.clone());
-        let write = async move { store.remove_release(&key, &special, &source).await.map(|()| true) };
-        Ok(self.change(change, Box::pin(write)).await.map(drop)?)
+        self.change(change, Box::pin(async move { Ok(store.remove_release(&key, &special, &source).await?) })).await
     }
 
     /// The configurations of which a client has another version than it should.
@@ -277,7 +287,7 @@ impl Configs {
     pub fn outdated_for(&self, probe: &Probe, address: &str, labels: &Labels) -> Vec<ConfigKey> {
         let is_current = |key: &ConfigKey, md5: &str| match self.cache.get(key) {
             Some(item) => item.md5_for_labels(address, labels) == md5,
-            None => md5.is_empty(),
+            None => md5.is_empty() || self.reading.failure(key).is_some(),
         };
         probe.iter().filter(|(key, md5)| !is_current(key, md5)).map(|(key, _)| key.clone()).collect()
     }

@@ -7,10 +7,13 @@ use tandem_common::clock::now_ms;
 use tandem_common::telemetry::audit;
 use tandem_database::{Database, DatabaseError, Row, sql};
 
+use crate::key::ConfigKey;
 use crate::permitted::Permitted;
 
 /// Longest id.
 pub const ID_CHARS_MAX: usize = 128;
+/// Longest name and description.
+const TEXT_CHARS_MAX: usize = 1024;
 /// Value of the column `kp` for all namespaces of Nacos.
 const PRODUCT: &str = "1";
 /// Configurations that a namespace may have, as official nodes show it. Nothing depends on it.
@@ -39,15 +42,27 @@ pub struct Detail {
     pub namespace_desc: Option<Arc<str>>,
 }
 
-/// The built-in namespace: without an id, and not in the table.
 impl Namespace {
-    /// Counts only the configurations that a user may read, and none for a caller that is not logged in.
+    /// As [`count_for`], for one namespace.
     pub fn count_for(&mut self, configs: Option<Permitted<'_>>) {
-        let tenant = tandem_auth::resource::namespace(&self.namespace);
-        self.config_count = configs.map_or(0, |configs| configs.count(tenant, self.config_count));
+        count_for([self], configs);
     }
 }
 
+/// Counts only the configurations that a user may read, and none for a caller that is not logged in.
+pub fn count_for<'a>(namespaces: impl IntoIterator<Item = &'a mut Namespace>, configs: Option<Permitted<'_>>) {
+    let mut counts = None;
+    for Namespace { namespace, config_count, .. } in namespaces {
+        let tenant = tandem_auth::resource::namespace(namespace);
+        *config_count = match configs {
+            None => 0,
+            Some(configs) if configs.may_read(&ConfigKey::new("", "", tenant)) => *config_count,
+            Some(configs) => counts.get_or_insert_with(|| configs.counts()).get(tenant).copied().unwrap_or(0),
+        };
+    }
+}
+
+/// The built-in namespace: without an id, and not in the table.
 fn public(name: &str, configs: i64) -> Namespace {
     Namespace { namespace: "".into(), namespace_show_name: name.into(), quota: QUOTA, config_count: configs, kind: 0 }
 }
@@ -80,7 +95,7 @@ pub async fn names(database: &Database) -> Result<Vec<[Arc<str>; 3]>, DatabaseEr
     let named = |row: &Row| {
         Ok([row.text("tenant_id")?, row.text("tenant_name")?, row.optional("tenant_desc")?.unwrap_or_default()])
     };
-    database.query(rows.bind(PRODUCT)).await?.iter().map(named).collect()
+    database.query(rows.bind(PRODUCT).of_any_size()).await?.iter().map(named).collect()
 }
 
 /// As [`all`], with descriptions.
@@ -92,11 +107,10 @@ pub async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseErr
     let counted = sql(format!("SELECT count(*) AS configs FROM config_info a WHERE {condition}")).bind_all(tenants);
     let counted = database.query(counted).await?;
     let configs = counted.first().map_or(Ok(0), |row| row.integer("configs"))?;
-    let rows = sql(
-        "SELECT tenant_id, tenant_name, tenant_desc, (SELECT count(*) FROM config_info WHERE config_info.tenant_id = \
-         tenant_info.tenant_id) AS configs FROM tenant_info WHERE kp = ? ORDER BY tenant_id",
-    );
-    let rows = database.query(rows.bind(PRODUCT)).await?;
+    let rows = sql("SELECT n.tenant_id, tenant_name, tenant_desc, counted.configs FROM tenant_info n LEFT JOIN \
+         (SELECT tenant_id, count(*) AS configs FROM config_info GROUP BY tenant_id) counted \
+         ON counted.tenant_id = n.tenant_id WHERE kp = ? ORDER BY n.tenant_id");
+    let rows = database.query(rows.bind(PRODUCT).of_any_size()).await?;
     std::iter::once(Ok(Detail { namespace: public("public", configs), namespace_desc: None }))
         .chain(rows.iter().map(created))
         .collect()
@@ -148,6 +162,7 @@ pub async fn create(
     if !is_legal || tandem_auth::resource::namespace(&id) != id || id.len() > ID_CHARS_MAX {
         return Ok(false);
     }
+    check_texts(name, description)?;
     let time = database.layout().namespace_time();
     let insert = sql(format!(
         "INSERT INTO tenant_info (kp, tenant_id, tenant_name, tenant_desc, create_source, gmt_create, gmt_modified) \
@@ -166,6 +181,7 @@ pub async fn create(
 /// # Errors
 /// When it was not written.
 pub async fn rename(database: &Database, id: &str, name: &str, description: Option<&str>) -> Result<(), DatabaseError> {
+    check_texts(name, description)?;
     let time = database.layout().namespace_time();
     let update = sql(format!(
         "UPDATE tenant_info SET tenant_name = ?, tenant_desc = ?, gmt_modified = {time} WHERE kp = ? AND tenant_id = ?"
@@ -182,6 +198,15 @@ pub async fn rename(database: &Database, id: &str, name: &str, description: Opti
 pub async fn remove(database: &Database, id: &str) -> Result<(), DatabaseError> {
     let delete = sql("DELETE FROM tenant_info WHERE kp = ? AND tenant_id = ?").bind(PRODUCT).bind(id);
     audit::changed("namespace.delete", id, database.write(vec![delete]).await.map(drop))
+}
+
+fn check_texts(name: &str, description: Option<&str>) -> Result<(), DatabaseError> {
+    match description.into_iter().chain([name]).any(|text| text.chars().count() > TEXT_CHARS_MAX) {
+        true => Err(DatabaseError::unfit(format!(
+            "a namespace's name or description has more than {TEXT_CHARS_MAX} characters"
+        ))),
+        false => Ok(()),
+    }
 }
 
 /// A random UUID (version 4).

@@ -1,12 +1,12 @@
 //! The configuration service for one user. Each permission is checked on the configuration that is read or written,
-//! whatever a request calls it. Lists are filtered before they are counted and paged. Changes go to the audit log.
+//! whatever a request calls it. Lists are filtered before they are counted and paged.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use tandem_auth::resource::{Action, Kind};
 use tandem_auth::{Denied, User};
 use tandem_common::clock::now_ms;
-use tandem_common::telemetry::audit;
 use tandem_database::DatabaseError;
 use tandem_database::page::Page;
 
@@ -152,15 +152,14 @@ impl Permitted<'_> {
         Ok(self.configs.store.summaries_among(search, ids, page, size).await?)
     }
 
-    /// The number of readable configurations in a namespace that has `total`.
-    pub(crate) fn count(self, tenant: &str, total: i64) -> i64 {
-        if self.may_read(&ConfigKey::new("", "", tenant)) {
-            return total;
+    /// The number of readable configurations in each namespace that has some.
+    pub(crate) fn counts(self) -> HashMap<String, i64> {
+        let mut counts = HashMap::new();
+        for key in self.configs.cache.keys().iter().filter(|key| self.may_read(key)) {
+            let [.., tenant] = key.parts();
+            *counts.entry(tenant).or_default() += 1;
         }
-        if !self.user.is_some_and(|user| user.may_some(Kind::Config, Some(tenant), Action::Read)) {
-            return 0;
-        }
-        self.configs.cache.keys().iter().filter(|key| key.parts()[2] == tenant && self.may_read(key)).count() as i64
+        counts
     }
 
     /// These ids, or without ids those of the readable configurations that a search finds, in parts for
@@ -172,20 +171,14 @@ impl Permitted<'_> {
 
     /// The configurations with these ids. All of them must be readable.
     pub async fn export(self, ids: &[i64]) -> Result<Vec<Exported>> {
-        self.by_ids(ids, Action::Read).await
-    }
-
-    async fn by_ids(self, ids: &[i64], action: Action) -> Result<Vec<Exported>> {
         let found = if ids.is_empty() { Vec::new() } else { self.configs.store.export(ids, Search::default()).await? };
-        found.iter().try_for_each(|config| self.check(&config.key, action)).map(|()| found)
+        found.iter().try_for_each(|config| self.check(&config.key, Action::Read)).map(|()| found)
     }
 
     /// As [`Configs::publish`].
     pub async fn publish(self, publication: &Publication, source: &Source) -> Result<()> {
-        let key = publication.key();
-        self.check(&key, Action::Write)?;
-        let published = self.configs.publish(publication, source).await;
-        Ok(audit::changed("config.publish", release(&key, publication.special().as_ref()), published)?)
+        self.check(&publication.key(), Action::Write)?;
+        Ok(self.configs.publish(publication, source).await?)
     }
 
     /// Publishes a release for the clients that a rule matches, in place of the release with its name.
@@ -195,10 +188,8 @@ impl Permitted<'_> {
         publication: &Publication,
         source: &Source,
     ) -> Result<()> {
-        let key = publication.key();
-        self.check(&key, Action::Write)?;
-        let published = self.configs.publish_by_labels(rule, publication, source).await;
-        Ok(audit::changed("config.publish", release(&key, Some(&Special::Tag(rule.tag()))), published)?)
+        self.check(&publication.key(), Action::Write)?;
+        Ok(self.configs.publish_by_labels(rule, publication, source).await?)
     }
 
     /// Removes the release by labels with this name, if there is one.
@@ -210,22 +201,24 @@ impl Permitted<'_> {
     /// As [`Configs::remove`].
     pub async fn remove(self, key: &ConfigKey, source: &Source) -> Result<()> {
         self.check(key, Action::Write)?;
-        Ok(audit::changed("config.delete", key.resource(), self.configs.remove(key, source).await)?)
+        Ok(self.configs.remove(key, source).await?)
     }
 
     /// As [`Configs::remove_special`].
     pub async fn remove_special(self, key: &ConfigKey, special: &Special) -> Result<()> {
         self.check(key, Action::Write)?;
         let source = Source { address: String::new(), user: self.user.map(|user| user.name.clone()), now_ms: now_ms() };
-        let removed = self.configs.remove_release(key, special, source).await;
-        Ok(audit::changed("config.delete", release(key, Some(special)), removed)?)
+        Ok(self.configs.remove_release(key, special, source).await?)
     }
 
     /// As [`Configs::remove_ids`]. Nothing is removed unless all of them are writable.
     pub async fn remove_ids(self, ids: &[i64], source: &Source) -> Result<()> {
         // An id that is not in use yet may belong to another user's configuration in a moment.
-        let ids = match self.user {
-            Some(_) => self.by_ids(ids, Action::Write).await?.iter().map(|config| config.id).collect(),
+        let ids: Vec<_> = match self.user.filter(|_| !ids.is_empty()) {
+            Some(_) => {
+                let found = self.configs.store.keys_of(ids).await?.into_iter();
+                found.map(|(id, key)| self.check(&key, Action::Write).map(|()| id)).collect::<Result<_>>()?
+            }
             None => ids.to_vec(),
         };
         Ok(self.configs.remove_ids(&ids, source).await?)
@@ -235,17 +228,5 @@ impl Permitted<'_> {
     pub async fn transfer(self, configs: Vec<(ConfigKey, Formal)>, policy: Policy, source: &Source) -> Result<Outcome> {
         configs.iter().try_for_each(|(key, _)| self.check(key, Action::Write))?;
         Ok(self.configs.transfer(configs, policy, source).await?)
-    }
-}
-
-/// How the audit log names a release.
-fn release(key: &ConfigKey, special: Option<&Special>) -> String {
-    match special {
-        None => key.resource(),
-        Some(Special::Beta(_)) => format!("{} (beta)", key.resource()),
-        Some(Special::Tag(tag)) => match LabelRule::of_tag(tag) {
-            Some(rule) => format!("{} (gray {})", key.resource(), rule.name),
-            None => format!("{} (tag {tag})", key.resource()),
-        },
     }
 }

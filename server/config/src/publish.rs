@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 
 use tandem_common::compat::{Behaviour, Parameter};
 use tandem_common::java;
+use tandem_common::telemetry::audit;
 
-use super::change::Change;
+use super::change::{self, Change, PUBLISH};
 use super::error::ConfigError;
 use super::key::ConfigKey;
 use super::labels::{self, LabelRule};
@@ -78,7 +79,7 @@ impl Configs {
     /// # Errors
     /// The official message for what is not allowed, and those of the database.
     pub async fn publish(self: &Arc<Self>, publication: &Publication, source: &Source) -> Result<(), ConfigError> {
-        self.publish_to(publication.special(), publication, source).await
+        self.publish_to(publication.special(), Ok(()), publication, source).await
     }
 
     /// The same for the clients that a rule matches, in place of the release with its name.
@@ -88,22 +89,16 @@ impl Configs {
         publication: &Publication,
         source: &Source,
     ) -> Result<(), ConfigError> {
-        if publication.special().is_some() {
-            return Err(ConfigError::Illegal(
-                "a gray release has a rule, a tag or addresses: only one of them".to_owned(),
-            ));
-        }
-        labels::check(rule)?;
-        self.check_room(&self.store.normal(&publication.key()), rule)?;
-        self.publish_to(Some(Special::Tag(rule.tag())), publication, source).await
+        let checked = match publication.special() {
+            Some(_) => {
+                Err(ConfigError::Illegal("a gray release has a rule, a tag or addresses: only one of them".to_owned()))
+            }
+            None => labels::check(rule).and_then(|()| self.check_labels()),
+        };
+        self.publish_to(Some(Special::Tag(rule.tag())), checked, publication, source).await
     }
 
-    async fn publish_to(
-        self: &Arc<Self>,
-        special: Option<Special>,
-        publication: &Publication,
-        source: &Source,
-    ) -> Result<(), ConfigError> {
+    fn check_publication(&self, publication: &Publication) -> Result<(), ConfigError> {
         let Publication { data_id, group, tenant, formal, .. } = publication;
         // Reads and removals are not checked, so that what is stored under such a name stays within reach.
         for (parameter, name) in
@@ -115,24 +110,36 @@ impl Configs {
         if !self.compat.has(Behaviour::NoAggregates) && aggregates::is_aggregate(&self.cache, data_id) {
             return Err(ConfigError::Refused(format!("dataId:{data_id} is aggr")));
         }
-        self.store.check_characters(formal)?;
-        let key = self.store.normal(&publication.key());
+        self.store.check_characters(formal)
+    }
+
+    /// `checked` is the verdict on the clients of the release.
+    async fn publish_to(
+        self: &Arc<Self>,
+        special: Option<Special>,
+        checked: Result<(), ConfigError>,
+        publication: &Publication,
+        source: &Source,
+    ) -> Result<(), ConfigError> {
+        let (key, formal) = (self.store.normal(&publication.key()), &publication.formal);
         let kind = special.as_ref().map_or(Kind::Formal, Special::kind);
-        let change = Change { key: key.clone(), kind, bytes: formal.content.len() };
+        if let refusal @ Err(_) = checked.and_then(|()| self.check_publication(publication)) {
+            return audit::changed(PUBLISH, change::subject(&key, &kind), refusal);
+        }
+        let change = Change { action: PUBLISH, key: key.clone(), kind, bytes: formal.content.len() };
         let (store, formal, replaces, source) =
             (self.store.clone(), formal.clone(), publication.replaces.clone(), source.clone());
         let is_known = self.cache.get(&key).is_some_and(|item| item.formal.is_some());
         let write = async move {
-            match (&special, replaces.as_deref()) {
-                (None, None) if is_known => store.republish(&key, &formal, &source).await.map(|()| true),
-                (None, None) => store.publish(&key, &formal, &source).await.map(|()| true),
-                (None, Some(md5)) => store.replace(&key, &formal, md5, &source).await,
-                (Some(special), md5) => store.publish_release(&key, special, &formal, md5, &source).await,
-            }
+            let is_written = match (&special, replaces.as_deref()) {
+                (None, None) if is_known => store.republish(&key, &formal, &source).await.map(|()| true)?,
+                (None, None) => store.publish(&key, &formal, &source).await.map(|()| true)?,
+                (None, Some(md5)) => store.replace(&key, &formal, md5, &source).await?,
+                (Some(special), md5) => store.publish_release(&key, special, &formal, md5, &source).await?,
+            };
+            if is_written { Ok(()) } else { Err(ConfigError::Refused(STALE_MD5.to_owned())) }
         };
-        if !self.change(change, Box::pin(write)).await? {
-            return Err(ConfigError::Refused(STALE_MD5.to_owned()));
-        }
+        self.change(change, Box::pin(write)).await?;
         self.calls[1].fetch_add(1, Ordering::Relaxed);
         Ok(())
     }

@@ -93,8 +93,7 @@ impl Item {
 
     /// When its newest version was published.
     pub(super) fn modified_ms(&self) -> Option<i64> {
-        let beta = self.beta.iter().map(|(release, _)| release);
-        self.formal.iter().chain(beta).chain(self.tags.values()).map(|release| release.modified_ms).max()
+        self.releases().map(|release| release.modified_ms).max()
     }
 
     /// The releases by labels.
@@ -137,9 +136,16 @@ impl Item {
 
     /// Bytes of all contents in memory.
     pub(super) fn content_bytes(&self) -> usize {
-        let beta = self.beta.iter().map(|(release, _)| release);
-        let releases = self.formal.iter().chain(beta).chain(self.tags.values());
-        releases.filter_map(|release| release.content.as_ref()).map(Bytes::len).sum()
+        self.releases().filter_map(|release| release.content.as_ref()).map(Bytes::len).sum()
+    }
+
+    /// A content with the MD5 of another release.
+    pub(super) fn content_of(&self, other: &Release) -> Option<Bytes> {
+        self.releases().filter(|release| release.md5 == other.md5).find_map(|release| release.content.clone())
+    }
+
+    pub(super) fn releases(&self) -> impl Iterator<Item = &Release> {
+        self.formal.iter().chain(self.beta.iter().map(|(release, _)| release)).chain(self.tags.values())
     }
 
     pub(super) fn releases_mut(&mut self) -> impl Iterator<Item = &mut Release> {

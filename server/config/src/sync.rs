@@ -6,8 +6,11 @@
 //! Official nodes then serve the old content for hours (alibaba/nacos#4906). This node also reads the latest entries of
 //! the history, where every write of a formal version leaves one. Beta and tag releases leave none in the tables before
 //! Nacos 2.5: a comparison of all checksums finds them.
+//!
+//! A configuration that cannot be read although the database responds is noted, and stops no other one. Clients get the last
+//! content that this node has read, or else an error: "not found" would make them drop their own copy.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,7 +25,7 @@ use tracing::debug;
 use super::Configs;
 use super::key::ConfigKey;
 use super::releases::Item;
-use super::store::Stamps;
+use super::store::{self, Contents, Stamps};
 
 /// Time between two looks at the history.
 const LOOK: Duration = Duration::from_secs(1);
@@ -42,11 +45,34 @@ pub(super) struct Reading {
     clock: AtomicU64,
     /// When the last read of each configuration began ([`Configs::moment`]), by the hash of its name.
     begun: [Mutex<HashMap<ConfigKey, u64>>; 64],
+    /// The configurations whose last read has failed.
+    unreadable: parking_lot::RwLock<BTreeMap<ConfigKey, DatabaseError>>,
+}
+
+impl Reading {
+    /// Why a configuration cannot be read.
+    pub(super) fn failure(&self, key: &ConfigKey) -> Option<DatabaseError> {
+        self.unreadable.read().get(key).cloned()
+    }
+
+    /// Notes that a configuration cannot be read, and returns the cause.
+    pub(super) fn failed(&self, key: &ConfigKey, error: DatabaseError) -> DatabaseError {
+        self.unreadable.write().insert(key.clone(), error.clone());
+        error
+    }
+
+    fn unreadable_keys(&self) -> Vec<ConfigKey> {
+        self.unreadable.read().keys().cloned().collect()
+    }
 }
 
 impl Default for Reading {
     fn default() -> Self {
-        Reading { clock: AtomicU64::new(1), begun: std::array::from_fn(|_| Mutex::default()) }
+        Reading {
+            clock: AtomicU64::new(1),
+            begun: std::array::from_fn(|_| Mutex::default()),
+            unreadable: Default::default(),
+        }
     }
 }
 
@@ -57,9 +83,17 @@ impl Configs {
         self.store.revision().unwrap_or_else(|| self.reading.clock.fetch_add(1, Ordering::SeqCst))
     }
 
-    /// Reads a configuration whose contents are not in memory, and keeps them there for the next reader.
-    pub(super) async fn fetch(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
-        let item = self.store.item(key).await?;
+    /// A sentence about the configurations that cannot be read, if there are any.
+    pub fn unreadable(&self) -> Option<String> {
+        let unreadable = self.reading.unreadable.read();
+        let (key, why) = unreadable.first_key_value()?;
+        let others = if unreadable.len() > 1 { format!(" and {} more", unreadable.len() - 1) } else { String::new() };
+        Some(format!("the configuration {:?}{others} cannot be read: {why}", key.as_str()))
+    }
+
+    /// Reads the contents of a configuration, with that of a tag, and keeps them in memory for the next reader.
+    pub(super) async fn fetch(&self, key: &ConfigKey, tag: Option<&str>) -> Result<Item, DatabaseError> {
+        let item = self.store.read_item(key, Contents::With(tag)).await?;
         self.cache.fill(key, &item);
         Ok(item)
     }
@@ -69,7 +103,13 @@ impl Configs {
         self.refresh_since(key, self.moment()).await
     }
 
-    /// The same, unless a read has begun at this moment or later.
+    /// As [`Self::refresh`], but only a database that does not respond is an error.
+    async fn refresh_if_readable(&self, key: &ConfigKey) -> Result<(), DatabaseError> {
+        let read = self.refresh(key).await;
+        if read.is_err() && self.reading.failure(&self.store.normal(key)).is_some() { Ok(()) } else { read }
+    }
+
+    /// As [`Self::refresh`], unless a read has begun at this moment or later.
     async fn refresh_since(&self, key: &ConfigKey, asked: u64) -> Result<(), DatabaseError> {
         // Other members name a configuration as its publisher did.
         let key = &self.store.normal(key);
@@ -80,8 +120,21 @@ impl Configs {
             return Ok(());
         }
         let now = self.moment();
-        // At a database server, only the content tells the sum.
-        let item = self.store.read_item(key, self.is_shared() || self.cache.has_room_for(key)).await?;
+        let contents = match self.is_shared() {
+            // At a database server, only the content tells the sum.
+            true => Contents::Fitting,
+            false if self.cache.has_room_for(key) => Contents::With(None),
+            false => Contents::None,
+        };
+        let item = match self.store.read_item(key, contents).await {
+            Ok(item) => item,
+            Err(error) if self.store.last_change().await.is_ok() => return Err(self.reading.failed(key, error)),
+            Err(error) => return Err(error),
+        };
+        match contents != Contents::None && item.formal.as_ref().is_some_and(|it| it.content.is_none()) {
+            true => drop(self.reading.failed(key, store::damaged(key))),
+            false => drop(self.reading.unreadable.write().remove(key)),
+        }
         match item.is_empty() {
             true => begun.remove(key),
             false => begun.insert(key.clone(), now),
@@ -110,14 +163,15 @@ impl Configs {
 
     async fn read_again(&self, is_due: fn(&Stamps, &Item) -> bool) -> Result<(), DatabaseError> {
         let mut stored = self.store.stamps().await?;
-        for key in self.cache.keys() {
+        for key in self.cache.keys().into_iter().chain(self.reading.unreadable_keys()) {
             stored.entry(key).or_default();
         }
-        let differing =
-            stored.into_iter().filter(|(key, stamps)| is_due(stamps, &self.cache.get(key).unwrap_or_default()));
+        let differing = stored.into_iter().filter(|(key, stamps)| {
+            is_due(stamps, &self.cache.get(key).unwrap_or_default()) || self.reading.failure(key).is_some()
+        });
         let differing: Vec<_> = differing.map(|(key, _)| key).collect();
         for keys in differing.chunks(READ_AT_ONCE) {
-            try_join_all(keys.iter().map(|key| self.refresh(key))).await?;
+            try_join_all(keys.iter().map(|key| self.refresh_if_readable(key))).await?;
         }
         Ok(())
     }
@@ -132,6 +186,9 @@ impl Configs {
                 Ok(latest) => last = latest,
                 Err(error) => debug!(%error, "the history of configurations cannot be read"),
             }
+            for key in self.reading.unreadable_keys() {
+                self.look_later(key);
+            }
             if compared.elapsed() >= COMPARE {
                 compared = Instant::now();
                 if let Err(error) = self.compare().await {
@@ -144,6 +201,7 @@ impl Configs {
     /// Follows what the consensus log does to the embedded database, for ever.
     pub(super) async fn follow_log(self: Arc<Self>) {
         loop {
+            self.reading.unreadable_keys().into_iter().for_each(|key| self.look_later(key));
             let changed = self.store.changed().await;
             let asked = self.moment();
             for key in changed.subjects.iter().map(|subject| ConfigKey::of_text(subject)) {
@@ -175,7 +233,7 @@ impl Configs {
         }
         for (entry, key) in entries {
             if !seen.contains(&entry) {
-                self.refresh(&key).await?;
+                self.refresh_if_readable(&key).await?;
                 seen.insert(entry);
             }
         }

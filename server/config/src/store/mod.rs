@@ -3,6 +3,7 @@
 //! # Layout
 //! - [`mod@write`]: publishing and removing, with history
 //! - `special`: the same for beta and tag releases
+//! - `room`: the limits on those releases
 //! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
 //! - `dating`: the time of a row
 //! - [`search`]: lists, details, export
@@ -15,6 +16,7 @@ mod dating;
 pub mod history;
 mod place;
 mod read;
+mod room;
 pub mod search;
 mod special;
 mod twin;
@@ -27,7 +29,7 @@ use tandem_database::layout::Layout;
 use tandem_database::transaction::{Changed, Outcome};
 use tandem_database::{Database, DatabaseError, Row, Statement};
 
-pub(crate) use self::read::Stamps;
+pub(crate) use self::read::{Contents, Stamps};
 use super::key::ConfigKey;
 
 /// The condition for one configuration; [`of_key`] binds its values.

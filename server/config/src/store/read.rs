@@ -6,12 +6,23 @@ use bytes::Bytes;
 use tandem_database::layout::{GRAY, GrayRule};
 use tandem_database::{DatabaseError, Row, sql};
 
+use super::write::placeholders;
 use super::{KEY, Store, damaged, of_key};
 use crate::key::ConfigKey;
 use crate::releases::{self, Item, Release};
 
 /// Rows without contents that are read at a time.
 const PAGE: i64 = 5_000;
+/// Contents of tag releases that are read at a time: their number, and their bytes.
+const PART_RELEASES: usize = 500;
+const PART_BYTES: i64 = 4 << 20;
+/// Bytes of the contents of a configuration's tag releases that are kept before a client asks for them.
+const KEPT_BYTES_MAX: i64 = 32 << 20;
+
+const FORMAL: &str = "config_info";
+const BETA: &str = "config_info_beta";
+pub(super) const TAG: &str = "config_info_tag";
+const TABLES: [&str; 4] = [FORMAL, BETA, TAG, GRAY];
 /// The columns of every kind of release, besides its content.
 const COLUMNS: &str = "data_id, group_id, tenant_id, md5 AS stored_md5, TO_MILLIS(gmt_modified) AS modified";
 
@@ -30,73 +41,150 @@ impl Stamps {
     }
 }
 
+/// A release as the tables list it.
+pub(super) struct StoredRelease {
+    table: &'static str,
+    pub(super) audience: Audience,
+    pub(super) row: Row,
+}
+
+/// The clients of a release.
+#[derive(PartialEq, Eq)]
+pub(super) enum Audience {
+    Formal,
+    Beta(String),
+    Tag(String),
+}
+
+impl StoredRelease {
+    /// `None` for a gray release that is not served.
+    fn of(table: &'static str, row: Row) -> Result<Option<Self>, DatabaseError> {
+        let clients = row.text("clients")?.to_string();
+        let audience = match table {
+            FORMAL => Audience::Formal,
+            BETA => Audience::Beta(clients),
+            TAG => Audience::Tag(clients),
+            _ => match GrayRule::of_row(&row.text("name")?, &clients) {
+                Some(rule) if rule.is_beta() => Audience::Beta(rule.clients),
+                Some(rule) => Audience::Tag(rule.clients),
+                None => return Ok(None),
+            },
+        };
+        Ok(Some(StoredRelease { table, audience, row }))
+    }
+}
+
+/// The contents that a read includes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Contents<'a> {
+    /// None. The sums are those that the database holds.
+    None,
+    /// Those of the formal and the beta release, and of the release for this tag.
+    With(Option<&'a str>),
+    /// All are read, and those of tags are kept up to [`KEPT_BYTES_MAX`].
+    Fitting,
+    All,
+}
+
 impl Store {
     /// All versions of a configuration; an empty item when there are none. A damaged version has no content.
     ///
     /// # Errors
     /// Errors of the database.
     pub async fn item(&self, key: &ConfigKey) -> Result<Item, DatabaseError> {
-        self.read_item(key, true).await
+        self.read_item(key, Contents::All).await
     }
 
-    /// As [`Store::item`]. Without contents, the sums are those that the database holds.
-    pub(crate) async fn read_item(&self, key: &ConfigKey, with_contents: bool) -> Result<Item, DatabaseError> {
-        let (layout, key) = (self.layout(), &self.normal(key));
-        let content = if with_contents { ", content" } else { "" };
-        let select = |table: &str, kind: u8, name: &str, file_type: &str, condition: &str| {
-            let data_key = layout.key_of(table);
-            format!(
-                "SELECT {kind} AS kind, {name} AS name, {file_type} AS type, {data_key} AS data_key, {COLUMNS}{content} \
-                 FROM {table} a WHERE {condition}"
-            )
-        };
-        let [data_id, group, namespace] = key.parts();
-        let (counts, tenants) = layout.configs_in(&namespace);
-        // A part for each tenant, because SQLite builds a temporary table to search a list.
-        let formal = select("config_info", 1, "''", "type", &format!("{KEY} AND {counts}"));
-        let mut selects = vec![formal; tenants.len()];
-        if layout.has_beta_tables {
-            selects.extend([
-                select("config_info_beta", 2, "beta_ips", "NULL", KEY),
-                select("config_info_tag", 3, "tag_id", "NULL", KEY),
-            ]);
-        }
-        let of_tenant = |tenant| [&*data_id, &group, tenant].into_iter().chain(tenants.iter().copied());
-        let statement = sql(selects.join(" UNION ALL ")).bind_all(tenants.iter().copied().flat_map(of_tenant));
-        let statement = (tenants.len()..selects.len()).fold(statement, |statement, _| of_key(statement, key));
-        let mut item = Item::default();
-        for row in self.database.look_up(statement).await? {
-            let Some(release) = self.release(key, &row, with_contents)? else { continue };
-            let name = row.text("name")?;
-            match row.integer("kind")? {
-                1 => (item.file_type, item.formal) = (row.optional("type")?, Some(release)),
-                2 => item.beta = Some((release, addresses(&name))),
-                _ => drop(item.tags.insert(name.to_string(), release)),
+    /// As [`Store::item`], with some of the contents. No query reads more than a few of them.
+    pub(crate) async fn read_item(&self, key: &ConfigKey, contents: Contents<'_>) -> Result<Item, DatabaseError> {
+        let (key, mut item, mut unread) = (&self.normal(key), Item::default(), Vec::new());
+        for listed in self.list_releases(key, contents != Contents::None).await? {
+            let is_wanted = match (contents, &listed.audience) {
+                (Contents::None, _) => false,
+                (Contents::With(wanted), Audience::Tag(tag)) => wanted == Some(tag),
+                _ => true,
+            };
+            match is_wanted && matches!(listed.table, TAG | GRAY) {
+                true => unread.push(listed),
+                false => self.add_release(&mut item, key, listed, is_wanted, true)?,
             }
         }
-        for (rule, row) in self.gray_rows(key).await? {
-            let Some(release) = self.release(key, &row, with_contents)? else { continue };
-            match rule.is_beta() {
-                true => item.beta = Some((release, addresses(&rule.clients))),
-                false => drop(item.tags.insert(rule.clients, release)),
+        let mut bytes = 0;
+        for part in parts(&unread)? {
+            let Some(table) = part.first().map(|listed| listed.table) else { continue };
+            let ids = part.iter().map(|listed| listed.row.integer("id")).collect::<Result<Vec<_>, _>>()?;
+            let select =
+                self.select(table, true, &format!("id IN ({}) ORDER BY gmt_modified", placeholders(ids.len())));
+            for row in self.database.query(sql(select).bind_all(ids).of_any_size()).await? {
+                bytes += row.integer("bytes")?;
+                let is_kept = contents != Contents::Fitting || bytes <= KEPT_BYTES_MAX;
+                StoredRelease::of(table, row)?
+                    .map_or(Ok(()), |it| self.add_release(&mut item, key, it, true, is_kept))?;
             }
         }
         Ok(item)
     }
 
-    /// The gray releases of a configuration in the table of Nacos 2.5, the newest last.
-    pub(super) async fn gray_rows(&self, key: &ConfigKey) -> Result<Vec<(GrayRule, Row)>, DatabaseError> {
-        if !self.layout().has_gray_table {
-            return Ok(Vec::new());
+    fn add_release(
+        &self,
+        item: &mut Item,
+        key: &ConfigKey,
+        StoredRelease { audience, row, .. }: StoredRelease,
+        has_content: bool,
+        keeps_content: bool,
+    ) -> Result<(), DatabaseError> {
+        let Some(mut release) = self.release(key, &row, has_content)? else { return Ok(()) };
+        release.content = release.content.filter(|_| keeps_content);
+        match audience {
+            Audience::Formal => (item.file_type, item.formal) = (row.optional("type")?, Some(release)),
+            Audience::Beta(clients) => item.beta = Some((release, addresses(&clients))),
+            Audience::Tag(tag) => drop(item.tags.insert(tag, release)),
         }
-        let ((condition, values), data_key) = (self.any_spelling(key), self.layout().key_of(GRAY));
-        let text = format!(
-            "SELECT id, app_name, gray_name, gray_rule, {data_key} AS data_key, content, {COLUMNS} FROM {GRAY} WHERE {condition} \
-             ORDER BY gmt_modified"
-        );
-        let rows = self.database.query(sql(text).bind_all(values)).await?;
-        let rule = |row: &Row| GrayRule::of_row(&row.text("gray_name").ok()?, &row.text("gray_rule").ok()?);
-        Ok(rows.into_iter().filter_map(|row| Some((rule(&row)?, row))).collect())
+        Ok(())
+    }
+
+    /// The query for the releases in a table that meet a condition.
+    fn select(&self, table: &str, with_content: bool, condition: &str) -> String {
+        let (name, clients, file_type) = match table {
+            FORMAL => ("''", "''", "type"),
+            BETA => ("''", "beta_ips", "NULL"),
+            TAG => ("''", "tag_id", "NULL"),
+            _ => ("gray_name", "gray_rule", "NULL"),
+        };
+        let (place, data_key) = (TABLES.iter().take_while(|it| **it != table).count(), self.layout().key_of(table));
+        // MySQL reads a content to tell its length.
+        let bytes = if matches!(table, TAG | GRAY) { "octet_length(content)" } else { "0" };
+        let content = if with_content { "content" } else { "NULL" };
+        format!(
+            "SELECT {place} AS place, id, {name} AS name, {clients} AS clients, {file_type} AS type, {data_key} AS data_key, \
+             {bytes} AS bytes, {content} AS content, {COLUMNS} FROM {table} a WHERE {condition}"
+        )
+    }
+
+    /// The releases of a configuration. Of two for the same clients, the last one counts.
+    pub(super) async fn list_releases(
+        &self,
+        key: &ConfigKey,
+        with_contents: bool,
+    ) -> Result<Vec<StoredRelease>, DatabaseError> {
+        let (layout, [data_id, group, namespace]) = (self.layout(), key.parts());
+        let (counts, tenants) = layout.configs_in(&namespace);
+        // A part for each tenant, because SQLite builds a temporary table to search a list.
+        let mut selects = vec![self.select(FORMAL, with_contents, &format!("{KEY} AND {counts}")); tenants.len()];
+        if layout.has_beta_tables {
+            selects.extend([self.select(BETA, with_contents, KEY), self.select(TAG, false, KEY)]);
+        }
+        let of_tenant = |tenant| [&*data_id, &group, tenant].into_iter().chain(tenants.iter().copied());
+        let statement = sql(selects.join(" UNION ALL ")).bind_all(tenants.iter().copied().flat_map(of_tenant));
+        let statement = (tenants.len()..selects.len()).fold(statement, |statement, _| of_key(statement, key));
+        let mut rows = self.database.look_up(statement.of_any_size()).await?;
+        if layout.has_gray_table {
+            let (condition, values) = self.any_spelling(key);
+            let select = self.select(GRAY, false, &format!("{condition} ORDER BY gmt_modified"));
+            rows.extend(self.database.query(sql(select).bind_all(values).of_any_size()).await?);
+        }
+        let listed = |row: Row| StoredRelease::of(TABLES.get(row.integer("place")? as usize).unwrap_or(&GRAY), row);
+        rows.into_iter().filter_map(|row| listed(row).transpose()).collect()
     }
 
     /// The release in a row. `None` if the database has found the row of another name, because it ignores case.
@@ -131,9 +219,9 @@ impl Store {
     pub(crate) async fn stamps(&self) -> Result<HashMap<ConfigKey, Stamps>, DatabaseError> {
         let (mut all, layout) = (HashMap::<_, Stamps>::new(), self.layout());
         let tables = [
-            ("config_info", "''", !self.database.is_untouched()),
-            ("config_info_beta", "''", !self.database.is_untouched() && layout.has_beta_tables),
-            ("config_info_tag", "tag_id", !self.database.is_untouched() && layout.has_beta_tables),
+            (FORMAL, "''", !self.database.is_untouched()),
+            (BETA, "''", !self.database.is_untouched() && layout.has_beta_tables),
+            (TAG, "tag_id", !self.database.is_untouched() && layout.has_beta_tables),
             (GRAY, "gray_rule", layout.has_gray_table),
         ];
         for (table, version, _) in tables.into_iter().filter(|(.., is_read)| *is_read) {
@@ -144,7 +232,7 @@ impl Store {
             );
             let mut last = 0;
             loop {
-                let rows = self.database.query(sql(text.clone()).bind(last).bind(PAGE)).await?;
+                let rows = self.database.query(sql(text.clone()).bind(last).bind(PAGE).of_any_size()).await?;
                 for row in &rows {
                     let Some(name) = version_name(table, &row.text("name")?, &row.text("version")?) else { continue };
                     let stamp = (row.integer("modified")?, row.text("md5")?.to_string());
@@ -161,12 +249,28 @@ impl Store {
     }
 }
 
+/// Divides releases into those that one query reads.
+fn parts(mut releases: &[StoredRelease]) -> Result<Vec<&[StoredRelease]>, DatabaseError> {
+    let mut parts = Vec::new();
+    while let Some(first) = releases.first() {
+        let (mut count, mut bytes) = (0, 0);
+        for listed in releases.iter().take(PART_RELEASES).take_while(|listed| listed.table == first.table) {
+            (count, bytes) = (count + 1, bytes + listed.row.integer("bytes")?);
+            if bytes >= PART_BYTES {
+                break;
+            }
+        }
+        parts.extend(releases.split_off(..count));
+    }
+    Ok(parts)
+}
+
 /// The name of a row among [`Item::versions`]. `None` for a gray release that is not served.
 fn version_name(table: &str, name: &str, version: &str) -> Option<String> {
     match table {
-        "config_info" => Some(releases::FORMAL.to_owned()),
-        "config_info_beta" => Some(releases::BETA.to_owned()),
-        "config_info_tag" => Some(releases::of_tag(version)),
+        FORMAL => Some(releases::FORMAL.to_owned()),
+        BETA => Some(releases::BETA.to_owned()),
+        TAG => Some(releases::of_tag(version)),
         _ => GrayRule::of_row(name, version)
             .map(|rule| if rule.is_beta() { releases::BETA.to_owned() } else { releases::of_tag(&rule.clients) }),
     }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
-use tandem_database::layout::Layout;
+use tandem_database::layout::{GRAY, GrayRule, Layout};
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
@@ -177,7 +177,17 @@ impl Store {
     ) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
         let ((condition, bind), order) = (search.condition(self.layout()), order(is_by_name));
         let text = format!("SELECT id, data_id, group_id, tenant_id FROM config_info a {condition} {order}");
-        self.database.query(bind(sql(text))).await?.iter().map(|row| Ok((row.integer("id")?, self.key(row)?))).collect()
+        self.ids_and_keys(bind(sql(text))).await
+    }
+
+    /// Ids and names of the configurations with these ids.
+    pub(crate) async fn keys_of(&self, ids: &[i64]) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
+        self.ids_and_keys(chosen("id, data_id, group_id, tenant_id", ids, Search::default(), self.layout())?).await
+    }
+
+    async fn ids_and_keys(&self, statement: Statement) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
+        let rows = self.database.query(statement.of_any_size()).await?;
+        rows.iter().map(|row| Ok((row.integer("id")?, self.key(row)?))).collect()
     }
 
     /// A page of a search. `ids` is that page, if the caller has chosen its configurations already.
@@ -322,12 +332,18 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn beta(&self, key: &ConfigKey) -> Result<Option<Listed>, DatabaseError> {
-        let mut found = self
-            .gray_rows(key)
-            .await?
-            .into_iter()
-            .rfind(|(rule, _)| rule.is_beta())
-            .map(|(rule, row)| (Some(rule.clients), row));
+        let mut found = None;
+        if self.layout().has_gray_table {
+            let ((condition, values), data_key) = (self.any_spelling(key), self.layout().key_of(GRAY));
+            let text = format!(
+                "SELECT id, app_name, content, gray_rule, {data_key} AS data_key FROM {GRAY} WHERE {condition} \
+                 AND gray_name = 'beta' ORDER BY gmt_modified"
+            );
+            for row in self.database.query(sql(text).bind_all(values)).await? {
+                let rule = GrayRule::of_row("beta", &row.text("gray_rule")?).filter(GrayRule::is_beta);
+                found = rule.map(|rule| (Some(rule.clients), row)).or(found);
+            }
+        }
         if found.is_none() && self.layout().has_beta_tables {
             let data_key = self.layout().key_of("config_info_beta");
             let text = format!(

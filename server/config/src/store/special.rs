@@ -18,15 +18,15 @@ use crate::labels::LabelRule;
 use crate::releases;
 
 /// One of the rows that hold a release.
-struct ReleaseRow {
-    table: &'static str,
+pub(super) struct ReleaseRow {
+    pub(super) table: &'static str,
     /// The name of its configuration in that table.
-    key: ConfigKey,
+    pub(super) key: ConfigKey,
     /// The condition for the row, and its values.
-    condition: String,
-    values: Vec<String>,
+    pub(super) condition: String,
+    pub(super) values: Vec<String>,
     /// The columns that tell its clients, with their values.
-    clients: Vec<(&'static str, Value)>,
+    pub(super) clients: Vec<(&'static str, Value)>,
     source: Source,
 }
 
@@ -148,7 +148,10 @@ impl Store {
         source: &Source,
     ) -> Result<(), DatabaseError> {
         let formal = Formal { content: Arc::clone(content), app_name: Some(app_name.to_owned()), ..Formal::default() };
-        self.publish_release(key, special, &formal, None, source).await.map(drop)
+        self.publish_release(key, special, &formal, None, source).await.map(drop).map_err(|error| match error {
+            ConfigError::Database(error) => error,
+            refusal => DatabaseError::unfit(refusal),
+        })
     }
 
     /// The same with the content, the application and the key of `formal`, if the present release has this MD5 or there is
@@ -160,8 +163,14 @@ impl Store {
         formal: &Formal,
         md5: Option<&str>,
         source: &Source,
-    ) -> Result<bool, DatabaseError> {
+    ) -> Result<bool, ConfigError> {
         let (key, is_shared) = (self.normal(key), self.database.is_shared());
+        let tag = if let Special::Tag(tag) = special { Some(tag.as_str()) } else { None };
+        let check_room = async || match tag {
+            Some(tag) => self.check_room(&key, tag, formal.content.len()).await,
+            None => Ok(()),
+        };
+        check_room().await?;
         for attempt in 0..2 * ATTEMPTS {
             let rows = self.release_rows(&key, special, source).await?;
             let mut present = rows.iter().filter_map(|(_, present)| present.as_ref());
@@ -171,7 +180,9 @@ impl Store {
             let (mut transaction, mut updates) = (Vec::new(), Vec::new());
             for (row, present) in &rows {
                 // At the embedded database, an update and an insertion take turns.
-                if present.is_some() || !is_shared && attempt % 2 == 0 {
+                let is_new = present.is_none() && (is_shared || attempt % 2 == 1);
+                transaction.extend(tag.and(self.lock_releases(row)));
+                if !is_new {
                     transaction.extend(self.remember_release("U", row, special, present.as_ref(), md5)?);
                     updates.push(transaction.len());
                     transaction.push(self.release_update(row, formal, md5));
@@ -180,16 +191,22 @@ impl Store {
                     transaction.extend(self.release_creation(row, special, formal));
                     transaction.extend(self.key_of_release(row, formal)?);
                     transaction.extend(self.remember_release("I", row, special, None, None)?);
+                    transaction.extend(tag.and(self.lock_releases(row)));
                 }
+                transaction.extend(tag.map(|tag| self.guard_room(row, tag, is_new)));
             }
             match self.write(std::slice::from_ref(&key), transaction).await {
                 Ok(matched) if updates.iter().any(|at| matched.get(*at) == Some(&0)) => {}
-                Err(DatabaseError::Duplicate(_)) if md5.is_some() && !is_shared => return Ok(false),
-                Err(DatabaseError::Duplicate(_)) => {}
-                done => return done.map(|_| true),
+                Err(DatabaseError::Duplicate(_)) => {
+                    check_room().await?;
+                    if md5.is_some() && !is_shared {
+                        return Ok(false);
+                    }
+                }
+                done => return Ok(done.map(|_| true)?),
             }
         }
-        Err(contested())
+        Err(contested().into())
     }
 
     /// Binds content, MD5, application, address and clients.

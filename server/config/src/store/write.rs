@@ -14,7 +14,7 @@ use crate::releases;
 /// Attempts at a write while others create and remove the same configuration.
 pub(super) const ATTEMPTS: usize = 10;
 /// Maximum number of configurations that one transaction removes.
-const IDS_MAX: usize = 500;
+pub(crate) const IDS_MAX: usize = 500;
 
 /// The configuration with this key and content: only then were the statements before in a transaction effective.
 pub(super) const WRITTEN: &str = "data_id = ? AND group_id = ? AND tenant_id = ? AND md5 = ?";

@@ -1,0 +1,81 @@
+//! The limits on the tag and gray releases of one configuration.
+//!
+//! Several nodes may write at once, so the transaction itself checks the limits. SQL has no portable way to abort one. The
+//! last statement therefore inserts the release a second time if a limit is exceeded, which the unique key refuses.
+
+use std::collections::HashMap;
+
+use tandem_database::layout::GRAY;
+use tandem_database::{Statement, sql};
+
+use super::read::{Audience, TAG};
+use super::special::ReleaseRow;
+use super::{KEY, Store, of_key};
+use crate::error::ConfigError;
+use crate::key::ConfigKey;
+use crate::labels::LabelRule;
+
+/// Maximum number of releases by labels, as in Nacos, and of releases by tags.
+const BY_LABELS_MAX: usize = 10;
+const BY_TAGS_MAX: usize = 1_000;
+/// Maximum bytes of the contents of both kinds together.
+const BYTES_MAX: usize = 128 << 20;
+
+/// The name of a release, and whether it is one by labels.
+fn identity(tag: &str) -> (&str, bool) {
+    LabelRule::of_tag(tag).map_or((tag, false), |rule| (rule.name, true))
+}
+
+impl Store {
+    /// Checks that a configuration has room for this release, in place of the one with its name.
+    pub(super) async fn check_room(&self, key: &ConfigKey, tag: &str, bytes: usize) -> Result<(), ConfigError> {
+        let (stored, mut others) = (self.list_releases(key, false).await?, HashMap::new());
+        for release in &stored {
+            if let Audience::Tag(tag) = &release.audience {
+                others.insert(identity(tag), release.row.integer("bytes")? as usize);
+            }
+        }
+        let (own @ (_, is_by_labels), mebibytes) = (identity(tag), BYTES_MAX >> 20);
+        let (max, kind) =
+            if is_by_labels { (BY_LABELS_MAX, "gray releases by labels") } else { (BY_TAGS_MAX, "tag releases") };
+        if others.remove(&own).is_none() && others.keys().filter(|other| other.1 == is_by_labels).count() >= max {
+            return Err(ConfigError::Illegal(format!("a configuration has at most {max} {kind}")));
+        }
+        match others.values().sum::<usize>() + bytes <= BYTES_MAX {
+            true => Ok(()),
+            false => Err(ConfigError::Illegal(format!(
+                "the tag and gray releases of a configuration have at most {mebibytes} MiB together"
+            ))),
+        }
+    }
+
+    /// Makes other writers of the configuration's releases wait. At MySQL it locks the rows that exist, and the gaps
+    /// between them only in some isolation levels, so it must stand before and after an insertion.
+    pub(super) fn lock_releases(&self, ReleaseRow { table, key, .. }: &ReleaseRow) -> Option<Statement> {
+        self.database.is_shared().then(|| match self.layout().is_postgres {
+            true => sql(format!("LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE")),
+            false => of_key(sql(format!("UPDATE {table} SET md5 = md5 WHERE {KEY}")), key),
+        })
+    }
+
+    /// The statement that fails as a duplicate if the release in this row exceeds a limit. Counts matter only for a new one.
+    pub(super) fn guard_room(&self, row: &ReleaseRow, tag: &str, is_new: bool) -> Statement {
+        let (ReleaseRow { table, condition, .. }, (key_column, no_key, _)) = (row, self.key_column(row.table));
+        let (of_kind, max) = match (*table, identity(tag).1) {
+            (TAG, true) => ("INSTR(tag_id, ' ') > 0", BY_LABELS_MAX),
+            (TAG, false) => ("INSTR(tag_id, ' ') = 0", BY_TAGS_MAX),
+            (_, true) => ("SUBSTR(gray_name, 1, 4) <> 'tag_'", BY_LABELS_MAX),
+            (_, false) => ("SUBSTR(gray_name, 1, 4) = 'tag_'", BY_TAGS_MAX),
+        };
+        let but_beta = if *table == GRAY { " AND gray_name <> 'beta'" } else { "" };
+        let too_many = if is_new { format!(" OR used.releases > {max}") } else { String::new() };
+        let clients: String = row.clients.iter().map(|(column, _)| format!("{column}, ")).collect();
+        let copied = format!("md5, app_name, src_ip, {clients}data_id, group_id, tenant_id, gmt_create, gmt_modified");
+        let text = format!(
+            "INSERT INTO {table} (content, {copied}{key_column}) SELECT '', {copied}{no_key} FROM \
+             (SELECT count(CASE WHEN {of_kind} THEN 1 END) AS releases, sum(octet_length(content)) AS bytes \
+             FROM {table} WHERE {KEY}{but_beta}) used, {table} own WHERE {condition} AND (used.bytes > {BYTES_MAX}{too_many})"
+        );
+        of_key(sql(text), &row.key).bind_all(&row.values)
+    }
+}
