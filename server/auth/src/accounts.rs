@@ -11,15 +11,15 @@ use parking_lot::RwLock;
 use tandem_common::clock::{self, now_ms};
 use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::logs::Seldom;
-use tandem_database::{Database, DatabaseError, sql};
+use tandem_database::{Database, DatabaseError};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-use super::DEFAULT_USER;
-use super::expression::{self, Expression};
-use super::passwords::{self, DEFAULT_HASH};
 use super::resource::{self, Action, Kind};
+use super::role::{self, Permission, Role};
+use super::tables::Tables;
+use super::{expression, passwords};
 
 /// The role of administrators, who need no permissions.
 pub const ADMIN: &str = "ROLE_ADMIN";
@@ -37,30 +37,13 @@ pub struct Account {
     pub password: Arc<str>,
     /// Whether the user has the role [`ADMIN`].
     pub is_admin: bool,
-    permissions: Vec<Permission>,
+    roles: Vec<Role>,
     /// When the password replaced another one, seconds since the epoch. 0 if that is not known.
     pub(crate) changed_s: i64,
     /// Whether the permissions count for services and configurations alone.
     is_for_data: bool,
     /// Whether permissions are regular expressions too.
     has_expressions: bool,
-}
-
-#[derive(Clone, PartialEq)]
-struct Permission {
-    /// A pattern, see [`resource::covers`].
-    resource: Arc<str>,
-    /// `r`, `w` or `rw`.
-    action: Arc<str>,
-    expression: Expression,
-}
-
-impl Permission {
-    /// Nacos 3 calls the default namespace `public`.
-    fn new(resource: &str, action: Arc<str>) -> Self {
-        let resource = resource.strip_prefix("public").filter(|rest| rest.starts_with(':')).unwrap_or(resource);
-        Permission { resource: resource.into(), action, expression: Expression::default() }
-    }
 }
 
 impl fmt::Debug for Account {
@@ -76,7 +59,7 @@ impl Account {
             resource::is_match(given.resource.split(':').next().unwrap_or_default(), resource::namespace(namespace))
                 || self.has_expressions && given.expression.reaches(&given.resource, namespace)
         };
-        self.is_admin || self.permissions.iter().any(concerns)
+        self.is_admin || self.permissions_in(Some(resource::namespace(namespace))).any(concerns)
     }
 
     /// Whether the user may do this.
@@ -91,7 +74,8 @@ impl Account {
             resource::covers(&it.resource, resource)
                 || self.has_expressions && it.expression.covers(&it.resource, resource)
         };
-        !resource.starts_with(resource::CONSOLE) && self.permissions_to(action).any(covers)
+        !resource.starts_with(resource::CONSOLE)
+            && self.permissions_to(action, Some(role::first_part(resource))).any(covers)
     }
 
     pub(crate) fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
@@ -101,12 +85,13 @@ impl Account {
                     && resource::reaches(&it.resource, kind, None)
                     && namespace.is_some_and(|namespace| it.expression.reaches(&it.resource, namespace))
         };
-        self.is_admin || self.permissions_to(action).any(reaches)
+        self.is_admin || self.permissions_to(action, namespace.map(resource::namespace)).any(reaches)
     }
 
     /// Tells the operator if a denial may be due to a regular expression that does not count.
     pub(crate) fn explain_denial(&self, user: &str, action: Action) {
-        let meant = self.permissions_to(action).find(|it| !self.has_expressions && expression::is_meant(&it.resource));
+        let meant =
+            self.permissions_to(action, None).find(|it| !self.has_expressions && expression::is_meant(&it.resource));
         if let Some(permission) = meant.filter(|_| NEEDS_EXPRESSIONS.is_due()) {
             let (resource, line) = (&permission.resource, Allowance::RegexPermissions.line(&[]));
             warn!(
@@ -115,27 +100,48 @@ impl Account {
         }
     }
 
-    fn permissions_to(&self, action: Action) -> impl Iterator<Item = &Permission> {
-        self.permissions.iter().filter(move |it| it.action.contains(action.letter()))
+    /// The permissions that can concern a namespace. A regular expression can concern any.
+    fn permissions_in<'a>(&'a self, namespace: Option<&'a str>) -> impl Iterator<Item = &'a Permission> {
+        self.roles.iter().flat_map(move |role| role.permissions_in(namespace.filter(|_| !self.has_expressions)))
+    }
+
+    fn permissions_to<'a>(
+        &'a self,
+        action: Action,
+        namespace: Option<&'a str>,
+    ) -> impl Iterator<Item = &'a Permission> {
+        self.permissions_in(namespace).filter(move |it| it.action.contains(action.letter()))
     }
 
     /// The account without any right beyond services and configurations. An administrator keeps all of those, or none.
     pub(crate) fn for_data(&self, keeps_all: bool) -> Self {
         let mut account = Account { is_admin: false, is_for_data: true, ..self.clone() };
-        account.permissions.extend((self.is_admin && keeps_all).then(|| Permission::new("*:*:*", "rw".into())));
+        account
+            .roles
+            .extend((self.is_admin && keeps_all).then(|| Role::new(vec![Permission::new("*:*:*", "rw".into())])));
         account
     }
 }
 
 type ByName = HashMap<Arc<str>, Arc<Account>>;
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Known {
+    tables: Tables,
     accounts: ByName,
+    /// The revision of an embedded database before the last complete read.
+    read_at: Option<u64>,
+    failure: Option<DatabaseError>,
     /// When they were read, seconds since the epoch.
     read_s: i64,
     /// Users that were deleted while this node ran, with the time.
     deleted: HashMap<Arc<str>, i64>,
+}
+
+impl fmt::Debug for Known {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Known").field("users", &self.accounts.len()).finish_non_exhaustive()
+    }
 }
 
 impl Known {
@@ -197,6 +203,11 @@ impl Accounts {
         self.is_cached.store(is_cached, Ordering::Relaxed);
     }
 
+    /// Lets [`Accounts::revision`] grow.
+    pub(crate) fn touch(&self) {
+        self.revision.fetch_add(1, Ordering::Release);
+    }
+
     /// A number that grows with every change of an account.
     pub(crate) fn revision(&self) -> u64 {
         self.revision.load(Ordering::Acquire)
@@ -207,13 +218,37 @@ impl Accounts {
     /// # Errors
     /// None at present.
     pub async fn get(&self, name: &str) -> Result<Option<Arc<Account>>, DatabaseError> {
-        if !self.is_cached.load(Ordering::Relaxed)
-            && !self.database.is_unreachable()
-            && let Ok(mut read) = read(&self.database, Some(name), self.has_expressions).await
-        {
-            return Ok(read.remove(name).map(|account| self.known.read().dated(name, account)));
+        let is_current = self.is_cached.load(Ordering::Relaxed) && self.known.read().failure.is_none();
+        if is_current || self.database.is_unreachable() {
+            return Ok(self.in_memory(name));
         }
-        Ok(self.in_memory(name))
+        let mut tables = self.known.read().tables.clone();
+        // The refresh reports a table that cannot be read.
+        let _ = tables.read(&self.database, Some(name)).await;
+        Ok(self.account(&tables, name).map(|account| self.known.read().dated(name, account)))
+    }
+
+    fn account(&self, tables: &Tables, name: &str) -> Option<Account> {
+        let held = tables.grants.get(name).map_or(&[][..], Vec::as_slice);
+        Some(Account {
+            password: Arc::clone(tables.passwords.get(name)?),
+            is_admin: held.iter().any(|role| **role == *ADMIN),
+            roles: held.iter().filter_map(|role| tables.roles.get(role)).cloned().collect(),
+            has_expressions: self.has_expressions,
+            ..Account::default()
+        })
+    }
+
+    /// The names of the users for which a condition holds, sorted.
+    pub(crate) fn names(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<Arc<str>> {
+        let mut names = Vec::from_iter(self.known.read().accounts.keys().filter(|name| is_wanted(name)).cloned());
+        names.sort_unstable();
+        names
+    }
+
+    /// Why the last refresh has failed.
+    pub(crate) fn failure(&self) -> Option<DatabaseError> {
+        self.known.read().failure.clone()
     }
 
     pub(crate) fn in_memory(&self, name: &str) -> Option<Arc<Account>> {
@@ -257,60 +292,33 @@ impl Accounts {
         /// Longer than tokens are valid by any usual setting.
         const DELETED_KEPT_S: i64 = 30 * 86_400;
         let read_s = now_ms() / 1000;
-        let read = read(&self.database, None, self.has_expressions).await?;
+        let (revision, mut tables) = (self.database.rights_revision(), self.known.read().tables.clone());
+        if revision.is_some() && revision == self.known.read().read_at {
+            self.known.write().read_s = read_s;
+            return Ok(());
+        }
+        let read = tables.read(&self.database, None).await;
         let mut known = self.known.write();
-        let accounts: ByName = read.into_iter().map(|(name, it)| (Arc::clone(&name), known.dated(&name, it))).collect();
+        let account = |name: &Arc<str>| Some((Arc::clone(name), known.dated(name, self.account(&tables, name)?)));
+        let accounts: ByName = tables.passwords.keys().filter_map(account).collect();
         let former = std::mem::replace(&mut known.accounts, accounts);
         let Known { accounts, deleted, .. } = &mut *known;
         deleted.retain(|name, at| !accounts.contains_key(name) && read_s - *at < DELETED_KEPT_S);
         deleted.extend(former.keys().filter(|name| !accounts.contains_key(*name)).map(|it| (Arc::clone(it), read_s)));
         if former != *accounts {
-            self.revision.fetch_add(1, Ordering::Release);
+            self.touch();
         }
-        known.read_s = read_s;
-        Ok(())
+        (known.tables, known.failure) = (tables, read.clone().err());
+        read.map(|()| (known.read_at, known.read_s) = (revision, read_s))
     }
 
     /// Keeps reading them.
     pub async fn keep_reloading(self: Arc<Self>) {
-        let mut seen = None;
         loop {
             clock::next_tick(RELOAD_PERIODS[usize::from(self.database.is_shared())]).await;
-            let revision = self.database.revision();
-            if revision.is_none() || std::mem::replace(&mut seen, revision) != revision {
-                self.reload().await;
-            }
+            self.reload().await;
         }
     }
-}
-
-/// Reads a single user, or all users. An embedded database without any change is not opened: it has the default user.
-async fn read(
-    database: &Database,
-    name: Option<&str>,
-    has_expressions: bool,
-) -> Result<HashMap<Arc<str>, Account>, DatabaseError> {
-    if database.is_untouched() {
-        let default = Account { password: DEFAULT_HASH.into(), is_admin: true, ..Account::default() };
-        return Ok(HashMap::from([(DEFAULT_USER.into(), default)]));
-    }
-    let filter = if name.is_some() { " WHERE users.username = ?" } else { "" };
-    // The outer joins keep users without a role and roles without a permission.
-    let statement = sql(format!(
-        "SELECT users.username, users.password, roles.role, permissions.resource, permissions.action FROM users \
-         LEFT JOIN roles ON roles.username = users.username \
-         LEFT JOIN permissions ON permissions.role = roles.role{filter}"
-    ));
-    let mut accounts: HashMap<Arc<str>, Account> = HashMap::new();
-    for row in database.query(statement.bind_all(name)).await? {
-        let account = accounts.entry(row.text("username")?).or_default();
-        (account.password, account.has_expressions) = (row.text("password")?, has_expressions);
-        account.is_admin |= row.optional("role")?.as_deref() == Some(ADMIN);
-        if let (Some(resource), Some(action)) = (row.optional("resource")?, row.optional("action")?) {
-            account.permissions.push(Permission::new(&resource, action));
-        }
-    }
-    Ok(accounts)
 }
 
 #[cfg(test)]
@@ -319,7 +327,7 @@ mod tests {
 
     fn account(is_admin: bool, permissions: &[(&str, &str)]) -> Account {
         let permission = |(resource, action): &(&str, &str)| Permission::new(resource, (*action).into());
-        Account { is_admin, permissions: permissions.iter().map(permission).collect(), ..Account::default() }
+        Account { is_admin, roles: vec![Role::new(permissions.iter().map(permission).collect())], ..Account::default() }
     }
 
     #[test]

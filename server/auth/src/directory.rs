@@ -6,11 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ldap3::asn1::StructureTag;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, ResultEntry, Scope, SearchOptions, ldap_escape};
 use tandem_common::settings::ldap::{LdapSettings, OWN_PREFIX, PREFIX};
 use tokio::time::timeout;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tokio_util::task::AbortOnDropHandle;
+use unicode_normalization::UnicodeNormalization as _;
 use url::Url;
 
 /// Time for the requests of one login, after the connection is made.
@@ -25,10 +27,35 @@ const NO_ATTRIBUTES: [&str; 1] = ["1.1"];
 
 /// The verdict on a name and a password.
 pub(crate) enum Verdict {
-    /// The password is right, and the user is in the groups of these roles.
-    Right(Vec<String>),
+    Right(Person),
     /// Why not, for the log.
     Wrong(String),
+    /// The entry has had too many wrong passwords.
+    NotAsked,
+}
+
+/// The entry of a user.
+pub(crate) struct Person {
+    pub(crate) dn: String,
+    /// The name under which the person is known here.
+    pub(crate) name: String,
+    /// The roles of the groups that list the person.
+    pub(crate) roles: Vec<String>,
+}
+
+/// What a login needs from the node.
+pub(crate) trait Login: Sync {
+    /// Waits until this entry may be tried with another password. Returns false if that would take too long.
+    fn take_turn(&self, dn: &str) -> impl Future<Output = bool> + Send;
+
+    /// The names of local users that resemble one of these names, the most fitting first.
+    fn known_like(&self, names: &[String]) -> Vec<String>;
+}
+
+struct Entry {
+    dn: String,
+    /// The values of the attribute that users log in with, sorted.
+    names: Vec<String>,
 }
 
 /// A connection, bound as the account that searches. Errors are sentences for the operator.
@@ -39,14 +66,21 @@ struct Connection<'a> {
 }
 
 /// Asks the servers in turn until one gives a verdict.
-pub(crate) async fn verify(settings: &LdapSettings, name: &str, password: &str) -> Result<Verdict, String> {
+pub(crate) async fn verify(
+    settings: &LdapSettings,
+    name: &str,
+    password: &str,
+    login: &impl Login,
+) -> Result<Verdict, String> {
     // A bind without a password is anonymous, and succeeds. Some servers end a password at a zero byte.
     if name.trim().is_empty() || password.is_empty() || password.contains('\0') {
         return Ok(Verdict::Wrong("the name or the password is empty".to_owned()));
     }
     let mut failures = Vec::new();
     for url in &settings.urls {
-        match in_time(settings, async { Connection::open(settings, url).await?.verify(name, password).await }).await {
+        match in_time(settings, async { Connection::open(settings, url).await?.verify(name, password, login).await })
+            .await
+        {
             Ok(verdict) => return Ok(verdict),
             Err(why) => failures.push(format!("{url}: {why}")),
         }
@@ -93,10 +127,17 @@ fn options(settings: &LdapSettings, url: &Url) -> LdapConnSettings {
     options.set_config(Arc::new(ClientConfig::builder().with_root_certificates(issuers).with_no_client_auth()))
 }
 
-/// The DN of an entry. The library's own parser panics at a malformed one.
-fn name_of(entry: ResultEntry) -> Option<String> {
-    let name = entry.0.expect_constructed()?.into_iter().next()?.expect_primitive()?;
-    String::from_utf8(name).ok().filter(|name| !name.is_empty())
+impl Entry {
+    /// The library's own parser panics at a malformed entry.
+    fn read(entry: ResultEntry) -> Option<Self> {
+        let text = |tag: StructureTag| String::from_utf8(tag.expect_primitive()?).ok().filter(|text| !text.is_empty());
+        let mut parts = entry.0.expect_constructed()?.into_iter();
+        let (dn, attributes) = (text(parts.next()?)?, parts.next().and_then(StructureTag::expect_constructed));
+        let values = |attribute: StructureTag| attribute.expect_constructed()?.pop()?.expect_constructed();
+        let mut names = Vec::from_iter(attributes.into_iter().flatten().filter_map(values).flatten().filter_map(text));
+        names.sort_unstable();
+        Some(Entry { dn, names })
+    }
 }
 
 impl<'a> Connection<'a> {
@@ -121,12 +162,13 @@ impl<'a> Connection<'a> {
         Ok(Connection { settings, ldap, _driver })
     }
 
-    /// The DNs of the first two entries below the base that a filter finds.
-    async fn users(&mut self, filter: &str) -> Result<Vec<String>, String> {
+    /// The first two entries below the base that a filter finds.
+    async fn users(&mut self, filter: &str) -> Result<Vec<Entry>, String> {
         let (base, ldap) = (&self.settings.base, self.ldap.with_search_options(SearchOptions::new().sizelimit(2)));
-        let found = ldap.search(base, Scope::Subtree, filter, NO_ATTRIBUTES).await.map_err(failed_search)?;
+        let found =
+            ldap.search(base, Scope::Subtree, filter, [&self.settings.attribute]).await.map_err(failed_search)?;
         match found.1.rc {
-            0 | SIZE_LIMIT_EXCEEDED => Ok(found.0.into_iter().filter_map(name_of).collect()),
+            0 | SIZE_LIMIT_EXCEEDED => Ok(found.0.into_iter().filter_map(Entry::read).collect()),
             NO_SUCH_OBJECT => {
                 Err(format!("the account sees no entry {base:?}: check {PREFIX}basedc and {PREFIX}userDn"))
             }
@@ -144,28 +186,54 @@ impl<'a> Connection<'a> {
         }
     }
 
-    async fn verify(mut self, name: &str, password: &str) -> Result<Verdict, String> {
-        let (settings, name) = (self.settings, ldap_escape(name));
-        let entry = match <[String; 1]>::try_from(self.users(&format!("({}={name})", settings.attribute)).await?) {
-            Ok([entry]) => entry,
-            Err(found) if found.is_empty() => return Ok(Verdict::Wrong("no entry has this name".to_owned())),
-            Err(found) => return Ok(Verdict::Wrong(format!("several entries have this name: {found:?}"))),
+    /// The name of a person. A local user that exists counts, with its roles, if the directory takes its name for the entry.
+    async fn name_of(&mut self, entry: &Entry, typed: &str, login: &impl Login) -> Result<String, String> {
+        let names = [&[typed.to_owned()], &entry.names[..]].concat();
+        for known in login.known_like(&names) {
+            let filter = format!("({}={})", self.settings.attribute, ldap_escape(&known));
+            if names.contains(&known) || self.is_found(&entry.dn, &filter).await? {
+                return Ok(known);
+            }
+        }
+        // The account may search by an attribute that it cannot read.
+        Ok(entry.names.first().cloned().unwrap_or_else(|| folded(typed)))
+    }
+
+    async fn verify(mut self, typed: &str, password: &str, login: &impl Login) -> Result<Verdict, String> {
+        let settings = self.settings;
+        let mut found = self.users(&format!("({}={})", settings.attribute, ldap_escape(typed))).await?;
+        let entry = match (found.pop(), found.pop()) {
+            (Some(entry), None) => entry,
+            (Some(one), Some(other)) => {
+                return Ok(Verdict::Wrong(format!("several entries have this name: {:?}", [other.dn, one.dn])));
+            }
+            (None, _) => return Ok(Verdict::Wrong("no entry has this name".to_owned())),
         };
-        // Before the bind, because users may have no right to read groups.
-        let is_member = format!("(|(member={0})(uniqueMember={0})(memberUid={name}))", ldap_escape(&entry));
+        if !login.take_turn(&entry.dn).await {
+            return Ok(Verdict::NotAsked);
+        }
+        // Before the bind, because users may have no right to read entries and groups.
+        let name = self.name_of(&entry, typed, login).await?;
+        let uids = if entry.names.is_empty() { std::slice::from_ref(&name) } else { &entry.names };
+        let uids: String = uids.iter().map(|uid| format!("(memberUid={})", ldap_escape(uid))).collect();
+        let is_member = format!("(|(member={0})(uniqueMember={0}){uids})", ldap_escape(&entry.dn));
         let mut roles = Vec::new();
         for (role, group) in &settings.groups {
             roles.extend(self.is_found(group, &is_member).await?.then(|| role.clone()));
         }
-        let bound = self.ldap.simple_bind(&entry, password).await.map_err(|error| format!("no bind: {error}"))?;
+        let bound = self.ldap.simple_bind(&entry.dn, password).await.map_err(|error| format!("no bind: {error}"))?;
         // The verdict stands, even if the server has hung up.
         let _ = self.ldap.unbind().await;
-        Ok(if bound.rc == 0 {
-            Verdict::Right(roles)
-        } else {
-            Verdict::Wrong(format!("{entry:?} cannot bind: {bound}"))
+        Ok(match bound.rc {
+            0 => Verdict::Right(Person { dn: entry.dn, name, roles }),
+            _ => Verdict::Wrong(format!("{:?} cannot bind: {bound}", entry.dn)),
         })
     }
+}
+
+/// A name without what directories ignore in it (RFC 4518): case, surplus blanks, and the form of a character.
+pub(crate) fn folded(name: &str) -> String {
+    name.nfkc().collect::<String>().to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn failed_search(error: LdapError) -> String {

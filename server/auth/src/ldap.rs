@@ -1,5 +1,8 @@
 //! Logins of the users of a directory (docs/ldap.md). As in Nacos, each gets a local user with the prefix [`PREFIX`], which
 //! carries its roles.
+//!
+//! A directory takes many spellings for one name. So the local user and the count of wrong passwords go by the entry that was
+//! found. Official nodes and earlier releases create a user for each spelling: such users stay, and are deleted together.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,7 +17,8 @@ use tandem_database::{DatabaseError, sql};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::directory::{self, Verdict};
+use super::directory::{self, Person, Verdict, folded};
+use super::passwords::TOO_MANY_GUESSES;
 use super::{Auth, Denied, User};
 
 /// The beginning of the local name. Official nodes store such a user with the password `nacos`.
@@ -76,9 +80,9 @@ impl Auth {
             Err(Denied::UnknownUser) => {}
             decided => return decided,
         }
-        let roles = logins.ask(name, password, asker).await?;
-        self.passwords.accept(name, asker);
-        let local = self.local_user(name, asker).await?;
+        let Person { dn, name: known, roles } = logins.ask(name, password, Attempt { auth: self, asker }).await?;
+        [name, &of_entry(&dn)].into_iter().for_each(|counted| self.passwords.accept(counted, asker));
+        let local = self.local_user(&known, logins.settings.is_case_sensitive, asker).await?;
         self.follow_groups(&logins.settings, &local, &roles).await?;
         {
             let mut recent = logins.recent.lock();
@@ -88,17 +92,27 @@ impl Auth {
         self.user_of_directory(local).await
     }
 
+    /// The other local users that stand for the same person as this one.
+    pub(crate) async fn other_spellings(&self, local: &str) -> Vec<Arc<str>> {
+        let Some(name) = local.strip_prefix(PREFIX).filter(|_| self.has_directory()).map(folded) else {
+            return Vec::new();
+        };
+        self.accounts.reload().await;
+        self.accounts.names(|other| other != local && other.strip_prefix(PREFIX).is_some_and(|it| folded(it) == name))
+    }
+
     async fn user_of_directory(&self, name: String) -> Result<User, Denied> {
         let account = self.accounts.get(&name).await?.ok_or(Denied::UnknownUser)?;
         Ok(User { name, token: None, is_open: false, account })
     }
 
     /// The name of the local user, which the first login creates. Nobody knows its password.
-    async fn local_user(&self, name: &str, asker: Asker) -> Result<String, Denied> {
+    async fn local_user(&self, name: &str, keeps_case: bool, asker: Asker) -> Result<String, Denied> {
         let local = format!("{PREFIX}{name}");
         if self.accounts.get(&local).await?.is_some() {
             return Ok(local);
         }
+        let local = if keeps_case { local } else { format!("{PREFIX}{}", name.to_lowercase()) };
         if local.chars().count() > NAME_CHARS_MAX {
             return Err(Denied::Failed(format!("a name has at most {} characters", NAME_CHARS_MAX - PREFIX.len())));
         }
@@ -137,15 +151,42 @@ impl Auth {
     }
 }
 
+/// The name under which the wrong passwords of an entry count. No login has such a name.
+fn of_entry(dn: &str) -> String {
+    format!("{PREFIX}{dn}")
+}
+
+/// A login that is under way.
+struct Attempt<'a> {
+    auth: &'a Auth,
+    asker: Asker,
+}
+
+impl directory::Login for Attempt<'_> {
+    async fn take_turn(&self, dn: &str) -> bool {
+        self.auth.passwords.take_turn(&of_entry(dn), self.asker).await.is_ok()
+    }
+
+    fn known_like(&self, names: &[String]) -> Vec<String> {
+        let wanted = Vec::from_iter(names.iter().map(|name| folded(name)));
+        let is_like = |local: &str| local.strip_prefix(PREFIX).is_some_and(|name| wanted.contains(&folded(name)));
+        let like = self.auth.accounts.names(is_like);
+        let mut known = Vec::from_iter(like.iter().filter_map(|local| local.strip_prefix(PREFIX)).map(str::to_owned));
+        known.sort_by_key(|known| names.iter().position(|name| name == known).unwrap_or(usize::MAX));
+        known
+    }
+}
+
 impl Logins {
-    /// The roles of a user with a right password. Only the log gets the cause of a failure.
-    async fn ask(&self, name: &str, password: &str, asker: Asker) -> Result<Vec<String>, Denied> {
-        let mut place = self.asking.open(asker);
+    /// The person with this name and password. Only the log gets the cause of a failure.
+    async fn ask(&self, name: &str, password: &str, attempt: Attempt<'_>) -> Result<Person, Denied> {
+        let mut place = self.asking.open(attempt.asker);
         if !place.grow_within(1, PATIENCE).await {
             return Err(Denied::Failed("too many logins at once".to_owned()));
         }
-        match directory::verify(&self.settings, name, password).await {
-            Ok(Verdict::Right(roles)) => Ok(roles),
+        match directory::verify(&self.settings, name, password, &attempt).await {
+            Ok(Verdict::Right(person)) => Ok(person),
+            Ok(Verdict::NotAsked) => Err(Denied::Failed(TOO_MANY_GUESSES.to_owned())),
             Ok(Verdict::Wrong(why)) => {
                 if self.log.is_due() {
                     info!(user = ?name, ?why, "the directory rejects a login");

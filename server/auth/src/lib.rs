@@ -2,7 +2,7 @@
 //! (compat/spec/config-auth-console.md §5). This module knows neither HTTP nor the node.
 //!
 //! # Layout
-//! - [`accounts`]: the permissions of each user, in memory
+//! - [`accounts`]: the permissions of each user, in memory; `role`: those of one role; `tables`: reads them
 //! - [`manage`]: changes and lists of users, roles and permissions; `new_user`: adds a user once
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
 //! - `ldap`: logins of the users of a [`directory`]
@@ -20,7 +20,9 @@ pub mod manage;
 mod new_user;
 pub mod passwords;
 pub mod resource;
+mod role;
 pub mod sessions;
+mod tables;
 pub mod token;
 
 use std::fmt;
@@ -53,7 +55,8 @@ const WARNING_PERIOD: Duration = Duration::from_secs(30);
 const RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// Name and first password of the user that every database has from the start.
 pub const DEFAULT_USER: &str = "nacos";
-/// Longer names are not looked up. The official table holds 50 characters.
+/// Maximum length of the name of a user or a role, and of the resource and the action of a permission. The official tables hold
+/// less.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// Reasons to refuse a request. The texts are those of official nodes.
@@ -247,6 +250,12 @@ impl Auth {
         *self.tokens.write() = Tokens::new(settings.key.clone(), settings.valid_seconds);
         self.is_enabled.store(settings.is_enabled || settings.is_admin_enabled, Ordering::Relaxed);
         self.accounts.set_cached(settings.is_cached);
+        self.accounts.touch();
+    }
+
+    /// Why users, roles or permissions cannot be refreshed although the database responds.
+    pub fn stale_rights(&self) -> Option<DatabaseError> {
+        self.accounts.failure().filter(|_| !self.database.is_unreachable())
     }
 
     /// From Nacos 2.4 on, the official schema brings no user.

@@ -27,7 +27,7 @@ pub async fn has_default_password(database: &Database) -> Result<bool, DatabaseE
 pub async fn narrowed_permissions(database: &Database, allowed: &[Allowance]) -> Result<Vec<String>, DatabaseError> {
     let in_use = "SELECT DISTINCT role, resource FROM permissions WHERE role IN (SELECT role FROM roles) ORDER BY role, resource";
     let mut sentences = Vec::new();
-    for row in database.query(sql(in_use)).await? {
+    for row in database.query(sql(in_use).of_any_size()).await? {
         let (role, resource) = (row.text("role")?, row.text("resource")?);
         let way_out = match expression::is_meant(&resource).then(|| expression::compile(&resource)) {
             Some(None) => "that this node cannot read: replace it by permissions with stars".to_owned(),

@@ -9,7 +9,7 @@ use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
 use super::accounts::ADMIN;
-use super::{Auth, Denied};
+use super::{Auth, Denied, NAME_BYTES_MAX};
 
 /// A change that was not made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -90,6 +90,13 @@ fn password_of(user: &str, hash: &str) -> Statement {
 
 fn usable(password: &str) -> Result<&str, ManageError> {
     Some(password).filter(|it| !it.is_empty()).ok_or_else(|| ManageError::Illegal("the password is empty".to_owned()))
+}
+
+fn check_lengths(texts: &[&str]) -> Result<(), ManageError> {
+    match texts.iter().any(|text| text.len() > NAME_BYTES_MAX) {
+        true => Err(ManageError::Illegal(format!("a name, resource or action has at most {NAME_BYTES_MAX} bytes"))),
+        false => Ok(()),
+    }
 }
 
 impl Auth {
@@ -183,6 +190,7 @@ impl Auth {
     /// A name that is taken, or an empty password.
     pub async fn create_user(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
         let create = async {
+            check_lengths(&[name])?;
             let taken = || ManageError::Illegal(format!("user '{name}' already exist!"));
             if self.user_exists(name).await? {
                 return Err(taken());
@@ -193,17 +201,24 @@ impl Auth {
         audit::changed("user.create", name, create.await)
     }
 
-    /// Removes a user with its roles, if there is one.
+    /// Removes a user with its roles, if there is one. A user of a directory is removed in all its spellings.
     ///
     /// # Errors
     /// An administrator stays.
     pub async fn delete_user(&self, name: &str) -> Result<(), ManageError> {
+        let others = self.other_spellings(name).await;
+        let names = || others.iter().map(|other| &**other).chain([name]);
         let delete = async {
-            // The database decides, because MySQL ignores the case of names when it deletes.
-            if self.finds(sql(format!("{ADMINS} AND u.username = ?")).bind(name)).await? {
-                return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
+            for name in names() {
+                // The database decides, because MySQL ignores the case of names when it deletes.
+                if self.finds(sql(format!("{ADMINS} AND u.username = ?")).bind(name)).await? {
+                    return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
+                }
             }
-            Ok(self.change(vec![sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)]).await?)
+            let removal = |name| [sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)];
+            self.change(names().flat_map(removal).collect()).await?;
+            others.iter().for_each(|other| audit::done("user.delete", other));
+            Ok(())
         };
         audit::changed("user.delete", name, delete.await)
     }
@@ -248,6 +263,7 @@ impl Auth {
     /// An unknown user, or the role of administrators.
     pub async fn add_role(&self, role: &str, user: &str) -> Result<(), ManageError> {
         let add = async {
+            check_lengths(&[role])?;
             if !self.user_exists(user).await? {
                 return Err(ManageError::Illegal(format!("user '{user}' not found!")));
             }
@@ -291,6 +307,7 @@ impl Auth {
     /// A role without users.
     pub async fn add_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), ManageError> {
         let add = async {
+            check_lengths(&[resource, action])?;
             if !self.finds(sql("SELECT role FROM roles WHERE role = ? LIMIT 1").bind(role)).await? {
                 return Err(ManageError::Illegal(format!("role {role} not found!")));
             }

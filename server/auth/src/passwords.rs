@@ -71,8 +71,7 @@ impl Passwords {
         let is_confirmed = || hash.is_some() && self.confirmed.lock().get(user) == Some(&seal);
         let mut has_had_turn = false;
         let check = async || {
-            let turn = self.guesses.turn(pair).ok_or_else(|| Denied::Failed(TOO_MANY_GUESSES.to_owned()))?;
-            tokio::time::sleep_until(turn).await;
+            self.take_turn(user, asker).await?;
             has_had_turn = true;
             let (compared, sent) = (compared.to_owned(), password.to_owned());
             let verify = move || bcrypt::verify(sent, &compared).unwrap_or(false);
@@ -88,6 +87,13 @@ impl Passwords {
             self.guesses.accepted(pair, has_had_turn);
         }
         Ok(is_right)
+    }
+
+    /// Counts an attempt as a wrong password, and waits for its turn.
+    pub(crate) async fn take_turn(&self, user: &str, asker: Asker) -> Result<(), Denied> {
+        let turn = self.guesses.turn(self.guesses.pair(user, asker.address));
+        tokio::time::sleep_until(turn.ok_or_else(|| Denied::Failed(TOO_MANY_GUESSES.to_owned()))?).await;
+        Ok(())
     }
 
     /// A keyed digest of a login that a directory checks.

@@ -134,15 +134,22 @@ impl Auth {
 
     /// A user with its present rights, whether its token has expired or not. `None` if its access was ended.
     pub fn renewed(&self, user: &User) -> Option<User> {
-        let account = self.accounts.in_memory(&user.name)?;
-        let account = match &user.token {
-            Some((_, claims)) => self.worth(claims, account).ok()?,
-            None => Some(account).filter(|account| account.password == user.account.password)?,
-        };
+        if let Some((token, _)) = &user.token {
+            return self.holder_of(token);
+        }
+        let account =
+            self.accounts.in_memory(&user.name).filter(|account| account.password == user.account.password)?;
         Some(User { account, ..user.clone() })
     }
 
-    /// A number that grows with every change of a user, a role or a permission.
+    /// The user of a token with its present rights, whether the token has expired or not.
+    pub fn holder_of(&self, token: &str) -> Option<User> {
+        let claims = self.tokens.read().claims(token)?;
+        let account = self.worth(&claims, self.accounts.in_memory(&claims.sub)?).ok()?;
+        Some(User { name: claims.sub.clone(), is_open: claims.open, token: Some((token.to_owned(), claims)), account })
+    }
+
+    /// A number that grows with every change of a user, a role, a permission or the settings.
     pub fn revision(&self) -> u64 {
         self.accounts.revision()
     }

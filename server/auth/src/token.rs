@@ -94,7 +94,8 @@ impl Tokens {
         }
     }
 
-    fn claims(&self, token: &str) -> Option<Claims> {
+    /// The claims of a token that has the signature of this key.
+    pub(crate) fn claims(&self, token: &str) -> Option<Claims> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         let header: Header = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header).ok()?).ok()?;
