@@ -4,6 +4,7 @@
 //! - [`members`]: the list with the state of each member
 //! - [`member`]: one member, and when it counts as down
 //! - [`ability`]: what a member can do
+//! - [`reach`]: whether this node reaches a majority
 //! - [`ring`]: maps services to their owner
 //! - [`conf_syntax`]: the grammar of member lists
 //! - [`lookup`]: sources of the list
@@ -23,6 +24,7 @@ pub mod lookup;
 pub mod member;
 pub mod members;
 pub mod phase;
+pub mod reach;
 pub mod readiness;
 pub mod report;
 pub mod reporter;

@@ -160,6 +160,12 @@ impl Member {
         Version::parse(self.extend_text(COMPAT).or_else(|| self.version())?)
     }
 
+    /// Whether the member lets an operator's change leave the weight and `enabled` of an instance to its client.
+    pub fn leaves_fields_to_clients(&self) -> bool {
+        // All earlier releases report this version.
+        self.extend_text(TANDEM).is_some_and(|version| version != "0.1.0")
+    }
+
     /// The version that the member last reported.
     pub fn version(&self) -> Option<&str> {
         self.extend_text(VERSION)

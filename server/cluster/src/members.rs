@@ -26,6 +26,7 @@ use super::ability::Ability;
 use super::conf_syntax::Entry;
 use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION, TANDEM, VERSION};
 use super::phase::{self, PHASE, Phase};
+use super::reach::{Contacts, Reach};
 use super::ring::Ring;
 
 /// The members of the cluster, this node included.
@@ -39,6 +40,7 @@ pub struct Members {
     is_named: AtomicBool,
     ring: watch::Sender<Arc<Ring>>,
     phase: RwLock<Phase>,
+    contacts: Contacts,
     discovered: Option<Discovered>,
     tls: Option<Arc<PeerTls>>,
     is_of_nacos_2: bool,
@@ -68,6 +70,7 @@ impl Members {
             fail_access_max: settings.members.fail_access_count,
             ring: watch::Sender::new(Arc::new(ring)),
             phase: RwLock::new(if settings.standalone { Phase::Serving } else { Phase::Joining }),
+            contacts: Contacts::default(),
             discovered: Discovered::of(settings),
             tls: None,
             is_of_nacos_2: false,
@@ -336,8 +339,31 @@ impl Members {
         true
     }
 
+    /// How much of the cluster this node reaches.
+    pub fn reach(&self) -> Reach {
+        let list = self.list.read();
+        self.contacts.reach(&Vec::from_iter(list.keys().map(String::as_str).filter(|it| *it != self.self_address)))
+    }
+
+    /// Lets the outcome of a report count for [`Members::reach`] alone.
+    pub fn note_contact(&self, address: &str, outcome: Outcome) {
+        let list = self.list.read();
+        // Official members report too seldom to tell whether they reach this node.
+        let is_deaf =
+            list.get(address).is_some_and(Member::is_tandem) && !self.contacts.has_called(address, list.len());
+        self.contacts.note(address, if is_deaf && outcome == Outcome::Accepted { Outcome::Failed } else { outcome });
+    }
+
+    /// Notes for [`Members::reach`] that a member has sent a report.
+    pub fn note_call(&self, address: &str) {
+        if self.is_member(address) {
+            self.contacts.note_call(address);
+        }
+    }
+
     /// Applies the outcome of a report sent to a member.
     pub fn judge(&self, address: &str, outcome: Outcome) {
+        self.note_contact(address, outcome);
         let mut list = self.list.write();
         let Some(member) = list.get_mut(address) else { return };
         let before = member.state;

@@ -47,6 +47,7 @@ impl Reply {
     /// Applies the report of a caller that is known to be a member, or that has proved the secret from this address.
     pub fn accepting(members: &Members, report: Member, from: SocketAddr) -> Self {
         let takes_addition = report.phase().is_some() || members.secret().is_some();
+        members.note_call(&report.address);
         let is_member = match (members.secret(), u16::try_from(report.port)) {
             (Some(_), Ok(port)) => members.join(report, SocketAddr::new(from.ip().to_canonical(), port)),
             _ => members.accept_report(report, now_ms()),

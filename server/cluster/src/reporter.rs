@@ -65,6 +65,8 @@ impl Reporter {
         let mut cursor = 0usize;
         let begun = Instant::now();
         let mut probe = begun;
+        // It outlasts a turn of the loop, because a probe at the moment of a tick would skip the reports.
+        let mut tick = None;
         loop {
             let peers = self.members.peers();
             let pace = Pace::of(&peers);
@@ -90,7 +92,8 @@ impl Reporter {
                         self.tasks.spawn("probe", self.clone().probe(peer.address.clone()));
                     }
                 }
-                () = clock::next_tick(pace.period) => {
+                () = tick.get_or_insert_with(|| Box::pin(clock::next_tick(pace.period))) => {
+                    tick = None;
                     // Before that, greetings tell enough.
                     if begun.elapsed() < PERIOD {
                         continue;

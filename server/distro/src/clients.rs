@@ -2,7 +2,7 @@
 //!
 //! | message | when | request | response |
 //! |---|---|---|---|
-//! | push | at once after a change | the next part of the sender's own log | the revision that the receiver has |
+//! | push | at once after a change, and every second while no member pulls | the next part of the sender's own log | the revision that the receiver has |
 //! | pull | every second, when a member changes, and at the start | the revisions that the sender has | the next part of every log, with its digest and its holder's pulse |
 //!
 //! Pushes make changes fast. Pulls do everything else: they fill a starting node part by part, find differences, show that
@@ -57,6 +57,8 @@ pub(super) struct Exchange {
     /// Held while a node fetches further parts, so that it does not fetch the same ones from every peer.
     catching_up: tokio::sync::Mutex<()>,
     is_loaded: AtomicBool,
+    /// When a member last pulled.
+    pulled: Mutex<Option<Instant>>,
     /// The last tick, and until when the process is waking.
     ticked: Mutex<Option<(Instant, Instant)>>,
 }
@@ -78,6 +80,7 @@ impl Distro {
     /// Responds to the pull of a member that has these revisions.
     pub async fn clients_beyond(&self, known: &Revisions) -> Pulled {
         self.exchange.until_awake().await;
+        *self.exchange.pulled.lock() = Some(Instant::now());
         Pulled { parts: self.clients.parts(known), is_loaded: self.exchange.is_loaded.load(Ordering::Relaxed) }
     }
 
@@ -129,8 +132,14 @@ pub(super) async fn exchange(distro: Arc<Distro>, peer: String) {
 async fn push(distro: &Distro, peer: &str) {
     let (mut revision, mut membership) = (distro.clients.revision(), distro.members.subscribe());
     let (mut pace, mut sent, mut failures, mut waiting_since) = (Pace::new(), 0, 0, Instant::now());
-    // The senders of both channels live as long as `distro`.
-    while revision.wait_for(|revision| *revision > sent).await.is_ok() {
+    loop {
+        // The senders of both channels live as long as `distro`.
+        let has_change = timeout(PERIOD, revision.wait_for(|revision| *revision > sent)).await.is_ok();
+        // Members that cannot call this node learn only by a push that it is alive.
+        let is_unheard = sent > 0 && distro.exchange.pulled.lock().is_none_or(|at| at.elapsed() > SUSPENDED);
+        if !has_change && !is_unheard {
+            continue;
+        }
         if failures == 0 {
             waiting_since = Instant::now();
         }

@@ -13,6 +13,7 @@ use tracing::info;
 use super::Members;
 use crate::member::{LAST_REFRESH_TIME, Member, MemberState};
 use crate::phase::Phase;
+use crate::reach::Reach;
 use crate::secret::Secret;
 
 #[derive(Debug)]
@@ -73,11 +74,14 @@ impl Members {
         list.values().filter(|it| it.state.is_healthy()).filter_map(|it| self.last_place(&it.address)).collect()
     }
 
-    /// Removes the members that are down and said that they leave, or were last heard this long ago.
+    /// Removes the members that are down and said that they leave, or were last heard this long ago. A node in a minority
+    /// keeps those that may still run: without them it would take itself for the whole cluster.
     pub(crate) fn forget_gone(&self, silence: Duration) {
+        let has_majority = self.reach() > Reach::Minority;
         let is_gone = |member: &Member| {
             let heard = member.extend_info.get(LAST_REFRESH_TIME).and_then(|it| it.as_i64()).unwrap_or_default();
-            let is_silent = u128::from(now_ms().abs_diff(heard)) >= silence.as_millis();
+            let is_silent = u128::from(now_ms().abs_diff(heard)) >= silence.as_millis()
+                && (has_majority || self.contacts.refuses(&member.address));
             member.state == MemberState::Down && (is_silent || member.phase() == Some(Phase::Leaving))
         };
         let gone: Vec<_> = self.peers().into_iter().filter(is_gone).map(|member| member.address).collect();
