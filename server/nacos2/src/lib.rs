@@ -117,7 +117,6 @@ impl Membership {
             tokio::join!(
                 this.call_members(),
                 distro.run(),
-                groups.remove_empty_services(),
                 groups.remind_returning_members(),
                 groups.rescue_overrides()
             );

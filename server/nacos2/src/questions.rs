@@ -34,6 +34,14 @@ impl Asked<'_> {
         Some(body.get_mut("data").map(Value::take).unwrap_or(body))
     }
 
+    /// The members as this one sees them.
+    pub(crate) async fn members(self) -> Option<Value> {
+        match self.payload("/v1/core/cluster/nodes").await {
+            None => self.payload("/v3/admin/core/cluster/node/list").await,
+            nodes => nodes,
+        }
+    }
+
     async fn get(self, path: &str, headers: HeaderMap) -> Option<(u16, Value)> {
         let url = format!("http://{}{}{path}", self.address, self.settings.context_path);
         let call = Call { method: Method::GET, url, headers, body: Default::default() };

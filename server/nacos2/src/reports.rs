@@ -62,7 +62,9 @@ pub(crate) async fn send_last(members: &Members, links: &Links) {
 
 pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection> {
     let member = serde_json::from_slice::<Report>(json)?.member();
-    members.accept_report(member.ok_or_else(|| Rejection(400, "Node information is illegal".to_owned()))?, now_ms());
+    let member = member.ok_or_else(|| Rejection(400, "Node information is illegal".to_owned()))?;
+    members.note_call(&member.address);
+    members.accept_report(member, now_ms());
     Ok(own(members))
 }
 
@@ -92,7 +94,10 @@ impl Reporter {
                 called => called,
             };
             match called.map(|member| member.filter(|member| member.address == address)) {
-                Ok(Some(member)) => drop(members.accept_report(member, now_ms())),
+                Ok(Some(member)) => {
+                    members.accept_report(member, now_ms());
+                    members.note_contact(address, Outcome::Accepted);
+                }
                 Ok(None) => members.judge(address, Outcome::Accepted),
                 Err(CallError::Refused) => members.judge(address, Outcome::Refused),
                 Err(error) => {

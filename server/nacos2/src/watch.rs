@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde_json::Value;
 use tandem_cluster::members::Members;
 use tandem_common::clock;
 use tandem_common::compat::Version;
@@ -17,6 +18,7 @@ use tandem_database::servers::offset_text;
 use tokio::time::Instant;
 
 use crate::comparison::{Effect, Own, clocks};
+use crate::questions::Asked;
 use crate::survey::{self, Seen};
 
 const TICK: Duration = Duration::from_secs(2);
@@ -74,6 +76,16 @@ impl Watch {
     /// The offset from UTC at which official members write times, seconds.
     pub fn zone_s(&self) -> Option<i32> {
         *self.zone_s.lock()
+    }
+
+    /// Whether a member says at its HTTP port that it reaches a majority without this node.
+    pub async fn has_majority_elsewhere(&self, settings: &Settings) -> bool {
+        let peers = self.members.peers();
+        let lists =
+            futures::future::join_all(peers.iter().map(|it| Asked { settings, address: &it.address }.members()));
+        let is_up = |it: &&Value| it["state"] == "UP" && it["address"] != self.members.self_address();
+        let is_majority = |list: &Vec<Value>| list.iter().filter(is_up).count() * 2 > peers.len() + 1;
+        lists.await.iter().flatten().filter_map(Value::as_array).any(is_majority)
     }
 
     fn own<'a>(&'a self, settings: &'a Settings, safeguards: &'a Safeguards, listed: &'a [String]) -> Own<'a> {

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use smol_str::SmolStr;
+use tandem_common::telemetry::audit;
 use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Subject};
@@ -11,8 +12,10 @@ use tandem_naming::write::instances;
 use tandem_naming::write::metadata_batch::{self, Action, Targets};
 use tokio::time::Instant;
 
+use crate::audited::{self, INSTANCE_UPDATE};
 use crate::forward::Effect;
 use crate::overrides::Patch;
+use crate::permitted::resource_of;
 use crate::rules::Rejection;
 use crate::{NamingService, Parts};
 
@@ -40,6 +43,12 @@ impl Edit {
         instance.weight = self.weight.unwrap_or(instance.weight);
         instance.healthy = self.healthy.unwrap_or(instance.healthy);
         instance.enabled = self.enabled.unwrap_or(instance.enabled);
+    }
+}
+
+impl From<Edit> for Patch {
+    fn from(Edit { weight, enabled, metadata, .. }: Edit) -> Self {
+        Patch { weight, enabled, metadata: metadata.flatten() }
     }
 }
 
@@ -88,11 +97,19 @@ impl NamingService {
         self.edit(id, key, Edit { metadata: Some(Some(metadata)), ..Edit::default() }).await
     }
 
-    async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
+    /// Changes only the fields that an edit names, at whichever member must do it.
+    ///
+    /// # Errors
+    /// As [`Self::steer`].
+    pub async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
         self.started().await?;
+        if self.is_layered(id, key) && self.is_registered(id, key) {
+            return self.patch_named(id, key, edit.into()).await;
+        }
         let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
         let send = |owner| self.send_patch(owner, id, key, &edit);
-        if !self.is_layered(id, key) && self.send_to_owner(id, effect, send).await?.is_some() {
+        if self.send_to_owner(id, effect, send).await?.is_some() {
+            audit::done(INSTANCE_UPDATE, audited::instance(id, key));
             return Ok(());
         }
         self.edit_here(id, key, edit).await
@@ -104,8 +121,7 @@ impl NamingService {
     /// When it is not registered, the result is invalid, or the Raft group does not commit it.
     pub async fn edit_here(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
         if self.is_layered(id, key) && self.is_registered(id, key) {
-            let Edit { weight, enabled, metadata, .. } = edit;
-            return self.patch(id, key, Patch { weight, enabled, metadata: metadata.flatten() }).await;
+            return self.patch(id, key, edit.into()).await;
         }
         let patch = |registry: &Registry, consistency: &Consistency| {
             instances::patch(registry, consistency, id, key, |instance| {
@@ -114,7 +130,8 @@ impl NamingService {
             })
         };
         let Parts { registry, consistency, .. } = &self.parts;
-        consistency.write(registry, id, Subject::Instances, patch).await?;
+        let write = consistency.write(registry, id, Subject::Instances, patch);
+        audit::change(INSTANCE_UPDATE, audited::instance(id, key), write).await?;
         if let Some(healthy) = edit.healthy {
             self.keep_health(id, key, healthy).await?;
         }
@@ -127,11 +144,13 @@ impl NamingService {
     /// As [`Self::patch`] and [`Self::update_here`].
     pub async fn replace_here(&self, id: &ServiceId, instance: Instance, must_exist: bool) -> Result<(), Rejection> {
         let key = instance.key();
-        match must_exist {
-            _ if self.is_layered(id, &key) => self.patch(id, &key, instance.into()).await,
-            true => Ok(self.update_here(id, instance).await?),
-            false => Ok(self.register_here(id, instance).await?),
+        if self.is_layered(id, &key) {
+            return self.patch(id, &key, instance.into()).await;
         }
+        let write = async {
+            if must_exist { self.update_here(id, instance).await } else { self.register_here(id, instance).await }
+        };
+        Ok(audit::change(INSTANCE_UPDATE, audited::instance(id, &key), write).await?)
     }
 
     /// Adds metadata to instances, or removes its keys. Returns the official names of the instances. As in Nacos 2.x, the
@@ -165,7 +184,11 @@ impl NamingService {
             metadata_batch::apply(registry, consistency, id, &targets, given, action, self.growth_max)
         };
         let Parts { registry, consistency, .. } = &self.parts;
-        updated.extend(consistency.write(registry, id, Subject::Instances, batch).await?);
+        let written = consistency.write(registry, id, Subject::Instances, batch).await?;
+        if !written.is_empty() {
+            audit::done(INSTANCE_UPDATE, format_args!("{} {}", resource_of(id), written.join(" ")));
+        }
+        updated.extend(written);
         Ok(updated)
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tandem_common::clock::now_ms;
+use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId, validate};
 use tandem_naming::registry::Registry;
@@ -10,6 +11,7 @@ use tandem_naming::write::beat::{self, BeatAnswer};
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
 
+use crate::audited::{self, INSTANCE_DEREGISTER, INSTANCE_REGISTER, INSTANCE_UPDATE};
 use crate::{NamingService, Parts};
 
 impl NamingService {
@@ -25,10 +27,14 @@ impl NamingService {
         let register = |registry: &Registry, consistency: &Consistency| {
             instances::register(registry, consistency, id, instance.clone())
         };
-        match instance.is_numbered() {
-            true => consistency.write_persistent(registry, id, Subject::Instances, register).await,
-            false => consistency.write_instance(registry, id, &instance.key(), &register).await,
-        }
+        let write = async {
+            match instance.is_numbered() {
+                true => consistency.write_persistent(registry, id, Subject::Instances, register).await,
+                false => consistency.write_instance(registry, id, &instance.key(), &register).await,
+            }
+        };
+        // Boxed, so that ephemeral registrations need no room for it.
+        Box::pin(audit::change(INSTANCE_REGISTER, audited::instance(id, &instance.key()), write)).await
     }
 
     /// Replaces the record of an instance. The service must have an instance with that address.
@@ -57,7 +63,7 @@ impl NamingService {
     /// When its cluster is unknown or has a health check, or the group does not commit the health.
     pub async fn set_health_here(&self, id: &ServiceId, key: &InstanceKey, healthy: bool) -> Result<(), NamingError> {
         instances::set_health(&self.parts.registry, id, key, healthy)?;
-        self.keep_health(id, key, healthy).await
+        audit::change(INSTANCE_UPDATE, audited::instance(id, key), self.keep_health(id, key, healthy)).await
     }
 
     /// Deregisters an instance. An unknown instance is no error, and one that a connection holds stays.
@@ -93,7 +99,10 @@ impl NamingService {
         match ephemeral {
             true if registry.get(id).is_some_and(is_held) && self.has_later_rules() => Ok(()),
             true => deregister(registry, consistency),
-            false => consistency.write_instance(registry, id, key, &deregister).await,
+            false => {
+                let write = consistency.write_instance(registry, id, key, &deregister);
+                Box::pin(audit::change(INSTANCE_DEREGISTER, audited::instance(id, key), write)).await
+            }
         }
     }
 }

@@ -10,12 +10,15 @@
 //! - [`overrides`]: an operator's changes to instances
 //! - [`edits`]: changes of single fields, in the record or as such a layer
 //! - [`services`]: writes to services and their clusters
-//! - [`permitted`]: what a user may read and change
+//! - `cleaner`: ends empty services, and the changes of instances that have gone
+//! - [`permitted`]: what a user may read and change; [`audited`]: names in the audit log
 //! - `here`: the same writes at the owner
 //! - [`forward`]: what this node does after a write went to another member
 //! - [`v1`]: how a write travels to another member
 
 mod addresses;
+pub mod audited;
+mod cleaner;
 pub mod edits;
 pub mod forward;
 mod here;

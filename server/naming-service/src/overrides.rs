@@ -1,30 +1,18 @@
 //! An operator's changes to instances: weight, `enabled` and metadata as a layer over what clients register
 //! ([`tandem_naming::model::Override`]). The Raft group keeps them, so they outlast connections, nodes and restarts.
-//!
-//! | the instance | its changes end |
-//! |---|---|
-//! | is registered | never |
-//! | has gone | after 60 s (`nacos.naming.clean.expired-metadata.expired-time`), as in Nacos 2.x |
-//! | was not registered since the change, or since the owner started | after 30 days; Nacos 2.x keeps them for ever |
+//! The `cleaner` ends them after their instance has gone.
 
-use std::collections::HashMap;
-use std::time::Duration;
-
-use tandem_common::clock;
+use tandem_cluster::member::Member;
 use tandem_common::compat::Behaviour;
+use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Instance, InstanceKey, Metadata, Override, Overrides, ServiceId, ServiceState, validate};
+use tandem_naming::model::{Field, Instance, InstanceKey, Metadata, Override, ServiceId, ServiceState, validate};
 use tandem_naming::write::consistency::Overriding;
 use tandem_naming::write::metadata_batch::Action;
-use tokio::time::Instant;
 
-use crate::NamingService;
 use crate::rules::Rejection;
+use crate::{NamingService, audited};
 
-/// Time between two looks for instances that have gone.
-const PERIOD: Duration = Duration::from_secs(1);
-/// How long changes wait for an instance that this node has not seen.
-const UNSEEN_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum bytes of metadata that one request adds to all its instances together.
 const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
@@ -35,6 +23,14 @@ pub struct Patch {
     pub weight: Option<f64>,
     pub enabled: Option<bool>,
     pub metadata: Option<Metadata>,
+}
+
+impl Patch {
+    fn apply(&self, changes: &mut Override) {
+        self.metadata.iter().for_each(|metadata| changes.set_metadata(metadata));
+        self.weight.into_iter().for_each(|weight| changes.set_weight(weight));
+        self.enabled.into_iter().for_each(|enabled| changes.set_enabled(enabled));
+    }
 }
 
 /// An update replaces all parts.
@@ -62,19 +58,40 @@ impl NamingService {
     /// # Errors
     /// When the weight is invalid, a member could not hold the change, or the Raft group does not commit it.
     pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
-        match patch.weight {
+        self.check_weight(patch.weight)?;
+        self.change(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
+    }
+
+    /// As [`Self::patch`], but weight and `enabled` stay the client's unless an operator has named them. Putting an instance
+    /// online hands `enabled` back to its client. While a member cannot tell that, they keep their present values.
+    pub(crate) async fn patch_named(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
+        self.check_weight(patch.weight)?;
+        let (registry, members) = (&self.parts.registry, &self.parts.members);
+        let registered = registry.get(id).and_then(|it| it.read().record(key).map(|it| (it.weight, it.enabled)));
+        let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
+        let all_follow = members.peers().iter().all(Member::leaves_fields_to_clients);
+        let change = |changes: &mut Override| {
+            let is_first = !registry.overrides(id).is_some_and(|all| all.contains_key(key));
+            if is_first {
+                (changes.weight, changes.enabled) = (weight, enabled);
+                changes.leave_to_client(if all_follow { &[Field::Weight, Field::Enabled] } else { &[] });
+            }
+            patch.apply(changes);
+            if all_follow && enabled && patch.enabled == Some(true) {
+                changes.leave_to_client(&[Field::Enabled]);
+            }
+        };
+        self.change(id, std::slice::from_ref(key), &change).await
+    }
+
+    fn check_weight(&self, weight: Option<f64>) -> Result<(), NamingError> {
+        match weight {
             // The general check accepts `NaN`, which JSON cannot store.
-            Some(weight) if weight.is_nan() => validate::weight(-1.0)?,
+            Some(weight) if weight.is_nan() => validate::weight(-1.0),
             // Nacos 2.x takes a negative weight here, and SDKs treat it as 0.
-            Some(weight) if self.compat.has(Behaviour::LaterV1) => validate::weight(weight.abs())?,
-            weight => weight.map_or(Ok(()), validate::weight)?,
+            Some(weight) if self.compat.has(Behaviour::LaterV1) => validate::weight(weight.abs()),
+            weight => weight.map_or(Ok(()), validate::weight),
         }
-        self.change(id, std::slice::from_ref(key), &|Override { weight, enabled, metadata }| {
-            *weight = patch.weight.unwrap_or(*weight);
-            *enabled = patch.enabled.unwrap_or(*enabled);
-            *metadata = patch.metadata.as_ref().unwrap_or(metadata).clone();
-        })
-        .await
     }
 
     /// The registered addresses among `named`, or all of the service if none is named; each with whether it is ephemeral.
@@ -123,10 +140,11 @@ impl NamingService {
         addresses: &[InstanceKey],
         change: &(dyn Fn(&mut Override) + Sync),
     ) -> Result<(), Rejection> {
-        Ok(self.writer()?.edit(id, addresses, change).await?)
+        let edit = self.writer()?.edit(id, addresses, change);
+        Ok(audit::change(audited::INSTANCE_UPDATE, audited::instances(id, addresses), edit).await?)
     }
 
-    fn writer(&self) -> Result<&dyn Overriding, Rejection> {
+    pub(crate) fn writer(&self) -> Result<&dyn Overriding, Rejection> {
         self.need_later_rules("it cannot keep a change apart from the registration; change the instance by /v1")?;
         Ok(&**self.overriding.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?)
     }
@@ -144,50 +162,4 @@ impl NamingService {
             None => Ok(()),
         }
     }
-
-    /// Removes the changes of instances that have gone, until dropped. Every node keeps the times, and the owner acts.
-    pub async fn expire_overrides(&self) {
-        let mut ends = HashMap::new();
-        loop {
-            clock::next_tick(PERIOD).await;
-            let mut before = std::mem::take(&mut ends);
-            for (id, overrides) in self.parts.registry.all_overrides() {
-                let of_service = self.ends(&id, &overrides, before.remove(&id).unwrap_or_default());
-                let now = Instant::now();
-                if self.owns(&id.name) && of_service.values().any(|end| *end < now) {
-                    self.expire(&id, &overrides, &of_service).await;
-                }
-                ends.insert(id, of_service);
-            }
-        }
-    }
-
-    /// When the changes at each address end, unless its instance is seen again.
-    fn ends(&self, id: &ServiceId, overrides: &Overrides, before: Ends) -> Ends {
-        let (now, service) = (Instant::now(), self.parts.registry.get(id));
-        let state = service.as_ref().map(|service| service.read());
-        let after_now = now + PERIOD + self.settings.overrides_outlast.min(UNSEEN_MAX * 120);
-        let end = |key| match state.as_ref().map(|state| (state.record(key), state)) {
-            Some((Some(_), _)) => after_now,
-            _ if before.contains_key(key) => before[key],
-            // A stop hook changes the instance, and the instance leaves before the next look.
-            Some((None, state)) if state.has_lost(key) => after_now,
-            _ => now + UNSEEN_MAX,
-        };
-        overrides.keys().map(|key| (key.clone(), end(key))).collect()
-    }
-
-    async fn expire(&self, id: &ServiceId, seen: &Overrides, ends: &Ends) {
-        let is_over = |key: &InstanceKey, changes: &Override| {
-            // The write may wait for a leader. Meanwhile the instance may return, or the operator may change it.
-            let has_ended = ends.get(key).is_some_and(|end| *end < Instant::now()) && seen.get(key) == Some(changes);
-            has_ended && !self.is_registered(id, key)
-        };
-        let Ok(writer) = self.writer() else { return };
-        if let Err(error) = writer.remove(id, &is_over).await {
-            tracing::debug!(service = %id.name, %error, "changes to instances that have gone are not removed yet");
-        }
-    }
 }
-
-type Ends = HashMap<InstanceKey, Instant>;

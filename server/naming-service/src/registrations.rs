@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use smol_str::SmolStr;
 use tandem_common::peers::PeerError;
+use tandem_common::telemetry::audit;
 use tandem_distro::forward_writes::{Action, Typed, Write};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
@@ -14,6 +15,7 @@ use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming::write::{instances, registrations};
 
+use crate::audited::{self, INSTANCE_REGISTER, INSTANCE_UPDATE};
 use crate::forward::Effect;
 use crate::rules::Rejection;
 use crate::v1::QUERY_BYTES_MAX;
@@ -36,8 +38,10 @@ impl NamingService {
             // The Raft group orders persistent writes, so they need no owner.
             _ if !last.ephemeral => {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
-                consistency.write_instance(registry, id, &last.key(), &write).await?;
-                for former in self.in_other_clusters(id, &last.key(), false) {
+                let key = last.key();
+                let write = consistency.write_instance(registry, id, &key, &write);
+                Box::pin(audit::change(INSTANCE_REGISTER, audited::instance(id, &key), write)).await?;
+                for former in self.in_other_clusters(id, &key, false) {
                     self.remove_here(id, &former, false).await?;
                 }
                 Ok(())
@@ -113,7 +117,7 @@ impl NamingService {
             self.need_later_rules("set the health by /v1/ns/health/instance")?;
         }
         self.act(id, Action::Health { key: key.clone(), healthy }).await?;
-        Ok(self.keep_health(id, &key, healthy).await?)
+        Ok(audit::change(INSTANCE_UPDATE, audited::instance(id, &key), self.keep_health(id, &key, healthy)).await?)
     }
 
     /// Whether a heartbeat is enough for these registrations of a connection. Otherwise they must be repeated: the record

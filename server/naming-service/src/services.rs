@@ -8,6 +8,7 @@
 
 use parking_lot::Mutex;
 use tandem_common::compat::Behaviour;
+use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Cluster, ServiceId, validate};
 use tandem_naming::registry::Registry;
@@ -15,6 +16,8 @@ use tandem_naming::write::clusters;
 use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::services::{self, Settings};
 
+use crate::audited::{SERVICE_CREATE, SERVICE_DELETE, SERVICE_UPDATE};
+use crate::permitted::resource_of;
 use crate::{NamingService, Parts};
 
 /// The Nacos generation that sets the rules for a write.
@@ -74,7 +77,7 @@ impl NamingService {
         settings: &Settings,
         is_ephemeral: Option<bool>,
     ) -> Result<(), ServiceError> {
-        self.commit(id, |registry, consistency| {
+        self.commit_audited(SERVICE_CREATE, resource_of(id), id, |registry, consistency| {
             if registry.get(id).is_some() {
                 return Err(ServiceError::Exists);
             }
@@ -92,7 +95,7 @@ impl NamingService {
     /// # Errors
     /// [`ServiceError::Unknown`] by the later rules, and [`ServiceError::Failed`].
     pub async fn update_service(&self, rules: Rules, id: &ServiceId, settings: &Settings) -> Result<(), ServiceError> {
-        self.commit(id, |registry, consistency| {
+        self.commit_audited(SERVICE_UPDATE, resource_of(id), id, |registry, consistency| {
             if rules == Rules::V1 {
                 return Ok(services::update(registry, consistency, id, settings.clone())?);
             }
@@ -107,7 +110,7 @@ impl NamingService {
     /// # Errors
     /// [`ServiceError::Unknown`], [`ServiceError::InUse`] and [`ServiceError::Failed`].
     pub async fn delete_service(&self, rules: Rules, id: &ServiceId) -> Result<(), ServiceError> {
-        self.commit(id, |registry, consistency| {
+        self.commit_audited(SERVICE_DELETE, resource_of(id), id, |registry, consistency| {
             let has_instances = registry.get(id).ok_or(ServiceError::Unknown)?.read().all().next().is_some();
             if has_instances && rules == Rules::Later {
                 return Err(ServiceError::InUse);
@@ -122,10 +125,22 @@ impl NamingService {
     /// # Errors
     /// When the service is unknown, the settings are invalid, or the Raft group does not commit them.
     pub async fn update_cluster(&self, id: &ServiceId, name: &str, cluster: &Cluster) -> Result<(), NamingError> {
-        Ok(self.commit(id, |to, by| Ok(clusters::update(to, by, id, name, cluster.clone())?)).await?)
+        let subject = format!("{} (cluster {name})", resource_of(id));
+        let write = |to: &Registry, by: &Consistency| Ok(clusters::update(to, by, id, name, cluster.clone())?);
+        Ok(self.commit_audited(SERVICE_UPDATE, subject, id, write).await?)
     }
 
-    async fn commit(
+    async fn commit_audited(
+        &self,
+        action: &'static str,
+        subject: String,
+        id: &ServiceId,
+        write: impl Fn(&Registry, &Consistency) -> Result<(), ServiceError> + Send + Sync,
+    ) -> Result<(), ServiceError> {
+        audit::change(action, subject, self.commit(id, write)).await
+    }
+
+    pub(crate) async fn commit(
         &self,
         id: &ServiceId,
         write: impl Fn(&Registry, &Consistency) -> Result<(), ServiceError> + Send + Sync,

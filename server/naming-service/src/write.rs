@@ -7,11 +7,13 @@ use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
 use tandem_common::peers::PeerError;
+use tandem_common::telemetry::audit;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, validate};
 use tandem_naming::write::beat::BeatAnswer;
 
+use crate::audited::{self, INSTANCE_DEREGISTER, INSTANCE_REGISTER};
 use crate::forward::{Effect, Forwarded, MISDIRECTED_STATUS, Search};
 use crate::{NamingService, v1};
 
@@ -118,7 +120,13 @@ impl NamingService {
             is_persistent: !instance.ephemeral,
             removed: (kind == Kind::Deregister && instance.ephemeral).then(|| instance.key()),
         };
-        self.send_to_owner(id, effect, |owner| async move { self.send(&owner, kind, id, instance).await }).await
+        let body =
+            self.send_to_owner(id, effect, |owner| async move { self.send(&owner, kind, id, instance).await }).await?;
+        if body.is_some() && !instance.ephemeral && kind != Kind::Beat {
+            let action = if kind == Kind::Deregister { INSTANCE_DEREGISTER } else { INSTANCE_REGISTER };
+            audit::done(action, audited::instance(id, &instance.key()));
+        }
+        Ok(body)
     }
 
     /// Waits a moment for the start of this node.

@@ -230,6 +230,18 @@ impl Registry {
         }
     }
 
+    /// Takes back the times of beats and removals that lie after `now`, ms since the epoch. After the clock was set back, they
+    /// would keep dead instances, and hold off new ones.
+    pub fn forget_future(&self, now: i64) {
+        for service in self.services() {
+            let mut state = service.write();
+            state.ephemeral.change_beats(|_, beat| beat.min(now));
+            state.beat_grace.taken_over(now);
+            state.removals.forget_future(now);
+        }
+        *self.absent.lock() = Absent::default();
+    }
+
     /// Remembers the removal of an ephemeral instance from an unknown service. Returns false if the service exists
     /// after all.
     pub fn removed_from_absent(&self, id: &ServiceId, key: &InstanceKey) -> bool {

@@ -7,6 +7,7 @@ use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::tasks;
 use tandem_naming::model::validate::{WEIGHT_MAX, group_of, name_of};
 use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
+use tandem_naming_service::edits::Edit;
 
 use super::namespaces::in_registry;
 use super::{Outcome, Reply, ask_first, done, instance, is_found};
@@ -117,8 +118,9 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
         state.shown(state.record(&key)?).next().map(|it| (it.weight, it.enabled))
     });
     let (weight, enabled) = present.ok_or_else(|| gone(visit))?;
-    let (weight, enabled) = match action {
-        "online" => (weight, true),
+    let mut edit = Edit::default();
+    match action {
+        "online" => edit.enabled = Some(true),
         "offline" => {
             let (english, subject) = (
                 "Take this instance offline? Clients stop sending requests to it.",
@@ -128,20 +130,27 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
             {
                 return Ok(question);
             }
-            (weight, false)
+            edit.enabled = Some(false);
         }
         "weight" => {
             let weight = visit.text("weight").parse().ok().filter(|weight| (0.0..=WEIGHT_MAX).contains(weight));
-            (
-                weight.ok_or_else(|| {
-                    visit.invalid("A weight is a number from 0 to 10000.", "权重必须是 0 到 10000 之间的数字。")
-                })?,
-                enabled,
-            )
+            let invalid =
+                || visit.invalid("A weight is a number from 0 to 10000.", "权重必须是 0 到 10000 之间的数字。");
+            edit.weight = Some(weight.ok_or_else(invalid)?);
         }
         _ => return Err(visit.unknown_action()),
-    };
-    visit.host.change_instance(visit.checked_user(), InstanceChange { service: id, key, weight, enabled }).await?;
+    }
+    match visit.host.naming_service() {
+        Ok(naming) => naming.edit(&id, &key, edit).await?,
+        // Such a host takes only both fields at once.
+        Err(_) => {
+            let (weight, enabled) = (edit.weight.unwrap_or(weight), edit.enabled.unwrap_or(enabled));
+            visit
+                .host
+                .change_instance(visit.checked_user(), InstanceChange { service: id, key, weight, enabled })
+                .await?;
+        }
+    }
     done(visit, "saved")
 }
 

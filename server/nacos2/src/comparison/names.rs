@@ -30,10 +30,7 @@ async fn resolved(address: &str) -> Vec<SocketAddr> {
 
 pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Option<Finding> {
     let asked = own.ask(member);
-    let nodes = match asked.payload("/v1/core/cluster/nodes").await {
-        Some(nodes) => nodes,
-        None => asked.payload("/v3/admin/core/cluster/node/list").await?,
-    };
+    let nodes = asked.members().await?;
     let there: Vec<_> = nodes.as_array()?.iter().filter_map(|it| it["address"].as_str()).take(LISTED_MAX).collect();
     let own_address = own.settings.address();
     let here: Vec<_> =

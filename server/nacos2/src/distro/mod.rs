@@ -167,11 +167,11 @@ impl Distro {
 
     async fn expire(&self) {
         loop {
-            let asleep = Instant::now();
+            let (asleep, jumped_at) = (Instant::now(), clock::jumped_at());
             clock::next_tick(TICK).await;
             self.clients().tick();
-            // A process that was suspended has heard nothing.
-            let was_suspended = asleep.elapsed() > 3 * TICK;
+            // A process that was suspended has heard nothing, and after a jump of the clock the times of beats say nothing.
+            let was_suspended = asleep.elapsed() > 3 * TICK || clock::jumped_at() != jumped_at;
             let (mut table, mut silent) = (self.table.lock(), Vec::new());
             for (id, client) in &mut table.clients {
                 let is_responsible = self.is_responsible(id, client);

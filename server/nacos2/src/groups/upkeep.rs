@@ -1,26 +1,20 @@
-//! The writes that no client asks for: results of health checks, the end of empty services, and a reminder for official
-//! members that return.
+//! The writes that no client asks for: results of health checks, and a reminder for official members that return.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use tandem_cluster::member::{Member, MemberState};
 use tandem_naming::health_check::ByAddress;
-use tandem_naming::model::{InstanceKey, Override, ServiceId, ServiceState};
+use tandem_naming::model::{InstanceKey, Override, ServiceId};
 use tandem_naming::write::consistency::Overriding as _;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::Groups;
-use super::machine::Operation;
 use super::overrides::Overrides;
-use super::services::Services;
 use super::writes::ENTRIES_MAX;
 
-/// How long a service stays without instances. Official members remove it after one to two minutes, and its settings
-/// a minute later.
-const EMPTY_MAX: Duration = Duration::from_secs(180);
 /// How long a node that stops may write reminders.
 const FAREWELL_MAX: Duration = Duration::from_secs(8);
 
@@ -39,32 +33,6 @@ impl ByAddress for Groups {
 }
 
 impl Groups {
-    /// Removes services that stay empty, until dropped.
-    pub(crate) async fn remove_empty_services(&self) {
-        let (naming, mut since) = (&self.common.settings.naming, HashMap::new());
-        if !naming.empty_service_auto_clean {
-            return std::future::pending().await;
-        }
-        loop {
-            sleep(naming.empty_service_period).await;
-            let before = std::mem::take(&mut since);
-            for service in self.registry().services().into_iter().filter(|service| service.read().is_empty()) {
-                let id = service.id();
-                if since.entry(id.clone()).or_insert(before.get(id).copied().unwrap_or(Instant::now())).elapsed()
-                    < EMPTY_MAX
-                {
-                    continue;
-                }
-                if !service.read().declared {
-                    self.registry().remove_if(id, |state| ServiceState::is_empty(state) && !state.declared);
-                } else if self.is_current().await && service.read().is_empty() {
-                    let request = Services::request(Operation::Delete, id, &service.read(), &[]);
-                    let _ = self.services.write(request).await;
-                }
-            }
-        }
-    }
-
     /// Reminds an official member that has returned, if this is the first Tandem node. Runs until dropped.
     pub(crate) async fn remind_returning_members(&self) {
         let official = || self.up(|it| it.has_reported() && !it.is_tandem()).collect::<HashSet<_>>();

@@ -123,6 +123,11 @@ impl Session {
         Box::pin(stand_in.send(held.into_iter().map(|given| (id.clone(), given)).collect(), gone, true)).await;
     }
 
+    /// Whether the connection has instances.
+    pub fn has_instances(&self) -> bool {
+        !self.state.lock().published.is_empty()
+    }
+
     /// Notes a message of the client. One alone confirms nothing: it may have been under way since before the client moved.
     pub fn heard(&self) {
         let first = self.doubt.lock().as_mut().map(|doubt| *doubt.heard.get_or_insert_with(Instant::now));

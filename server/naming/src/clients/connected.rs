@@ -11,6 +11,9 @@
 //! | doubted for longer, or already when it arrives | hidden |
 //! | doubted, and its client was sent to another node | hidden |
 //!
+//! At an address that more than [`DOUBTED_MAX`] connections claim, such as that of a load balancer, only a client that was sent
+//! away is doubted. Each change there would otherwise have all others asked.
+//!
 //! The end of a connection is no new claim, so it cannot touch the registration of a newer connection.
 
 use std::cmp::Reverse;
@@ -26,6 +29,8 @@ use crate::model::{Instance, InstanceKey};
 
 /// A connection has two whole ticks to answer.
 const DOUBT_TICKS: u8 = 3;
+/// Claims at one address up to which they doubt each other.
+const DOUBTED_MAX: usize = 8;
 
 /// The addresses that connections claim in a service.
 #[derive(Debug, Clone, Default)]
@@ -142,8 +147,10 @@ impl Connected {
         let latest = address.latest();
         // Only the latest claim doubts, so earlier withdrawals have no further use.
         address.claims.retain(|claim| claim.held.is_some() || Some(claim.of.at) == latest);
+        let is_shared = address.claims.len() > DOUBTED_MAX;
         for claim in address.claims.iter_mut().filter(|claim| claim.held.is_some()) {
-            if Some(claim.of.confirmed) >= latest || has_client_flaw(ClientFlaw::NeverDoubts) {
+            let is_spared = is_shared && !claim.of.is_leaving || has_client_flaw(ClientFlaw::NeverDoubts);
+            if Some(claim.of.confirmed) >= latest || is_spared {
                 claim.doubted = None;
             } else if claim.of.is_leaving {
                 claim.doubted = Some(DOUBT_TICKS);
@@ -165,6 +172,12 @@ impl Connected {
     }
 }
 
+impl Claim {
+    fn rank(&self) -> (bool, Reverse<i64>, &SmolStr) {
+        (self.is_silent, Reverse(self.of.at), &self.of.connection)
+    }
+}
+
 impl Address {
     fn latest(&self) -> Option<i64> {
         self.claims.iter().map(|claim| claim.of.at).max()
@@ -174,7 +187,11 @@ impl Address {
     fn joined(&self) -> Option<Registrations> {
         let listed = self.claims.iter().filter(|claim| claim.doubted < Some(DOUBT_TICKS));
         let mut listed: Vec<_> = listed.filter_map(|claim| Some((claim, claim.held.as_ref()?))).collect();
-        listed.sort_by_key(|(claim, _)| (claim.is_silent, Reverse(claim.of.at), &claim.of.connection));
+        if listed.len() > REGISTRATIONS_MAX {
+            listed.select_nth_unstable_by_key(REGISTRATIONS_MAX, |(claim, _)| claim.rank());
+            listed.truncate(REGISTRATIONS_MAX);
+        }
+        listed.sort_by_key(|(claim, _)| claim.rank());
         let (&Claim { is_silent, .. }, first) = *listed.first()?;
         if (listed.len(), first.len(), is_silent) == (1, 1, false) {
             return Some(Arc::clone(first));

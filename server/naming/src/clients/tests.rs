@@ -1,3 +1,4 @@
+use futures::FutureExt as _;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -234,4 +235,18 @@ proptest! {
         pull(&other, &holder);
         prop_assert_eq!(listed(&other), listed(&holder));
     }
+}
+
+#[test]
+fn replicas_behind_one_address_are_not_asked_at_each_change() {
+    let holder = node("a");
+    let asked = || holder.doubted().now_or_never().unwrap_or_default();
+    for number in 0..100 {
+        register(&holder, &format!("c{number}"), &[1]);
+        let doubted = asked();
+        assert_eq!(doubted.is_empty(), !(1..8).contains(&number), "{number}");
+        doubted.iter().for_each(|connection| holder.confirm(connection));
+    }
+    ticks(&holder, 5);
+    assert_eq!(listed(&holder), [1; 100]);
 }

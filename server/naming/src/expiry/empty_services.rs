@@ -1,21 +1,24 @@
-//! Removes services that stay empty (compat/spec/naming-api.md §16).
+//! Finds services that stay empty (compat/spec/naming-api.md §16).
 //!
-//! The owner looks for them every 30 s (`nacos.naming.empty-service.*`) and removes a service at the fifth time in a
-//! row that it has no instance of either kind. A service that only had connected clients has no list for its owner to
-//! withdraw, so every node removes it by itself.
+//! The owner looks for them every 30 s (`nacos.naming.empty-service.*`), and a service ends at the fifth time in a row that it
+//! has no instance of either kind. A service that only had connected clients has no list for its owner to withdraw, so every
+//! node removes it by itself.
 //!
 //! A service with an operator's settings stays until it has had instances: `migrate` and scripts create it long before
 //! its clients arrive.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::model::{Selector, ServiceId, ServiceState};
+use crate::changes::Change;
+use crate::model::{Cluster, Metadata, Selector, Service, ServiceId, ServiceState};
 use crate::registry::Registry;
+pub use crate::released::run;
 
-/// A service is removed by the run after this many that found it empty.
-const EMPTY_RUNS: u32 = 4;
+/// A service ends at the run after this many that found it empty.
+pub const EMPTY_RUNS: u32 = 4;
+/// Clusters without instances and settings that a service may collect. Official nodes keep all of them.
+const IDLE_CLUSTERS_MAX: usize = 16;
 
 /// When empty services are removed. The official keys are `nacos.naming.empty-service.*`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,77 +31,128 @@ pub struct CleanSettings {
     pub period: Duration,
 }
 
+/// What an operator has set for a service.
+#[derive(Debug, Clone, PartialEq)]
+struct Settings {
+    threshold_bits: u32,
+    metadata: Metadata,
+    selector: Selector,
+    clusters: Vec<(String, Cluster)>,
+}
+
+impl Settings {
+    /// `None` if all are the defaults.
+    fn of(state: &ServiceState) -> Option<Self> {
+        let clusters = state.clusters.iter().filter(|(_, cluster)| **cluster != Cluster::default());
+        let clusters = Vec::from_iter(clusters.map(|(name, cluster)| (name.clone(), cluster.clone())));
+        let ServiceState { protect_threshold, metadata, selector, .. } = state;
+        let has_some =
+            *protect_threshold != 0.0 || !metadata.is_empty() || *selector != Selector::None || !clusters.is_empty();
+        has_some.then(|| Settings {
+            threshold_bits: protect_threshold.to_bits(),
+            metadata: metadata.clone(),
+            selector: selector.clone(),
+            clusters,
+        })
+    }
+}
+
+/// A service as the cleaner has found it empty.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Emptiness {
+    /// The runs before this one that found it the same.
+    pub runs: u32,
+    /// Whether the Raft group has a record of it.
+    pub is_declared: bool,
+    /// Whether no other member learns of its removal.
+    pub is_local: bool,
+    settings: Option<Settings>,
+}
+
+impl Emptiness {
+    /// Whether an operator's settings end with the service.
+    pub fn has_settings(&self) -> bool {
+        self.settings.is_some()
+    }
+
+    /// Whether the service is still as it was found.
+    pub fn holds_for(&self, state: &ServiceState) -> bool {
+        state.is_empty() && state.declared == self.is_declared && Settings::of(state) == self.settings
+    }
+}
+
 /// Counts for each service how often in a row it was empty.
 #[derive(Debug, Default)]
 pub struct Cleaner {
-    empty_runs: HashMap<ServiceId, u32>,
+    empty: HashMap<ServiceId, Emptiness>,
     /// The services with settings that were seen with instances.
     used: HashSet<ServiceId>,
 }
 
-fn has_settings(state: &ServiceState) -> bool {
-    state.protect_threshold != 0.0 || !state.metadata.is_empty() || state.selector != Selector::None
-}
-
 impl Cleaner {
-    /// Removes empty services, and returns them.
-    pub fn run(&mut self, registry: &Registry, responsible: impl Fn(&str) -> bool) -> Vec<ServiceId> {
-        let mut removed = Vec::new();
-        let (mut still_empty, mut used) = (HashMap::new(), HashSet::new());
+    /// A cleaner that goes on with the [`Cleaner::used`] services of another one.
+    pub fn knowing(used: HashSet<ServiceId>) -> Self {
+        Cleaner { used, ..Cleaner::default() }
+    }
+
+    /// The services with settings that have had instances.
+    pub fn used(&self) -> &HashSet<ServiceId> {
+        &self.used
+    }
+
+    /// Returns the empty services that this node judges. Their settings wait for no instance.
+    pub fn look(&mut self, registry: &Registry, responsible: impl Fn(&str) -> bool) -> &HashMap<ServiceId, Emptiness> {
+        let (mut before, was_used) = (std::mem::take(&mut self.empty), std::mem::take(&mut self.used));
         for service in registry.services() {
-            let id = service.id();
-            let (is_empty, is_local, has_settings) = {
-                let state = service.read();
-                (state.is_empty(), state.had_later_client && !state.declared && !state.has_datum, has_settings(&state))
-            };
-            if has_settings {
-                if is_empty && !self.used.contains(id) {
+            forget_idle_clusters(registry, &service);
+            let (id, state) = (service.id(), service.read());
+            let settings = Settings::of(&state);
+            if settings.is_some() {
+                if state.is_empty() && !was_used.contains(id) {
                     continue;
                 }
-                used.insert(id.clone());
+                self.used.insert(id.clone());
             }
-            if !is_empty || !is_local && !responsible(&id.name) {
-                continue;
-            }
-            let runs = self.empty_runs.get(id).copied().unwrap_or(0);
-            if runs >= EMPTY_RUNS && registry.remove_if(id, ServiceState::is_empty).is_some() {
-                used.remove(id);
-                removed.push(id.clone());
-            } else {
-                still_empty.insert(id.clone(), runs + 1);
+            let is_local = state.had_later_client && !state.declared && !state.has_datum;
+            if state.is_empty() && (is_local || responsible(&id.name)) {
+                let runs =
+                    before.remove(id).filter(|it| it.holds_for(&state)).map_or(0, |it| it.runs.saturating_add(1));
+                self.empty.insert(id.clone(), Emptiness { runs, is_declared: state.declared, is_local, settings });
             }
         }
-        (self.empty_runs, self.used) = (still_empty, used);
-        removed
+        &self.empty
+    }
+
+    /// Notes that a service has ended, so that a new one of its name begins anew.
+    pub fn forget(&mut self, id: &ServiceId) {
+        self.empty.remove(id);
+        self.used.remove(id);
     }
 }
 
-/// Removes empty services until dropped. `removed` is called for each of them.
-pub async fn run(
-    registry: Arc<Registry>,
-    settings: CleanSettings,
-    responsible: impl Fn(&str) -> bool,
-    removed: impl Fn(&ServiceId),
-) {
-    if !settings.enabled {
-        return std::future::pending().await;
+/// Removes the clusters that only departed instances have named, once they are many.
+fn forget_idle_clusters(registry: &Registry, service: &Service) {
+    if service.read().clusters.len() <= IDLE_CLUSTERS_MAX {
+        return;
     }
-    let mut cleaner = Cleaner::default();
-    tokio::time::sleep(settings.initial_delay).await;
-    loop {
-        for id in cleaner.run(&registry, &responsible) {
-            tracing::info!(namespace = %id.namespace, service = %id.name, "removed a service that stayed empty");
-            removed(&id);
+    registry.update(service, |state| {
+        let connected = state.ephemeral.connected().into_iter().flat_map(|it| it.held()).map(|key| &key.cluster);
+        let used: HashSet<_> = state.all().map(|it| &it.cluster_name).chain(connected).map(|it| it.as_str()).collect();
+        let idle = state.clusters.iter().skip(state.recorded_clusters);
+        let idle = idle.filter(|(name, cluster)| !used.contains(name.as_str()) && **cluster == Cluster::default());
+        let idle: HashSet<_> = idle.map(|(name, _)| name.clone()).collect();
+        if idle.len() > IDLE_CLUSTERS_MAX {
+            state.clusters.retain(|name, _| !idle.contains(name));
         }
-        tokio::time::sleep(settings.period).await;
-    }
+        ((), Change::default())
+    });
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::changes::Change;
-    use crate::model::{Instance, ServiceState};
+    use crate::model::{HealthChecker, Instance};
 
     #[test]
     fn the_fifth_run_removes() {
@@ -114,6 +168,31 @@ mod tests {
             assert!(cleaner.run(&registry, |_| true).is_empty());
         }
         assert_eq!(cleaner.run(&registry, |_| true), [id]);
+    }
+
+    #[test]
+    fn a_health_check_waits_and_a_new_setting_starts_the_count_again() {
+        let (registry, id) = (Registry::new(), ServiceId::new("public", "g@@s"));
+        let clusters = [("a".to_owned(), Cluster { health_checker: HealthChecker::None, ..Cluster::default() })].into();
+        let service = registry.get_or_create(&id, || ServiceState { clusters, ..ServiceState::new("g") });
+        assert!(Cleaner::default().look(&registry, |_| true).is_empty());
+        let mut cleaner = Cleaner::knowing([id.clone()].into());
+        let found = (0..3).map(|_| cleaner.look(&registry, |_| true)[&id].clone()).last().unwrap();
+        registry.update(&service, |state| (state.protect_threshold = 0.5, Change::default()));
+        assert_eq!((found.runs, found.holds_for(&service.read())), (2, false));
+        assert_eq!(cleaner.look(&registry, |_| true)[&id].runs, 0);
+    }
+
+    #[test]
+    fn clusters_of_departed_instances_end() {
+        let registry = Registry::new();
+        let service = registry.get_or_create(&ServiceId::new("public", "g@@s"), || ServiceState::new("g"));
+        registry.update(&service, |state| {
+            (0..300).for_each(|number| state.ensure_cluster(&format!("c{number}")));
+            (state.ephemeral.insert(Instance { cluster_name: "c7".into(), ..Instance::default() }), Change::default())
+        });
+        Cleaner::default().look(&registry, |_| true);
+        assert_eq!(Vec::from_iter(service.read().clusters.keys()), ["c7"]);
     }
 
     #[test]

@@ -18,7 +18,7 @@
 //! health at once.
 //!
 //! A process that was suspended (a frozen virtual machine, a sleeping computer) received no beats meanwhile, so all
-//! timers start again when it continues.
+//! timers start again when it continues. They do the same while the node refuses beats ([`Expiry::resting_while`]).
 //!
 //! # Layout
 //! - [`beat_grace`]: since when missing beats count, across changes of owner
@@ -81,6 +81,7 @@ pub struct Expiry {
     switches: Arc<Switches>,
     /// The setting `nacos.naming.expireInstance`. If it is off, instances become unhealthy but are not removed.
     remove: bool,
+    refuses_beats: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 impl std::fmt::Debug for Expiry {
@@ -120,7 +121,13 @@ impl Expiry {
         switches: Arc<Switches>,
         remove: bool,
     ) -> Self {
-        Expiry { registry, responsible, health_is_replicated, switches, remove }
+        Expiry { registry, responsible, health_is_replicated, switches, remove, refuses_beats: Box::new(|| false) }
+    }
+
+    /// Lets no instance expire while the node sends its clients to other members.
+    #[must_use]
+    pub fn resting_while(self, refuses_beats: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        Expiry { refuses_beats: Box::new(refuses_beats), ..self }
     }
 
     /// Runs until dropped. `moved` changes whenever services may have a new owner.
@@ -142,7 +149,7 @@ impl Expiry {
                 // stream of changes cannot delay checks.
                 biased;
                 end = periods.tick() => {
-                    if end.elapsed() > STOPPED {
+                    if end.elapsed() > STOPPED || (self.refuses_beats)() {
                         watched.keys().for_each(|id| self.take_over(id));
                     }
                     // Some switches change what a check does.

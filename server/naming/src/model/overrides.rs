@@ -1,5 +1,8 @@
 //! An operator's changes to instances. They are a layer over what clients register, so a new registration does not undo
 //! them (compat/spec/http-v2-v3.md §3).
+//!
+//! The stored record always has a weight and a flag. A field that is left to the client has its value once more in the metadata,
+//! under a key that readers never see. A member that knows no such keys serves that value, and ends the mark by changing it.
 
 use std::borrow::Cow;
 
@@ -26,6 +29,74 @@ impl Default for Override {
     }
 }
 
+/// A field of an [`Override`] that can be left to the client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the fields of `Override`")]
+pub enum Field {
+    Weight,
+    Enabled,
+}
+
+const MARK_PREFIX: &str = "tandem.registered.";
+
+impl Field {
+    fn mark(self) -> &'static str {
+        match self {
+            Field::Weight => "tandem.registered.weight",
+            Field::Enabled => "tandem.registered.enabled",
+        }
+    }
+}
+
+impl Override {
+    fn text_of(&self, field: Field) -> String {
+        if field == Field::Weight { self.weight.to_string() } else { self.enabled.to_string() }
+    }
+
+    fn is_left(&self, field: Field) -> bool {
+        self.metadata.get(field.mark()).is_some_and(|marked| *marked == self.text_of(field))
+    }
+
+    fn entries(&self, is_kept: impl Fn(&str) -> bool) -> Metadata {
+        self.metadata.iter().filter(|(key, _)| is_kept(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
+    /// Lets the registered values of these fields count.
+    pub fn leave_to_client(&mut self, fields: &[Field]) {
+        self.metadata.add(&fields.iter().map(|field| (field.mark().to_owned(), self.text_of(*field))).collect());
+    }
+
+    /// Replaces the registered weight.
+    pub fn set_weight(&mut self, weight: f64) {
+        (self.weight, self.metadata) = (weight, self.entries(|key| key != Field::Weight.mark()));
+    }
+
+    /// Replaces the registered flag.
+    pub fn set_enabled(&mut self, enabled: bool) {
+        (self.enabled, self.metadata) = (enabled, self.entries(|key| key != Field::Enabled.mark()));
+    }
+
+    /// Replaces the operator's metadata.
+    pub fn set_metadata(&mut self, metadata: &Metadata) {
+        let marks = self.entries(|key| key.starts_with(MARK_PREFIX));
+        self.metadata = metadata.clone();
+        self.metadata.add(&marks);
+    }
+
+    fn apply(&self, instance: &mut Instance) {
+        if !self.is_left(Field::Weight) {
+            instance.weight = self.weight;
+        }
+        if !self.is_left(Field::Enabled) {
+            instance.enabled = self.enabled;
+        }
+        let has_marks = self.metadata.keys().any(|key| key.starts_with(MARK_PREFIX));
+        let added = if has_marks { &self.entries(|key| !key.starts_with(MARK_PREFIX)) } else { &self.metadata };
+        instance.metadata.get_or_insert_default().add(added);
+    }
+}
+
 /// The overrides of one service.
 pub type Overrides = IndexMap<InstanceKey, Override>;
 
@@ -40,10 +111,8 @@ impl ServiceState {
             if is_silent && shown.healthy {
                 shown.to_mut().healthy = false;
             }
-            if let Some(Override { weight, enabled, metadata }) = changes {
-                let shown = shown.to_mut();
-                (shown.weight, shown.enabled) = (*weight, *enabled);
-                shown.metadata.get_or_insert_default().add(metadata);
+            if let Some(changes) = changes {
+                changes.apply(shown.to_mut());
             }
             shown
         };

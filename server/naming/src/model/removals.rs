@@ -77,6 +77,10 @@ impl Removals {
         self.removed.retain(|_, known| now - known.at < REMEMBERED_MS);
     }
 
+    pub(crate) fn forget_future(&mut self, now: i64) {
+        self.removed.retain(|_, known| known.at.max(known.until) <= now);
+    }
+
     /// Removals from sequence number `first` on, each with the last beat that it covers.
     pub fn since(&self, first: u64) -> impl Iterator<Item = (&InstanceKey, i64)> {
         let earlier = self.removed.partition_point(|_, known| known.number < first);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use tandem_database::Value;
+use tandem_database::layout::GRAY;
 use tandem_naming::datum::keys::Key;
 use tandem_naming::datum::record;
 
@@ -12,13 +13,15 @@ use super::{NAMING, naming_pair};
 
 const SERVICES: &str = "services";
 const INSTANCES: &str = "persistent instances";
+const BETA: &str = "beta releases";
+const TAGGED: &str = "tag releases";
 const SWITCHES: &str = "sets of changed switches";
 
 /// The counted kinds, each with its table.
 const SHOWN: [(&str, &str); 11] = [
     ("configurations", "config_info"),
-    ("beta releases", "config_info_beta"),
-    ("tag releases", "config_info_tag"),
+    (BETA, "config_info_beta"),
+    (TAGGED, "config_info_tag"),
     ("former versions", "his_config_info"),
     ("namespaces", "tenant_info"),
     ("users", "users"),
@@ -34,16 +37,22 @@ const SHOWN: [(&str, &str); 11] = [
 pub struct Contents {
     counts: BTreeMap<&'static str, usize>,
     table: String,
+    /// The column that tells the kind of a release, in the one table that has all kinds.
+    gray_name: Option<usize>,
 }
 
 impl Contents {
     pub(super) fn count(&mut self, piece: Piece<'_>) -> anyhow::Result<()> {
         let (kind, count) = match piece {
-            Piece::Table(name, _) => {
+            Piece::Table(name, columns) => {
+                self.gray_name = columns.iter().position(|it| it == "gray_name").filter(|_| name == GRAY);
                 name.clone_into(&mut self.table);
                 return Ok(());
             }
             Piece::Row(values) if self.table == NAMING => Contents::of_naming(values)?,
+            Piece::Row(values) if let Some(name) = self.gray_name.and_then(|at| values.get(at)) => {
+                (if matches!(name, Value::Text(name) if &**name == "beta") { BETA } else { TAGGED }, 1)
+            }
             Piece::Row(_) => (SHOWN.into_iter().find(|(_, table)| *table == self.table).map_or("", |it| it.0), 1),
         };
         *self.counts.entry(kind).or_default() += count;

@@ -3,7 +3,7 @@
 //! the log go to the embedded database.
 //!
 //! The bytes of the table are the replicated state: snapshots contain them and members compare them. A value that
-//! cannot be parsed stays in the table and in snapshots; naming keeps the previous record, and a warning is logged.
+//! cannot be parsed stays in the table and in snapshots; naming keeps the previous record, and the node raises an alarm.
 //!
 //! # Layout
 //! - `archive`: the zip file of a snapshot
@@ -97,6 +97,11 @@ impl NamingData {
     /// Whether a key has a value.
     pub fn contains(&self, key: &str) -> bool {
         self.table.read().held.contains_key(key.as_bytes())
+    }
+
+    /// A sentence about a record that cannot be parsed, if there is one.
+    pub fn unreadable(&self) -> Option<String> {
+        self.projection.unreadable()
     }
 
     /// Number of keys.

@@ -1,13 +1,14 @@
 //! Derives services, instances and switches from records, with the rules of official members: the record of a service
 //! updates its settings, an instance list replaces its persistent instances, and a removed record removes the service.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tandem_common::clock::now_ms;
 use tandem_naming::changes::Change;
-use tandem_naming::datum::keys::{Key, list_key, meta_key};
+use tandem_naming::datum::keys::{Key, SWITCH_KEY, list_key, meta_key};
 use tandem_naming::datum::record::{self, Meta};
 use tandem_naming::model::{Instance, InstanceKey, Instances, ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
@@ -23,12 +24,14 @@ use crate::persisted::Persisted;
 pub struct Projection {
     registry: Arc<Registry>,
     switches: Arc<Switches>,
+    /// Why the values of these keys cannot be parsed.
+    unreadable: Mutex<BTreeMap<String, String>>,
 }
 
 impl Projection {
     /// Creates a projection that updates `registry` and `switches`.
     pub fn new(registry: Arc<Registry>, switches: Arc<Switches>) -> Self {
-        Projection { registry, switches }
+        Projection { registry, switches, unreadable: Mutex::default() }
     }
 
     /// The updated registry.
@@ -36,8 +39,19 @@ impl Projection {
         &self.registry
     }
 
+    /// A sentence about the first record that is stored but not applied.
+    pub(super) fn unreadable(&self) -> Option<String> {
+        self.unreadable.lock().first_key_value().map(|(key, why)| format!("the record {key:?} cannot be read: {why}"))
+    }
+
+    pub(super) fn not_readable(&self, key: &str, error: &serde_json::Error) {
+        tracing::warn!(key, %error, "a record of the group cannot be parsed, so it is stored but not applied");
+        self.unreadable.lock().insert(key.to_owned(), error.to_string());
+    }
+
     /// Call it after a value was written.
     pub fn written(&self, held: &KeyValues, key: &Bytes) {
+        self.unreadable.lock().remove(&*String::from_utf8_lossy(key));
         let Some(value) = held.get(key) else { return };
         match Key::of(key) {
             Key::Meta(id) => {
@@ -50,7 +64,7 @@ impl Projection {
             }
             Key::List(id) => self.list(&id, value),
             Key::Switches => self.switches(value),
-            Key::Other => overrides::changed(&self.registry, held, key),
+            Key::Other => overrides::changed(self, held, key),
         }
     }
 
@@ -81,6 +95,7 @@ impl Projection {
 
     /// Call it after a key was removed.
     pub fn deleted(&self, held: &KeyValues, key: &Bytes) {
+        self.unreadable.lock().remove(&*String::from_utf8_lossy(key));
         match Key::of(key) {
             // This removes ephemeral instances as well, as in official members.
             Key::Meta(id) => drop(self.registry.remove(&id)),
@@ -93,12 +108,13 @@ impl Projection {
             }),
             // Removed switches stay in force.
             Key::List(_) | Key::Switches => {}
-            Key::Other => overrides::changed(&self.registry, held, key),
+            Key::Other => overrides::changed(self, held, key),
         }
     }
 
     /// Call it after a snapshot replaced the table.
     pub fn replaced(&self, before: &KeyValues, held: &KeyValues) {
+        self.unreadable.lock().clear();
         let services = |of: &KeyValues| -> BTreeSet<ServiceId> {
             let id = |key: &Bytes| match Key::of(key) {
                 Key::Meta(id) | Key::List(id) => Some(id),
@@ -123,10 +139,10 @@ impl Projection {
                     // The snapshot stands for entries that may have set a health.
                     self.marked(&id, instances.values().map(|it| (it.key(), it.healthy)));
                 }
-                Err(error) => not_readable(&list_key(&id), &error),
+                Err(error) => self.not_readable(&list_key(&id), &error),
             }
         }
-        overrides::replaced(&self.registry, before, held);
+        overrides::replaced(self, before, held);
         let switches = held.iter().find(|(key, _)| Key::of(key) == Key::Switches);
         if let Some((_, value)) = switches {
             self.switches(value);
@@ -136,14 +152,14 @@ impl Projection {
     fn meta(&self, id: &ServiceId, value: &[u8]) {
         match record::meta(value) {
             Ok(meta) => self.put(id, |state| assign_meta(state, &meta)),
-            Err(error) => not_readable(&meta_key(id), &error),
+            Err(error) => self.not_readable(&meta_key(id), &error),
         }
     }
 
     fn list(&self, id: &ServiceId, value: &[u8]) {
         match record::list(value) {
             Ok(instances) => self.put_list(id, &instances),
-            Err(error) => not_readable(&list_key(id), &error),
+            Err(error) => self.not_readable(&list_key(id), &error),
         }
     }
 
@@ -192,13 +208,9 @@ impl Projection {
     fn switches(&self, value: &[u8]) {
         match record::switches(value) {
             Ok(switches) => self.switches.adopt(switches),
-            Err(error) => not_readable("the switches", &error),
+            Err(error) => self.not_readable(SWITCH_KEY, &error),
         }
     }
-}
-
-pub(super) fn not_readable(key: &str, error: &serde_json::Error) {
-    tracing::warn!(key, %error, "a record of the group cannot be parsed, so it is stored but not applied");
 }
 
 /// Applies the record of a service. Clusters with instances stay, also when the record does not name them.

@@ -160,6 +160,11 @@ impl Writer {
         }
     }
 
+    /// As [`NamingData::unreadable`].
+    pub fn unreadable(&self) -> Option<String> {
+        self.data.unreadable()
+    }
+
     /// Whether the group has a record of the service.
     pub fn holds(&self, id: &ServiceId) -> bool {
         self.data.holds(id)

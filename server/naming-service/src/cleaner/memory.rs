@@ -1,0 +1,74 @@
+//! Remembers across restarts which settings have had their instances. Without the file, settings only wait longer. A backup
+//! leaves it out, so restored settings wait for their clients.
+
+use std::collections::HashSet;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
+use tandem_common::tasks;
+use tandem_common::telemetry::logs::Seldom;
+use tandem_naming::model::{InstanceKey, ServiceId};
+use tandem_raft::private;
+
+static NOT_WRITTEN: Seldom = Seldom::every(Duration::from_secs(300));
+
+/// The namespace and the name of a service.
+#[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Names(SmolStr, Arc<str>);
+
+impl Names {
+    pub(super) fn of(id: &ServiceId) -> Self {
+        Names(id.namespace.clone(), Arc::clone(&id.name))
+    }
+
+    pub(super) fn id(&self) -> ServiceId {
+        ServiceId::new(self.0.clone(), Arc::clone(&self.1))
+    }
+}
+
+/// The content of the file.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Remembered {
+    /// The services with settings that have had instances.
+    pub(super) services: HashSet<Names>,
+    /// The addresses with changes. Those that still wait for their instance have the time since when, ms since the epoch.
+    pub(super) overrides: Vec<(Names, InstanceKey, Option<i64>)>,
+}
+
+pub(super) struct Memory {
+    file: Option<PathBuf>,
+    pub(super) remembered: Mutex<Remembered>,
+}
+
+impl Memory {
+    pub(super) fn load(file: Option<PathBuf>) -> Self {
+        let read = |path: &PathBuf| {
+            let parsed = serde_json::from_slice(&std::fs::read(path).ok()?);
+            parsed.inspect_err(|error| tracing::warn!(%error, "{} is damaged, and is made anew", path.display())).ok()
+        };
+        Memory { remembered: Mutex::new(file.as_ref().and_then(read).unwrap_or_default()), file }
+    }
+
+    /// Changes what is remembered, and writes the file.
+    pub(super) fn change(&self, change: impl FnOnce(&mut Remembered)) {
+        let Some(path) = &self.file else { return };
+        let mut remembered = self.remembered.lock();
+        change(&mut remembered);
+        if let Err(error) = tasks::wait(|| save(path, &remembered))
+            && NOT_WRITTEN.is_due()
+        {
+            tracing::warn!(%error, "{} cannot be written", path.display());
+        }
+    }
+}
+
+fn save(path: &Path, remembered: &Remembered) -> io::Result<()> {
+    let next = path.with_extension("next");
+    private::create(&next)?.write_all(&serde_json::to_vec(remembered)?)?;
+    std::fs::rename(next, path)
+}
