@@ -166,3 +166,44 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations: {summary: "a cannot write its audit log"}
+  - interval: 1m
+    input_series:
+      - {series: 'tandem_alarm{instance="a",name="isolated"}', values: 0 1 0 1x9}
+    alert_rule_test:
+      - {alertname: TandemIsolated, eval_time: 2m}
+      - alertname: TandemIsolated
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: a, name: isolated, severity: critical}
+            exp_annotations: {summary: "a lacks the clients of most members"}
+  - interval: 1m
+    input_series:
+      - {series: 'tandem_alarm{instance="a",name="unreadable"}', values: 0 1 0 1x9}
+    alert_rule_test:
+      - {alertname: TandemUnreadableRecord, eval_time: 2m}
+      - alertname: TandemUnreadableRecord
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: a, name: unreadable, severity: warning}
+            exp_annotations: {summary: "a cannot read a stored record"}
+  - interval: 1m
+    input_series:
+      - {series: 'tandem_alarm{instance="a",name="stale_rights"}', values: 0 1 0 1x9}
+    alert_rule_test:
+      - {alertname: TandemStaleRights, eval_time: 2m}
+      - alertname: TandemStaleRights
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: a, name: stale_rights, severity: critical}
+            exp_annotations: {summary: "a cannot refresh users and permissions"}
+  - interval: 1m
+    input_series:
+      # Thirty days and five minutes after the test's clock begins.
+      - {series: 'tandem_certificate_expiry_timestamp_seconds{instance="a",subject="CN=member"}', values: 2592300x9}
+    alert_rule_test:
+      - {alertname: TandemCertificateExpires, eval_time: 2m}
+      - alertname: TandemCertificateExpires
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: a, subject: CN=member, severity: warning}
+            exp_annotations: {summary: "The certificate CN=member of a ends within 30 days"}

@@ -28,6 +28,25 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is cut off from the Raft leader"}
+      - alert: TandemIsolated
+        expr: tandem_alarm{name="isolated"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} lacks the clients of most members"}
+      - alert: TandemCertificateExpires
+        expr: tandem_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "The certificate {{ $labels.subject }} of {{ $labels.instance }} ends within 30 days"}
+      - alert: TandemUnreadableRecord
+        expr: tandem_alarm{name="unreadable"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot read a stored record"}
+      - alert: TandemStaleRights
+        expr: tandem_alarm{name="stale_rights"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} cannot refresh users and permissions"}
       - alert: TandemStorageFails
         expr: tandem_alarm{name="storage"} == 1
         for: 1m

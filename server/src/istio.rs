@@ -1,17 +1,23 @@
 //! Gives the port for Istio ([`tandem_istio`]) its certificates and the services of this node.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use futures::future::BoxFuture;
 use tandem_common::key_files::KeyFile;
 use tandem_common::settings::istio::{IstioSettings, TLS};
+use tandem_nacos2::survey;
+use tandem_persistent::disk::folder::Folder;
 use tokio::net::TcpListener;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
 use crate::node::Node;
 use crate::tls::Rules;
+
+/// Within this time, official clients have registered again.
+const RETURN_MAX: Duration = Duration::from_secs(15);
 
 /// The settings of the port, with the files that they name already read.
 #[derive(Debug)]
@@ -44,13 +50,22 @@ impl Istio {
 
     /// Serves until dropped.
     pub fn serve(self, listener: TcpListener, node: Arc<Node>) -> BoxFuture<'static, ()> {
+        let home = &node.settings.home;
+        let has_run_before = Folder::of_home(home).exists() || survey::folder(home).exists();
         Box::pin(async move {
             match node.needs_login() && self.settings.client_issuers.is_none() {
                 true => tracing::warn!("Istio gets the services at {self}, in spite of authentication: set {TLS}ca"),
                 false => tracing::info!("Istio gets the services at {self}"),
             }
-            tandem_istio::serve(listener, self.tls, &self.settings, node.naming.read(), &|| node.serves_clients())
-                .await;
+            // Istio deletes what a response lacks, and clients need a moment to return to a node that has restarted alone.
+            let complete_at = OnceLock::new();
+            let wait = || {
+                let has_clients = node.naming.read().services().iter().any(|it| it.read().has_instances(true));
+                if has_run_before && !has_clients { RETURN_MAX } else { Duration::ZERO }
+            };
+            let is_serving =
+                || node.serves_clients() && *complete_at.get_or_init(|| Instant::now() + wait()) <= Instant::now();
+            tandem_istio::serve(listener, self.tls, &self.settings, node.naming.read(), &is_serving).await;
         })
     }
 }

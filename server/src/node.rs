@@ -2,7 +2,8 @@
 //!
 //! # Layout
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
-//! - `health`: alarms, and when the node sends its clients away
+//! - `health`: alarms, and when the node sends its clients away; `isolation`: whether the others work without it
+//! - `upkeep`: the background work of naming
 //! - `compat`: whether the node responds as the right version of Nacos
 //! - [`nacos2`]: the node in a cluster of Nacos 2.x or 3.x
 //! - `access`: logouts, the reset of a password, and the audit of the member list
@@ -10,8 +11,10 @@
 pub(crate) mod access;
 pub(crate) mod compat;
 mod health;
+mod isolation;
 mod life;
 pub mod nacos2;
+mod upkeep;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,7 +30,6 @@ use tandem_cluster::leave::Departures;
 use tandem_cluster::lookup::Lookup;
 use tandem_cluster::member::COMPAT;
 use tandem_cluster::members::Members;
-use tandem_cluster::phase::Phase;
 use tandem_cluster::readiness::Status;
 use tandem_cluster::reporter::Reporter;
 use tandem_cluster::secret::PROOF;
@@ -47,13 +49,8 @@ use tandem_common::telemetry::{audit, metrics};
 use tandem_config::Configs;
 use tandem_database::{Database, DatabaseError};
 use tandem_distro::Distro;
-use tandem_naming::expiry::Expiry;
-use tandem_naming::expiry::empty_services::{self, CleanSettings};
-use tandem_naming::health_check::HealthCheck;
-use tandem_naming::model::ServiceId;
+use tandem_naming::push::PushCount;
 use tandem_naming::push::subscribers::Subscribers;
-use tandem_naming::push::{Push, PushCount};
-use tandem_naming::read::service_checksum;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::Consistency;
@@ -71,8 +68,6 @@ use crate::large_requests::LargeRequests;
 
 /// Longest time that background work may take to end when the node stops.
 const STOP_MAX: Duration = Duration::from_secs(5);
-/// Time between two updates of status and expiry from the switches. Official nodes compute their status every 5 s.
-const SWITCHES_PERIOD: Duration = Duration::from_secs(1);
 
 /// Time between two proofs of the secret. Each is valid for minutes.
 const PROOF_PERIOD: Duration = Duration::from_secs(10);
@@ -287,6 +282,7 @@ impl Node {
         self.tasks.keep("metrics upkeep", metrics::upkeep());
         self.tasks.keep("clock", clock::watch());
         self.start_health();
+        self.start_isolation_watch();
         self.start_access();
         if database.is_shared() {
             self.start_auth(Arc::clone(&database)).await?;
@@ -509,80 +505,6 @@ impl Node {
             anyhow::bail!("this node was started twice");
         }
         Ok(())
-    }
-
-    /// Starts the background work of naming.
-    pub fn start_naming(&self) {
-        let (status, switches) = (Arc::clone(&self.status), Arc::clone(&self.switches));
-        self.tasks.keep("switches", async move {
-            loop {
-                status.overrides(switches.get().overridden_server_status.as_deref());
-                clock::next_tick(SWITCHES_PERIOD).await;
-            }
-        });
-        let refreshing = service_checksum::keep_refreshing(Arc::clone(&self.registry), Arc::clone(&self.switches));
-        self.tasks.keep("checksums", refreshing);
-        let distro = Arc::clone(&self.distro);
-        let responsible = Box::new(move |service: &str| distro.responsible(service));
-        let checks = HealthCheck::new(Arc::clone(&self.registry), responsible, Arc::clone(&self.switches));
-        let checks = match self.groups() {
-            Some(groups) => checks.by_address(Arc::clone(groups) as _),
-            None => checks,
-        };
-        self.tasks.keep("health check", checks.run());
-        let push = Push::new(
-            Arc::clone(&self.registry),
-            Arc::clone(&self.subscribers),
-            Arc::clone(&self.pushes),
-            Arc::clone(&self.switches),
-            &self.settings.limits,
-        )
-        .responding_as(&self.compat);
-        self.tasks.keep("push", push.run());
-        let naming = Arc::clone(&self.naming);
-        self.tasks.keep("expiry of overrides", async move { naming.expire_overrides().await });
-        self.start_upkeep();
-    }
-
-    /// Starts the upkeep of sessions, and the removal of instances without beats and of empty services.
-    pub fn start_upkeep(&self) {
-        self.serve_when_up();
-        self.tasks.keep("sessions", Arc::clone(&self.sessions).run());
-        if self.members.is_of_nacos_2() {
-            // There the owner of an address judges heartbeats, and the groups remove services.
-            return;
-        }
-        let naming = &self.settings.naming;
-        let (distro, members) = (Arc::clone(&self.distro), Arc::clone(&self.members));
-        // A node that joins may be in its own ring without being in those of the others, and then gets no heartbeats.
-        let responsible = move |service: &str| members.phase() == Phase::Serving && distro.responsible(service);
-        let switches = Arc::clone(&self.switches);
-        let members = Arc::clone(&self.members);
-        let health_is_replicated = Box::new(move || members.all_stream());
-        let registry = Arc::clone(&self.registry);
-        let expiry = Expiry::new(
-            registry,
-            Box::new(responsible.clone()),
-            health_is_replicated,
-            switches,
-            naming.expire_instance,
-        );
-        self.tasks.keep("expiry", expiry.run(self.members.subscribe()));
-        let clean = CleanSettings {
-            enabled: naming.empty_service_auto_clean,
-            initial_delay: naming.empty_service_initial_delay,
-            period: naming.empty_service_period,
-        };
-        let (tasks, member) = (self.tasks.clone(), self.persistent.get().cloned());
-        let removed = move |id: &ServiceId| {
-            let Some(member) = member.clone() else { return };
-            let id = id.clone();
-            tasks.spawn("removal of an empty service", async move { member.writer.remove_empty(&id).await });
-        };
-        self.tasks.keep(
-            "removal of empty services",
-            empty_services::run(Arc::clone(&self.registry), clean, responsible, removed),
-        );
     }
 
     /// Stops the background work. Call it after the last request was served.

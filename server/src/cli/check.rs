@@ -77,6 +77,7 @@ impl Check {
         if let Some(version) = layouts.iter().flatten().find_map(|layout| suggested_by_tables(&compat, layout)) {
             println!("warning: {}", version.advice("tables"));
         }
+        tandem_common::certificates::warnings().iter().for_each(|sentence| println!("warning: {sentence}"));
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
         ensure!(has_directory, "no directory of nacos.core.auth.ldap.url can be used");
         Handle::current().block_on(conclude(cluster?.as_ref(), &settings, &safeguards))

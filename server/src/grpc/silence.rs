@@ -27,6 +27,8 @@ use crate::node::Node;
 
 /// Time between two looks at a client whose deadline is near.
 const PERIOD: Duration = Duration::from_secs(1);
+/// Time between two reviews of all rights without a change of users. A logout at another member is no such change.
+const REVIEW_PERIOD: Duration = Duration::from_secs(30);
 
 static LACKS_ROOM: Seldom = Seldom::every(Duration::from_secs(10));
 
@@ -66,12 +68,12 @@ impl Clients {
 
     /// For ever: ends pushes with the permissions of their users, and sends all clients away while the node is behind.
     pub(super) async fn follow(&self, node: &Node) {
-        let mut reviewed = 0;
+        let (mut reviewed, regular) = (0, Seldom::every(REVIEW_PERIOD));
         loop {
             clock::next_tick(PERIOD).await;
             let all = || self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect::<Vec<_>>();
             let revision = node.auth().map_or(0, |auth| auth.revision());
-            if std::mem::replace(&mut reviewed, revision) != revision && node.needs_login() {
+            if std::mem::replace(&mut reviewed, revision) != revision || node.needs_login() && regular.is_due() {
                 tasks::wait(|| all().iter().for_each(|client| client.review_rights()));
             }
             if node.shedding().is_some() {

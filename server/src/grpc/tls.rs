@@ -62,6 +62,7 @@ fn certificates(name: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>>
     let unusable = || unusable(name, path, "certificates");
     let found: Vec<_> = CertificateDer::pem_file_iter(path).and_then(Iterator::collect).with_context(unusable)?;
     ensure!(!found.is_empty(), unusable());
+    tandem_common::certificates::note(&format!("{PREFIX}{name}"), &found);
     Ok(found)
 }
 

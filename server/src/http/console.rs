@@ -32,6 +32,9 @@ use super::response::{ApiError, Response};
 use super::routes::{Answer, Family, Route};
 use crate::node::Node;
 
+/// Longest `X-Forwarded-Prefix` that counts.
+const PREFIX_BYTES_MAX: usize = 256;
+
 pub(super) fn routes() -> Vec<Route> {
     Family::Console.of([tandem_console::routes().map(|(method, path)| Route::local(method, path, serve)).collect()])
 }
@@ -80,7 +83,7 @@ fn serve<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let asked = exchange::Request {
             is_post: request.method == Method::POST,
             path: &request.path,
-            context_path: &node.settings.context_path,
+            context_path: &public_path(&node.settings.context_path, request.header("x-forwarded-prefix")),
             query: request.raw_query.as_deref().unwrap_or_default(),
             params: request.params.iter().collect(),
             header: &|name| request.header(name),
@@ -99,6 +102,17 @@ fn serve<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let content_type = Some(content_type.into());
         Ok(Response { status, content_type, headers, body: body.into(), is_fixed: true, ..Response::default() })
     })
+}
+
+/// The context path as the browser has it. Some proxies name the prefix that they have removed, and others the whole path.
+fn public_path(context_path: &str, prefix: &str) -> String {
+    let prefix = prefix.trim_end_matches('/');
+    let is_segment =
+        |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.~".contains(&it));
+    match prefix.len() <= PREFIX_BYTES_MAX && prefix.strip_prefix('/').is_some_and(|it| it.split('/').all(is_segment)) {
+        true => [prefix.strip_suffix(context_path).unwrap_or(prefix), context_path].concat(),
+        false => context_path.to_owned(),
+    }
 }
 
 /// The node, while it serves one request of the console.

@@ -27,6 +27,11 @@ use tandem_naming_service::forward::{Effect, FORWARDED_BY_TANDEM, Forwarded, MIS
 use tandem_naming_service::v1::{self, Single};
 
 use super::api::{instance, instance_beat};
+use tandem_common::telemetry::audit;
+use tandem_naming::model::ServiceId;
+use tandem_naming_service::audited;
+use tandem_naming_service::permitted::resource_of;
+
 use super::content_type::{self, Accept};
 use super::error_page;
 use super::pipeline;
@@ -54,6 +59,21 @@ pub enum Filtered {
     AlsoHere,
     /// The owner's answer, or the reason why there is none.
     Answered(Response),
+}
+
+/// Records a change that the owner has made. The record there names this node as its caller.
+pub(super) fn audit(route: &Route, request: &Request, answer: &Response) {
+    let param = |name| request.params.get(name).unwrap_or_default();
+    let action = match route.write {
+        Some(Kind::Register) if param("ephemeral").eq_ignore_ascii_case("false") => audited::INSTANCE_REGISTER,
+        Some(Kind::Deregister) if param("ephemeral").eq_ignore_ascii_case("false") => audited::INSTANCE_DEREGISTER,
+        Some(Kind::Update) | None => audited::INSTANCE_UPDATE,
+        Some(_) => return,
+    };
+    let service = resource_of(&ServiceId::new(param("namespaceId"), param("serviceName")));
+    let address = request.params.get("ip").map(|ip| format!(" {ip}:{}", param("port"))).unwrap_or_default();
+    let outcome = if answer.status == 200 { Ok(()) } else { Err(String::from_utf8_lossy(&answer.body)) };
+    let _ = audit::changed(action, service + &address, outcome);
 }
 
 /// Forwards a request unless this node owns the service. Called for forwarded routes only, after the service name was

@@ -141,7 +141,10 @@ async fn stages(
         let answer = match forward::relay(node, &route, &request, sent_name.as_deref()).await {
             Filtered::Here => None,
             Filtered::AlsoHere => Some(forward::as_forwarded(serve(node, &route, &request, accept).await)),
-            Filtered::Answered(answer) => Some(answer),
+            Filtered::Answered(answer) => {
+                forward::audit(&route, &request, &answer);
+                Some(answer)
+            }
         };
         if let Some(answer) = answer {
             metrics::request(route.method, route.path, answer.status, stopwatch);
@@ -351,7 +354,7 @@ fn redirect(node: &Node, parts: &Head) -> Response {
 /// Whether configurations are published and imported at this path.
 pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
-        || matches!(path, tandem_console::EDITOR | tandem_console::IMPORT)
+        || matches!(path, later::GRAY | tandem_console::EDITOR | tandem_console::IMPORT)
 }
 
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.
@@ -365,8 +368,14 @@ fn traffic(node: &Node, request: &Request) -> Option<Response> {
             return Some(error_page::empty(u16::try_from(*status).unwrap_or(500)));
         }
     }
-    let status = node.status.current();
-    if status.admits(request.method == Method::GET, || request.agent().starts_with("Nacos-Server")) {
+    let (status, is_of_member) = (node.status.current(), || request.agent().starts_with("Nacos-Server"));
+    // Clients of 1.x ask no probe. After a refusal they try another member.
+    if node.is_isolated() && !is_of_member() && !request.path.contains("/operator/") {
+        let mut refusal = error_page::empty(503);
+        refusal.body = "this node lacks the instances of the other members: use another one".into();
+        return Some(refusal);
+    }
+    if status.admits(request.method == Method::GET, is_of_member) {
         return None;
     }
     Some(refusal(node))

@@ -10,9 +10,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tandem_cluster::member::{ALARMS, Member, MemberState};
 use tandem_cluster::members::Members;
-use tandem_common::clock;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics;
+use tandem_common::{certificates, clock};
 use tandem_persistent::member::leader_of;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -22,6 +22,8 @@ use super::Node;
 const PERIOD: Duration = Duration::from_secs(1);
 /// How long an election and the reports about it may take: among Tandem members that run, and otherwise.
 const SETTLING: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(15)];
+/// How long a node that was isolated needs to get the instances of the others.
+const CATCHING_UP: Duration = Duration::from_secs(5);
 /// Time between two log lines about an alarm that lasts.
 const REMINDER: Duration = Duration::from_secs(300);
 /// Time between two questions to members that have not reported, and between two reads of the certificates.
@@ -35,43 +37,69 @@ const LOW_BYTES: u64 = 10 << 30;
 pub(crate) enum Alarm {
     NoQuorum,
     CutOff,
+    Isolated,
     Storage,
     Database,
     DiskLow,
     ForeignMember,
     OtherVersion,
     OtherSettings,
+    Unreadable,
+    StaleRights,
+    Certificate,
 }
 
-use Alarm::{CutOff, Database, DiskLow, ForeignMember, NoQuorum, OtherSettings, OtherVersion, Storage};
+use Alarm::{
+    Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, NoQuorum, OtherSettings, OtherVersion,
+    StaleRights, Storage, Unreadable,
+};
 
 impl Alarm {
-    const ALL: [Alarm; 8] = [NoQuorum, CutOff, Storage, Database, DiskLow, ForeignMember, OtherVersion, OtherSettings];
+    const ALL: [Alarm; 12] = [
+        NoQuorum,
+        CutOff,
+        Isolated,
+        Storage,
+        Database,
+        DiskLow,
+        ForeignMember,
+        OtherVersion,
+        OtherSettings,
+        Unreadable,
+        StaleRights,
+        Certificate,
+    ];
 
     /// The name in metrics, log and reports.
     fn name(self) -> &'static str {
         match self {
             NoQuorum => "no_quorum",
             CutOff => "cut_off",
+            Isolated => "isolated",
             Storage => "storage",
             Database => "database",
             DiskLow => "disk_low",
             ForeignMember => "foreign_member",
             OtherVersion => "other_version",
             OtherSettings => "other_settings",
+            Unreadable => "unreadable",
+            StaleRights => "stale_rights",
+            Certificate => "certificate",
         }
     }
 
     /// Whether the clients of a node with this alarm are better off at these other members.
-    fn is_own_fault(self, peers: &[Member]) -> bool {
+    fn is_own_fault(self, peers: &[Member], has_majority_elsewhere: bool) -> bool {
         let is_spared = |peer: &&Member| {
             let is_known = peer.has_alarms() || self == Storage;
             peer.state == MemberState::Up && is_known && !peer.has_alarm(self.name())
         };
         match self {
             CutOff => true,
+            Isolated => has_majority_elsewhere,
             Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
-            NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings => false,
+            NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings | Unreadable | StaleRights
+            | Certificate => false,
         }
     }
 }
@@ -83,6 +111,8 @@ pub(super) struct Health {
     /// Why the node sheds its clients. Every request looks at the flag.
     shedding: Mutex<Option<String>>,
     is_shedding: AtomicBool,
+    /// As [`super::isolation`] has last found it.
+    pub(super) has_majority_elsewhere: AtomicBool,
 }
 
 impl Health {
@@ -90,7 +120,12 @@ impl Health {
         if !members.is_standalone() {
             members.say(ALARMS, "".into());
         }
-        Health { raised: Mutex::default(), shedding: Mutex::default(), is_shedding: AtomicBool::new(false) }
+        Health {
+            raised: Mutex::default(),
+            shedding: Mutex::default(),
+            is_shedding: false.into(),
+            has_majority_elsewhere: false.into(),
+        }
     }
 }
 
@@ -104,14 +139,23 @@ impl Lasting {
         self.0 = holds.then(|| self.0.unwrap_or_else(Instant::now));
         self.0.is_some_and(|since| since.elapsed() >= time)
     }
+
+    /// A finding, once there has been one for this long.
+    fn after(&mut self, finding: Option<String>, time: Duration) -> Option<String> {
+        self.has_lasted(finding.is_some(), time).then_some(finding)?
+    }
 }
 
 /// The state that is kept between two health checks.
+#[derive(Default)]
 struct Watch {
     leaderless: Lasting,
     led_elsewhere: Lasting,
+    isolated: Lasting,
+    rejoined: Lasting,
+    unreadable: Lasting,
+    stale_rights: Lasting,
     own_fault: Lasting,
-    reminder: Seldom,
 }
 
 impl Node {
@@ -123,6 +167,15 @@ impl Node {
     /// Whether this node has no Raft leader, so that its persistent data may be stale.
     pub(crate) fn lacks_leader(&self) -> bool {
         self.health.raised.lock().keys().any(|alarm| matches!(alarm, NoQuorum | CutOff))
+    }
+
+    pub(super) fn has_isolation_alarm(&self) -> bool {
+        self.health.raised.lock().contains_key(&Isolated)
+    }
+
+    /// Whether this node sheds its clients because it lacks the instances of the other members.
+    pub(crate) fn is_isolated(&self) -> bool {
+        [&self.health.is_shedding, &self.health.has_majority_elsewhere].iter().all(|it| it.load(Ordering::Relaxed))
     }
 
     /// Why this node sends its clients to the other members, if it does.
@@ -140,11 +193,10 @@ impl Node {
     pub(super) fn start_health(&self) {
         let this = self.this.clone();
         self.tasks.keep("alarms", async move {
-            let (leaderless, led_elsewhere, own_fault) = Default::default();
-            let mut watch = Watch { leaderless, led_elsewhere, own_fault, reminder: Seldom::every(REMINDER) };
+            let (mut watch, reminder) = (Watch::default(), Seldom::every(REMINDER));
             loop {
                 clock::next_tick(PERIOD).await;
-                this.upgrade().into_iter().for_each(|node| node.look(&mut watch));
+                this.upgrade().into_iter().for_each(|node| node.look(&mut watch, reminder.is_due()));
             }
         });
         if self.settings.standalone || self.members.is_of_nacos_2() {
@@ -165,7 +217,7 @@ impl Node {
         });
     }
 
-    fn look(&self, watch: &mut Watch) {
+    fn look(&self, watch: &mut Watch, reminds: bool) {
         let peers = self.members.peers();
         let has_served = self.has_joined.load(Ordering::Relaxed);
         let settling = SETTLING[usize::from(!has_served || !peers.iter().all(Member::is_tandem))];
@@ -173,7 +225,8 @@ impl Node {
             self.tasks.fail(why);
         }
         let found = self.find_alarms(&peers, settling, watch);
-        let own_fault = found.iter().find(|(alarm, _)| alarm.is_own_fault(&peers));
+        let has_majority_elsewhere = self.health.has_majority_elsewhere.load(Ordering::Relaxed);
+        let own_fault = found.iter().find(|(alarm, _)| alarm.is_own_fault(&peers, has_majority_elsewhere));
         let has_lasted = watch.own_fault.has_lasted(own_fault.is_some(), settling);
         let shedding = own_fault.filter(|(alarm, _)| has_lasted || **alarm == CutOff).map(|(_, why)| why.clone());
         match (self.health.is_shedding.swap(shedding.is_some(), Ordering::Relaxed), &shedding) {
@@ -184,7 +237,6 @@ impl Node {
         *self.health.shedding.lock() = shedding;
 
         let former = std::mem::replace(&mut *self.health.raised.lock(), found.clone());
-        let reminds = watch.reminder.is_due();
         for (alarm, why) in found.iter().filter(|(alarm, _)| reminds || !former.contains_key(alarm)) {
             warn!(alarm = alarm.name(), "{why}");
         }
@@ -220,7 +272,22 @@ impl Node {
             (available < (size / LOW_SHARE).min(LOW_BYTES))
                 .then(|| format!("the disk of {} has {mebibytes} MiB left", folder.display()))
         };
+        let is_isolated = watch.isolated.has_lasted(has_leader && self.lacks_majority(), settling);
+        let is_catching_up = !watch.rejoined.has_lasted(!is_isolated, CATCHING_UP) && self.has_isolation_alarm();
+        let isolated = || {
+            let port = if self.members.is_of_nacos_2() { "port for members" } else { "HTTP port" };
+            format!(
+                "this node lacks the clients of most members, although Raft works: check their {port}, and their certificates"
+            )
+        };
+        let unreadable = self.configs.get().and_then(|it| it.unreadable()).or_else(|| group?.writer.unreadable());
+        let stale_rights = self.auth.get().and_then(|auth| auth.stale_rights());
+        let stale_rights = stale_rights.map(|why| format!("users and permissions cannot be refreshed: {why}"));
         let alarms = [
+            (Isolated, (is_isolated || is_catching_up).then(isolated)),
+            (Unreadable, watch.unreadable.after(unreadable, SETTLING[0])),
+            (StaleRights, watch.stale_rights.after(stale_rights, SETTLING[0])),
+            (Certificate, certificates::warnings().into_iter().next()),
             (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
             (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
             (Storage, self.storage_trouble().map(|why| format!("this node applies no changes: {why}"))),

@@ -18,7 +18,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use futures::{StreamExt as _, stream};
-use tandem_common::telemetry::logs::Seldom;
+use tandem_common::telemetry::logs::{Seldom, printable};
 use tandem_persistent::disk::folder::Folder;
 use tokio::runtime::Handle;
 use tokio::sync::RwLock;
@@ -183,6 +183,7 @@ impl Migration {
         let (same, differing): (Vec<_>, Vec<_>) = differing.into_iter().flatten().partition(|it| it.1 == State::Equal);
         println!("\nComparison: {} equal, {} different", equal + same.len(), differing.len());
         for (_, state, what) in &differing {
+            let what = printable(what);
             println!("  {}: {what}", if *state == State::New { "missing" } else { "different" });
         }
         let of_target = units_of(&self.target, namespaces).await?;
@@ -272,6 +273,7 @@ fn report(findings: &[Finding], is_dry: bool) {
     let mut counts = BTreeMap::<Kind, [usize; 4]>::new();
     for (kind, state, what) in findings {
         counts.entry(*kind).or_default()[*state as usize] += 1;
+        let what = printable(what);
         match state {
             State::Changed => println!("  {}: {what}", if is_dry { "would replace" } else { "replaced" }),
             State::Failed => println!("  not copied: {what}"),

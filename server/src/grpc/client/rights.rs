@@ -1,6 +1,8 @@
 //! Ends the pushes that the user of a connection may no longer read. Its instances stay.
 //!
-//! An SDK repeats its subscriptions only on a new connection. So a client whose permission returns is asked to reconnect.
+//! An SDK repeats its subscriptions only on a new connection. So a client whose permission returns is asked to reconnect. So is
+//! one whose login has become void: it may have a newer token by now. A client with instances could not register them again
+//! without one, so it keeps its connection.
 
 use tandem_auth::User;
 use tandem_auth::resource::Action;
@@ -17,18 +19,28 @@ const LOST_MAX: usize = 1_000;
 pub(super) struct Rights {
     /// The user of the latest request.
     user: Option<User>,
+    /// The latest token that was sent while callers needed no login.
+    unchecked: Option<String>,
     /// The resources whose pushes were ended.
     lost: Vec<String>,
 }
 
 impl Client {
+    /// Notes the token of a request that needed none. It counts if authentication is switched on.
+    pub(in crate::grpc) fn showed(&self, token: &str) {
+        let rights = &mut self.state.lock().rights;
+        if rights.unchecked.as_deref() != Some(token) {
+            (rights.user, rights.unchecked) = (None, Some(token.to_owned()));
+        }
+    }
+
     /// Notes the user of a request.
     pub(in crate::grpc) fn logged_in(&self, user: &User) {
         let mut state = self.state.lock();
         if state.rights.user.as_ref().is_some_and(|known| known.is_same(user)) {
             return;
         }
-        state.rights.user = Some(user.clone());
+        (state.rights.user, state.rights.unchecked) = (Some(user.clone()), None);
         let has_lost = !state.rights.lost.is_empty();
         drop(state);
         if has_lost {
@@ -39,11 +51,11 @@ impl Client {
     /// Holds subscriptions, listeners and watches to the present permissions.
     pub(in crate::grpc) fn review_rights(&self) {
         let mut state = self.state.lock();
-        let (Some(former), Some(about), Ok(auth)) = (&state.rights.user, state.about.clone(), self.node.auth()) else {
-            return;
-        };
-        let (name, user) = (former.name.clone(), auth.renewed(former));
-        let may_read = |resource: &str| user.as_ref().is_some_and(|user| user.may(resource, Action::Read));
+        let (Some(about), Ok(auth)) = (state.about.clone(), self.node.auth()) else { return };
+        let Rights { user: former, unchecked, .. } = &state.rights;
+        let user = former.as_ref().map_or_else(|| auth.holder_of(unchecked.as_ref()?), |former| auth.renewed(former));
+        let (name, is_open) = (former.as_ref().or(user.as_ref()).map(|it| it.name.clone()), !self.node.needs_login());
+        let may_read = |resource: &str| is_open || user.as_ref().is_some_and(|user| user.may(resource, Action::Read));
         if state.rights.lost.iter().any(|resource| may_read(resource)) {
             self.reset(None);
         }
@@ -62,8 +74,11 @@ impl Client {
         }
         state.watches.retain(|pattern, _| keeps(pattern.resource()));
         if let Some(first) = lost.first() {
+            if user.is_none() && !self.session.has_instances() {
+                self.reset(None);
+            }
             self.node.audit().within("grpc", Some(self.asker.address), || {
-                audit::identified(&name);
+                name.iter().for_each(|name| audit::identified(name));
                 audit::denied(
                     "read",
                     first,

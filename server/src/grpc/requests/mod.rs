@@ -32,6 +32,9 @@ use tandem_nacos2::payload::Received;
 /// Maximum number of instances or configurations in one request.
 const LIST_MAX: usize = 10_000;
 
+/// Maximum length of a token that a connection keeps unchecked.
+const TOKEN_BYTES_MAX: usize = 2048;
+
 /// Codes in answers, as in the official `NacosException`.
 const INVALID_PARAM: u16 = 400;
 const NO_RIGHT: u16 = 403;
@@ -181,13 +184,18 @@ impl Request<'_> {
     /// The user with the token in the headers. `None` if callers need not log in.
     async fn user(&self) -> Result<Option<User>, Refusal> {
         let node = &self.client.node;
-        if !node.needs_login() {
-            return Ok(None);
-        }
         let header = |name| self.headers.get(name).map(String::as_str).filter(|text| !text.is_empty());
         let bearer = header("authorization").and_then(|text| text.strip_prefix("Bearer "));
+        let token = bearer.or_else(|| header("accessToken"));
+        if !node.needs_login() {
+            token
+                .filter(|token| token.len() <= TOKEN_BYTES_MAX)
+                .into_iter()
+                .for_each(|token| self.client.showed(token));
+            return Ok(None);
+        }
         let credentials = Credentials {
-            token: bearer.or_else(|| header("accessToken")),
+            token,
             login: header("username").zip(header("password")),
             asker: self.client.asker,
             is_operator: false,

@@ -106,7 +106,8 @@ fn set_capacity<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             return refused(&format!("参数{field}为空"));
         }
         let owner = if field == "tenant" { Owner::Tenant(name.to_owned()) } else { Owner::Group(name.to_owned()) };
-        node.configs()?.store.limit(&owner, limits, now_ms()).await?;
+        let limited = node.configs()?.store.limit(&owner, limits, now_ms()).await;
+        tandem_common::telemetry::audit::changed("capacity.set", format_args!("{field} {name}"), limited)?;
         with_status(200, 200, &format!("成功更新{field}为{name}的容量信息配置"), Some(true))
     })
 }

@@ -60,7 +60,7 @@ pub(in crate::http) async fn count_readable<'a>(
     }
     let user = guard::user(node, request).await.ok();
     let configs = node.configs.get().zip(user.as_ref()).map(|(configs, user)| configs.for_user(Some(user)));
-    namespaces.into_iter().for_each(|namespace| namespace.count_for(configs));
+    namespaces::count_for(namespaces, configs);
 }
 
 fn create<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

@@ -12,7 +12,7 @@ use super::config::{Basic, OF_V3, publication};
 use super::envelope::{NOT_FOUND, Outcome, PARAMETER_INVALID, ok};
 use crate::http::routes::Route;
 
-const PATH: &str = "/v3/admin/cs/config/gray";
+pub(in crate::http) const PATH: &str = "/v3/admin/cs/config/gray";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![

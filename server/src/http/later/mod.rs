@@ -47,6 +47,7 @@ mod state;
 pub(super) mod v1;
 
 pub(super) use self::call::service_names;
+pub(super) use self::config_gray::PATH as GRAY;
 pub(super) use self::config_list::IMPORT;
 use super::guard::Resource;
 use super::routes::{Family, Route};

@@ -48,6 +48,7 @@ fn prometheus<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         node.measure_health();
         let text = metrics::render(&figures(node))
             .ok_or_else(|| ApiError::internal("metrics are not started in this process"))?;
+        let text = metrics::of_members(&text, |peer| node.members.is_member(peer));
         Ok(Response { content_type: Some(PROMETHEUS.into()), ..Response::text(text) })
     })
 }
