@@ -46,7 +46,7 @@ const MEMORY_MS: u64 = 50_000;
 /// The address of all clients.
 pub(super) const CLIENT_IP: &str = "10.0.0.1";
 /// The port of the first client.
-const FIRST_CLIENT: i32 = 1_000;
+pub(super) const FIRST_CLIENT: i32 = 1_000;
 
 /// The violated invariant, as a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]

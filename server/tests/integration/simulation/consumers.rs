@@ -1,8 +1,7 @@
-//! A slow subscriber of the connected clients' services at every node, and an operator who takes instances offline.
+//! A slow subscriber of the connected clients' services at every node.
 //!
-//! A subscriber reads a list only after the node has announced a change, and at most every [`READ_MS`]. Raft is simulated
-//! apart, so an operator's change reaches all running nodes at once, and the others at their start.
-//! - An instance that is offline is in no list, wherever its client moves.
+//! A subscriber reads a list only after the node has announced a change, and at most every [`READ_MS`].
+//! - An instance that the operator has taken offline is in no list of a node that has applied the log, wherever its client moves.
 //! - A subscriber without a pending change has the list of its node.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,18 +11,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use tandem_common::simulation::elapsed_ms;
 use tandem_naming::changes::{Change, Changes};
-use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, Override, ServiceId};
+use tandem_naming::model::ServiceId;
 use tandem_naming::read::service_info::InfoQuery;
 use tandem_server::node::Node;
 
-use super::checks::CLIENT_IP;
 use super::connection_checks::{port, service_of};
 use super::network::Host;
+use super::operator::key;
+use super::raft::Raft;
 
 /// Least time between two reads of a subscriber, ms.
 const READ_MS: u64 = 2_000;
-/// Time between two changes of the operator, ms.
-const OPERATE_MS: u64 = 7_000;
 
 /// Port, health and version of each instance.
 type List = BTreeSet<(i32, bool, Option<String>)>;
@@ -37,39 +35,32 @@ struct Subscriber {
     read_ms: u64,
 }
 
-/// The subscribers of all nodes, and what the operator has done.
-#[derive(Default)]
+/// The subscribers of all nodes.
 pub(super) struct Consumers {
     /// Number of connected clients.
     clients: usize,
     subscribers: Mutex<BTreeMap<usize, Vec<Subscriber>>>,
-    /// The connected clients that are offline.
-    offline: Mutex<BTreeSet<usize>>,
-    changes: Mutex<u64>,
 }
 
 impl Consumers {
     pub(super) fn new(clients: usize) -> Self {
-        Consumers { clients, ..Consumers::default() }
+        Consumers { clients, subscribers: Mutex::default() }
     }
 
-    /// Gives a starting node the operator's changes, and its subscribers.
+    /// Gives a starting node its subscribers.
     pub(super) fn start(&self, at: usize, host: &Host) {
-        self.offline.lock().iter().for_each(|client| set_offline(host, *client, true));
         let ids: BTreeSet<_> = (0..self.clients).map(service_of).collect();
         self.subscribers.lock().insert(at, ids.into_iter().map(|id| Subscriber::new(&host.node, id)).collect());
     }
 
-    /// Lets the operator and the subscribers do what is due, and checks the lists.
-    pub(super) fn pass(&self, hosts: &[(usize, Host)]) -> Result<(), String> {
-        let (mut changes, mut offline) = (self.changes.lock(), self.offline.lock());
-        if self.clients > 0 && elapsed_ms() >= (*changes + 1) * OPERATE_MS {
-            *changes += 1;
-            let client = *changes as usize % self.clients;
-            let is_offline = !offline.remove(&client) && offline.insert(client);
-            hosts.iter().for_each(|(_, host)| set_offline(host, client, is_offline));
-        }
+    /// Lets the subscribers do what is due, and checks the lists.
+    pub(super) fn pass(&self, hosts: &[(usize, Host)], raft: &Raft) -> Result<(), String> {
+        let is_offline = |client: &usize| {
+            let all = raft.committed.overrides(&service_of(*client)).unwrap_or_default();
+            all.get(&key(port(*client))).is_some_and(|changes| !changes.enabled)
+        };
         for (at, host) in hosts {
+            let offline = (0..self.clients).filter(|client| raft.is_current(*at) && is_offline(client)).collect();
             for subscriber in self.subscribers.lock().get_mut(at).unwrap() {
                 subscriber.look(&host.node, &offline).map_err(|what| format!("node {at} {what}"))?;
             }
@@ -102,12 +93,6 @@ impl Subscriber {
         }
         Ok(())
     }
-}
-
-fn set_offline(host: &Host, client: usize, is_offline: bool) {
-    let address = InstanceKey { ip: CLIENT_IP.into(), port: port(client), cluster: DEFAULT_CLUSTER.into() };
-    let changes = Override { enabled: !is_offline, ..Override::default() };
-    host.process.within(|| host.node.registry.set_override(&service_of(client), &address, Some(changes)));
 }
 
 fn served(node: &Node, id: &ServiceId) -> List {

@@ -1,7 +1,8 @@
 //! Simulates the replication of ephemeral instances in clusters with faults.
 //!
-//! The code under test is the server itself: members and reports, registry, sessions, expiry, Distro, and the
-//! whole request pipeline with the controllers. Only three things are simulated:
+//! The code under test is the server itself: members and reports, registry, sessions, expiry, the cleaner, Distro, and the
+//! whole request pipeline with the controllers. Only four things are simulated:
+//! - the order of the Raft log;
 //! - the network, which replaces sockets in [`tandem_common::peers::transport`], one request and its answer at a time;
 //! - the clock: the paused clock of tokio, from which [`tandem_common::clock`] takes the wall time as well;
 //! - randomness, drawn from the seed.
@@ -21,7 +22,8 @@
 //! - `plan`: derives the properties of a world from its seed
 //! - `clients`: clients that register, send beats, leave and die
 //! - `connections`: gRPC clients, which move from node to node; `connection_checks`: their invariants
-//! - `consumers`: subscribers of their services, and an operator
+//! - `consumers`: subscribers of their services
+//! - `operator`: changes of instances and services, which must stay; `raft`: the log that replicates them
 //! - `trouble`: starts and ends faults
 //! - `checks`: the invariants
 //! - `world`: puts everything together
@@ -33,7 +35,9 @@ mod connection_checks;
 mod connections;
 mod consumers;
 mod network;
+mod operator;
 mod plan;
+mod raft;
 mod tests;
 mod trouble;
 mod world;

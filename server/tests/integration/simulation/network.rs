@@ -50,6 +50,8 @@ struct State {
     hosts: BTreeMap<usize, Host>,
     /// Connections that are cut, by sender and receiver, with the number of faults that cut them.
     cut: HashMap<(usize, usize), u32>,
+    /// Calls that are lost, by port, caller and receiver. Calls in the other direction get their answers.
+    cut_ports: Vec<(Port, usize, usize)>,
     cuts: u64,
     /// Additional delay of the requests and answers of a node, ms.
     slow: HashMap<usize, u64>,
@@ -60,6 +62,13 @@ struct State {
     /// A digest of all events and their times.
     trace: DefaultHasher,
     log: Option<Vec<String>>,
+}
+
+/// A port that members call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Port {
+    Http,
+    Raft,
 }
 
 /// The fate of a message in one direction.
@@ -82,6 +91,7 @@ impl Network {
                 rng: SmallRng::seed_from_u64(seed),
                 hosts: BTreeMap::new(),
                 cut: HashMap::new(),
+                cut_ports: Vec::new(),
                 cuts: 0,
                 slow: HashMap::new(),
                 calm: false,
@@ -153,6 +163,26 @@ impl Network {
         state.cuts += 1;
     }
 
+    /// Begins or ends the loss of the calls to one port.
+    pub(super) fn cut_port(&self, cut: (Port, usize, usize), begins: bool) {
+        let mut state = self.state.lock();
+        if begins {
+            state.cut_ports.push(cut);
+            state.cuts += 1;
+        } else if let Some(position) = state.cut_ports.iter().position(|it| *it == cut) {
+            state.cut_ports.remove(position);
+        }
+    }
+
+    pub(super) fn is_port_cut(&self, port: Port, from: usize, to: usize) -> bool {
+        self.state.lock().cut_ports.contains(&(port, from, to))
+    }
+
+    /// Whether a call to the Raft port gets no answer.
+    pub(super) fn is_raft_cut(&self, from: usize, to: usize) -> bool {
+        self.is_port_cut(Port::Raft, from, to) || self.is_cut(from, to) || self.is_cut(to, from)
+    }
+
     /// Number of cuts so far.
     pub(super) fn cuts(&self) -> u64 {
         self.state.lock().cuts
@@ -174,6 +204,7 @@ impl Network {
         let mut state = self.state.lock();
         state.calm = true;
         state.cut.clear();
+        state.cut_ports.clear();
         state.slow.clear();
     }
 
@@ -192,6 +223,10 @@ impl Network {
 
     pub(super) fn is_slow(&self, node: usize) -> bool {
         self.state.lock().slow.get(&node).is_some_and(|ms| *ms > 0)
+    }
+
+    fn draw_call(&self, from: usize, to: usize) -> Fate {
+        if self.is_port_cut(Port::Http, from, to) { Fate::Silent } else { self.draw(from, to) }
     }
 
     fn draw(&self, from: usize, to: usize) -> Fate {
@@ -218,7 +253,7 @@ impl Network {
     pub(super) async fn reach(&self, from: usize, address: &str, limit: Duration) -> Result<(), PeerError> {
         let to = index(address).ok_or(PeerError::Refused)?;
         let connecting = async {
-            match (self.draw(from, to), self.is_cut(to, from)) {
+            match (self.draw_call(from, to), self.is_cut(to, from)) {
                 (Fate::Takes(takes), false) => sleep(takes).await,
                 _ => std::future::pending().await,
             }
@@ -249,7 +284,7 @@ impl Network {
         if self.state.lock().without_replication.contains(&to) && call.url.contains("/distro/") {
             return drop(answer.send(Err(broken())));
         }
-        match self.draw(from, to) {
+        match self.draw_call(from, to) {
             Fate::Takes(takes) => sleep(takes).await,
             Fate::Breaks => return drop(answer.send(Err(broken()))),
             // On a kept connection the request is lost without an error. A new connection cannot be made.

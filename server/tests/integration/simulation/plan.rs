@@ -4,6 +4,8 @@ use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
+use super::network::Port;
+
 /// A kind of fault. Each world has some of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -31,6 +33,8 @@ pub(super) enum Kind {
     Unlist,
     /// A node starts again, and does not get ready for that long.
     Unready,
+    /// Calls to one port are lost: those of a node, those to it, or both. That may outlast instances and their settings.
+    OnePort(Port),
 }
 
 impl Kind {
@@ -42,6 +46,8 @@ impl Kind {
 
 /// Worlds from this seed on have [one victim](Plan::with_one_victim).
 pub(super) const ONE_VICTIM: u64 = 1_000_000;
+/// Worlds from this seed on have [partitions by port](Plan::with_ports) instead.
+pub(super) const BY_PORT: u64 = 2_000_000;
 
 const KINDS: [Kind; 9] = [
     Kind::Isolate,
@@ -149,6 +155,13 @@ impl Plan {
         self.stream.fill(true);
         let fault_ms_max = 25_000;
         Plan { victims: 1, lost: 0, late: 0, earlier_releases: false, fault_pause_ms_max: 25_000, fault_ms_max, ..self }
+    }
+
+    /// The same with long partitions of single ports among its faults.
+    pub(super) fn with_ports(mut self) -> Self {
+        self.kinds.extend([Port::Http, Port::Http, Port::Raft].map(Kind::OnePort));
+        self.stream.fill(true);
+        Plan { earlier_releases: false, cleaning: true, fault_pause_ms_max: 40_000, troubled_ms: 100_000, ..self }
     }
 
     /// The largest difference between two clocks.

@@ -9,7 +9,7 @@ use tandem_common::flaw::{ClientFlaw, Flaw};
 use tandem_test_support::sweep;
 
 use super::checks::Violation;
-use super::plan::ONE_VICTIM;
+use super::plan::{BY_PORT, ONE_VICTIM};
 use super::world::{Bug, Outcome, run};
 
 /// Number of worlds in which a planted bug must be found.
@@ -52,6 +52,8 @@ fn add(sum: &mut Outcome, one: Outcome) {
     sum.starts += one.starts;
     sum.moves += one.moves;
     sum.judged += one.judged;
+    sum.settings += one.settings;
+    sum.ended_settings += one.ended_settings;
 }
 
 fn number(name: &str) -> Option<u64> {
@@ -88,6 +90,12 @@ fn troubled_worlds_keep_every_promise() {
 fn troubled_nodes_do_no_harm_to_the_clients_of_others() {
     let (worlds, sum) = keep_every_promise(ONE_VICTIM);
     assert!(sum.judged > 50 * worlds, "{sum:?}");
+}
+
+#[test]
+fn troubled_ports_take_no_setting_of_an_operator_away() {
+    let (worlds, sum) = keep_every_promise(BY_PORT);
+    assert!(sum.settings > 5 * worlds && sum.ended_settings > 0, "{sum:?}");
 }
 
 /// Worlds with rare combinations of faults, which a sample would miss.
@@ -154,4 +162,5 @@ caught! {
     a_live_connection_that_is_not_confirmed_is_caught: InClients(ClientFlaw::NeverConfirms) from 1_000_002,
     clients_that_are_never_pulled_are_caught: InClients(ClientFlaw::NeverPulls) from 0,
     clients_of_a_dead_node_that_stay_are_caught: InClients(ClientFlaw::KeepsDeadHolders) from 35,
+    a_cleaner_without_a_majority_is_caught: InClients(ClientFlaw::CleansAlone) from 2_000_001,
 }

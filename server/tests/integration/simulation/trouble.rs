@@ -62,6 +62,16 @@ impl World {
             }
             Kind::OneWay => self.cut(vec![(node, other)]).await,
             Kind::Clients => self.cut(vec![(OUTSIDE, node), (node, OUTSIDE)]).await,
+            Kind::OnePort(port) => {
+                let others = (0..self.plan.nodes).filter(|one| *one != node);
+                let ways = [0..1, 1..2, 0..2][self.network.random(0..3)].clone();
+                let cuts = Vec::from_iter(
+                    others.flat_map(|one| [(port, node, one), (port, one, node)][ways.clone()].to_vec()),
+                );
+                cuts.iter().for_each(|cut| self.network.cut_port(*cut, true));
+                self.pause(5_000, 90_000).await;
+                cuts.iter().for_each(|cut| self.network.cut_port(*cut, false));
+            }
             Kind::Crash => {
                 self.kill(node);
                 self.last().await;

@@ -16,14 +16,16 @@ use tandem_common::peers::transport::Call;
 use tandem_common::settings::discovery::Discovery;
 use tandem_common::settings::{LookupKind, Settings};
 use tandem_common::simulation::{Clock, Process};
+use tandem_naming::expiry::empty_services::EMPTY_RUNS;
 use tokio::time::{Instant, sleep};
 
 use super::checks::{CLIENT_IP, Violation, service, shown};
 use super::clients::Client;
 use super::connections;
 use super::consumers::Consumers;
-use super::network::{Connected, FIRST_PORT, Host, Network, OUTSIDE, address, index};
-use super::plan::{ONE_VICTIM, Plan};
+use super::network::{Connected, FIRST_PORT, Host, Network, OUTSIDE, Port, address, index};
+use super::operator::{OUTLAST, Operator};
+use super::plan::{BY_PORT, ONE_VICTIM, Plan};
 use tandem_server::node::Node;
 
 /// Time after the last fault until the nodes must agree.
@@ -59,6 +61,9 @@ pub(super) struct Outcome {
     pub(super) moves: u64,
     /// Looks at connected clients while another node had a fault.
     pub(super) judged: u64,
+    /// Settings that the operator has made, and those that have ended after their instances.
+    pub(super) settings: u64,
+    pub(super) ended_settings: u64,
 }
 
 /// A planted bug.
@@ -77,8 +82,8 @@ pub(super) struct World {
     pub(super) listed: Mutex<BTreeSet<usize>>,
     starts: Mutex<u64>,
     moves: Arc<Mutex<u64>>,
-    /// Only worlds with one victim have them.
-    consumers: Option<Consumers>,
+    /// Worlds in which members of earlier releases may run have neither.
+    operated: Option<(Arc<Operator>, Consumers)>,
 }
 
 /// Runs a world: first faults, then healing, after which all invariants must hold. With `keeps_log`, returns the events
@@ -89,18 +94,27 @@ pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outc
         let _clock = Clock::start();
         let mut rng = SmallRng::seed_from_u64(seed);
         let plan = Plan::draw(&mut rng);
-        let plan = if seed >= ONE_VICTIM { plan.with_one_victim() } else { plan };
+        let plan = match seed {
+            ..ONE_VICTIM => plan,
+            ONE_VICTIM..BY_PORT => plan.with_one_victim(),
+            _ => plan.with_ports(),
+        };
         let network = Network::new(plan.clone(), seed, keeps_log);
         network.record(|| format!("{plan:?}"));
         let listed = Mutex::new((0..plan.nodes).collect());
         let (starts, moves) = (Mutex::default(), Arc::default());
-        let consumers = (seed >= ONE_VICTIM).then(|| Consumers::new(plan.connected));
-        let world = Arc::new(World { plan, network, flaw, listed, starts, moves, consumers });
+        let operated = (seed >= ONE_VICTIM).then(|| (Operator::new(&network, &plan), Consumers::new(plan.connected)));
+        let world = Arc::new(World { plan, network, flaw, listed, starts, moves, operated });
         let ended = Arc::clone(&world).live().await;
         let (requests, trace) = world.network.summary();
         let (starts, moves) = (*world.starts.lock(), *world.moves.lock());
         let (emptied, judged) = (world.network.checks.emptied(), *world.network.checks.connections.judged.lock());
-        (ended.map(|()| Outcome { requests, trace, emptied, starts, moves, judged }), world.network.log())
+        let (settings, ended_settings) =
+            world.operated.as_ref().map_or((0, 0), |(operator, _)| *operator.counts.lock());
+        (
+            ended.map(|()| Outcome { requests, trace, emptied, starts, moves, judged, settings, ended_settings }),
+            world.network.log(),
+        )
     })
 }
 
@@ -116,6 +130,10 @@ impl World {
         (0..self.plan.connected).for_each(|number| self.network.spawn(connected(number).run()));
         if self.plan.has_passer_by {
             self.network.spawn(connected(0).pass_by());
+        }
+        if let Some((operator, _)) = &self.operated {
+            self.network.spawn(Arc::clone(&operator.raft).run());
+            self.network.spawn(Arc::clone(operator).run());
         }
         self.network.spawn(Arc::clone(&self).trouble());
         self.pass(Duration::from_millis(self.plan.troubled_ms)).await?;
@@ -137,6 +155,9 @@ impl World {
             self.pass(2 * Duration::from_millis(self.plan.delay_ms_max)).await?;
         }
         self.network.checks.final_state(&self.hosts(), over);
+        if let Some((operator, _)) = &self.operated {
+            operator.final_state(&self.hosts()).unwrap_or_else(|what| self.network.checks.violated(what));
+        }
         self.network.checks.verdict()
     }
 
@@ -144,8 +165,12 @@ impl World {
         let end = Instant::now() + time;
         while Instant::now() < end {
             self.hosts().iter().for_each(|(at, host)| look_at_connections(*at, &host.node, &self.network));
-            if let Some(consumers) = &self.consumers {
-                consumers.pass(&self.hosts()).unwrap_or_else(|what| self.network.checks.violated(what));
+            if let Some((operator, consumers)) = &self.operated {
+                let hosts = self.hosts();
+                consumers
+                    .pass(&hosts, &operator.raft)
+                    .and(operator.look(&hosts))
+                    .unwrap_or_else(|what| self.network.checks.violated(what));
             }
             self.network.checks.verdict()?;
             sleep(LOOK).await;
@@ -265,7 +290,10 @@ impl World {
         if self.plan.earlier_releases && self.network.random(0..3) == 0 {
             process.within(|| host.node.members.say("tandemStream", "5".into()));
         }
-        self.consumers.iter().for_each(|consumers| consumers.start(node, &host));
+        if let Some((operator, consumers)) = &self.operated {
+            consumers.start(node, &host);
+            operator.raft.join(node, &host);
+        }
         self.network.open(node, host.clone());
         self.tell_members(node);
         let (network, moves) = (Arc::clone(&self.network), Arc::clone(&self.moves));
@@ -275,7 +303,7 @@ impl World {
         let cuts = self.network.cuts();
         self.network.spawn(process.run(async move {
             watch(node, &host, &network, &moves);
-            // Persistent data and its consensus are simulated in `raft/core`, so nothing waits for them here.
+            // A real node waits for the Raft log.
             let (status, watching, end) = (Arc::clone(&host.node.status), Arc::clone(&network), Instant::now() + delay);
             tandem_common::tasks::spawn(async move {
                 while Instant::now() < end && !watching.is_calm() {
@@ -316,6 +344,7 @@ impl World {
             let Some(host) = network.host(other) else { return false };
             !network.is_cut(node, other)
                 && !network.is_cut(other, node)
+                && !network.is_port_cut(Port::Http, node, other)
                 && !network.is_slow(other)
                 && !network.is_slow(node)
                 && !host.process.is_paused()
@@ -336,6 +365,10 @@ impl World {
         if self.plan.cleaning {
             settings.naming.empty_service_initial_delay = Duration::from_secs(3);
             settings.naming.empty_service_period = Duration::from_secs(2);
+        }
+        if self.operated.is_some() {
+            settings.naming.overrides_outlast = OUTLAST;
+            settings.naming.empty_service_period = OUTLAST / EMPTY_RUNS;
         }
         settings
     }
