@@ -196,3 +196,37 @@ fn credentials_count_in_headers_at_every_api() {
         node.call("GET /v1/ns/instance/list?serviceName=s&groupName=G", "username: zoe\r\npassword: other", b"");
     assert_eq!(wrong.0, 403);
 }
+
+#[test]
+fn pushes_end_when_their_login_would_be_refused() {
+    let settings = |key: &str, is_on: bool| {
+        format!("nacos.core.auth.plugin.nacos.token.secret.key={key}\nnacos.core.auth.enabled={is_on}")
+    };
+    let mut node = Node::with(&["-Dtandem.grpc=true", PASSWORD]);
+    node.save("conf/application.properties", settings(KEY, false));
+    node.start().until_ready();
+    let subscribe = |api: &Api<'_>, app: &str| {
+        let sdk = Sdk::connect(api, app);
+        sdk.register("", "orders", app, json!({}));
+        sdk.subscribe("", "orders");
+        sdk.listen("", "app", "");
+        sdk
+    };
+    let mut stranger = subscribe(&Api { node: &node, token: String::new() }, "stranger");
+    let mut user = subscribe(&signed(&node, KEY, "nacos", 0), "user");
+    let are_subscribed = |admin: &Api<'_>, count: usize| {
+        let (status, page) = admin.browse("GET /console/subscribers?ns=&service=DEFAULT_GROUP@@orders", "");
+        status == 200 && page.matches("Nacos-Java-Client").count() == count
+    };
+    node.save("conf/application.properties", settings(KEY, true));
+    node.until("it is closed", |node| node.read("app").0 == 403);
+    let admin = Api::admin(&node);
+    node.until("one is left", |_| are_subscribed(&admin, 1));
+    admin.publish("", "app", "secret");
+    user.told("ConfigChangeNotifyRequest");
+    assert!(!stranger.client.was_told("ConfigChangeNotifyRequest"));
+
+    let other_key = KEY.replace("c29t", "b3Ro");
+    node.save("conf/application.properties", settings(&other_key, true));
+    node.until("none is left", |node| are_subscribed(&signed(node, &other_key, "nacos", 0), 0));
+}

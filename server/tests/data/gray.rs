@@ -133,6 +133,6 @@ fn releases_survive_backups_between_all_tables_that_can_hold_them() {
         released(&admin, "zones", "zone=east||zone=中", -1, "east");
         assert_eq!(listed(&admin), right);
         node.kill();
-        node.run(&["backup", text(&file), "--force"]);
+        assert!(node.run(&["backup", text(&file), "--force"]).contains(" 1 tag releases"));
     }
 }

@@ -6,7 +6,7 @@ use tandem_test_support::process::ports;
 
 use super::clients::{Api, Sdk};
 use super::moving::on_mysql;
-use super::node::{Node, cluster_with, files, standalone_with, start_cluster};
+use super::node::{Node, cluster_with, files, list_members, standalone_with, start_cluster};
 use super::relay::Relay;
 
 const GRPC: &str = "-Dtandem.grpc=true";
@@ -188,9 +188,21 @@ fn the_manual_and_the_alert_rules_name_series_that_a_node_has() {
         let text = std::fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let names: Vec<_> = series.captures_iter(&text).map(|it| it[1].to_owned()).collect();
         assert!(names.len() > 10);
-        // No message has failed here.
-        for name in names.iter().filter(|name| *name != "tandem_sync_failures_total") {
+        // No message has failed here, and only the nodes of `peer_tls` have certificates.
+        let absent = ["tandem_sync_failures_total", "tandem_certificate_expiry_timestamp_seconds"];
+        for name in names.iter().filter(|name| !absent.contains(&name.as_str())) {
             node.until(name, |node| node.get("/actuator/prometheus").1.lines().any(|it| it.starts_with(name)));
         }
     }
+}
+
+#[test]
+fn the_series_of_a_removed_member_go() {
+    let mut nodes = cluster_with(&[GRPC]);
+    let (label, sdk) = (format!(r#"peer="127.0.0.1:{}""#, nodes[2].port), Sdk::connect(&anybody(&nodes[0]), "shop"));
+    sdk.register("", "web", "10.0.0.1", json!({}));
+    nodes[0].until("it has them", |node| node.get("/actuator/prometheus").1.contains(&label));
+    nodes[2].kill();
+    list_members(&nodes[..2]);
+    nodes[0].until("they are gone", |node| !node.get("/actuator/prometheus").1.contains(&label));
 }

@@ -165,3 +165,17 @@ fn with_tls_only_clients_with_a_certificate_of_the_issuer_are_served() {
     let half = Node::with(&["-Dnacos.istio.mcp.server.enabled=true", &flags[2]]).refusal().unwrap();
     assert!(half.contains("needs certificate and private-key"), "{half}");
 }
+
+#[test]
+fn a_node_that_has_restarted_alone_waits_for_its_clients() {
+    let (mut node, port) = node(&[]);
+    node.start().until_ready();
+    let api = Api::admin(&node);
+    let first = std::thread::scope(|scope| {
+        let istiod = scope.spawn(|| Istiod::synchronised(&node, port, None).1);
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        api.register("", "web", "10.0.0.1", json!({}));
+        istiod.join().unwrap()
+    });
+    assert_eq!(shown(&first), ["public/web.DEFAULT-GROUP.public 10.0.0.1*1"]);
+}

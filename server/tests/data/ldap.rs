@@ -113,3 +113,30 @@ fn check_tries_the_directory_and_names_the_cause() {
         }
     }
 }
+
+#[test]
+fn all_spellings_of_a_name_are_one_user_with_one_count_of_guesses() {
+    let (Some(slapd), Some(server)) = (Slapd::start(), MariaDb::start()) else { return };
+    let node = standalone_with([flags(&slapd, &[]), on_mysql(&server, "nacos")].concat());
+    let admin = Api::admin(&node);
+    let spellings = ["ann", "ANN", "ann ", " ann", "\u{ff41}nn"];
+    assert_eq!(spellings.map(|name| login(&node, name, "ann-secret")), ["LDAP_ann"; 5]);
+    let tokens = spellings.map(|name| Api::log_in(&node, name, "ann-secret"));
+    let is_known = |api: &Api<'_>| api.browse("GET /console/password", "").1.contains("LDAP_ann");
+    assert!(tokens.iter().all(is_known));
+    admin.done("DELETE /v1/auth/users", &[("username", "LDAP_ann")]);
+    assert!(!tokens.iter().any(is_known));
+
+    // Official nodes name the user as it was typed.
+    server.sql(
+        "INSERT INTO nacos.users VALUES ('LDAP_ Bob', 'x', 1); INSERT INTO nacos.roles VALUES ('LDAP_ Bob', 'own')",
+    );
+    node.until("it has the user", |_| admin.done("GET /v1/auth/users/search", &[("username", "Bob")]).contains("Bob"));
+    let guesses = std::thread::scope(|scope| {
+        let guess = |blanks: usize| login(&node, &format!("bob{}", " ".repeat(blanks)), "wrong");
+        let guessers = Vec::from_iter((0..14).map(|blanks| scope.spawn(move || guess(blanks))));
+        Vec::from_iter(guessers.into_iter().map(|it| it.join().unwrap()))
+    });
+    assert!(guesses.contains(&"429".to_owned()), "{guesses:?}");
+    node.until("the right password passes", |node| login(node, "bob", "bob-secret") == "LDAP_ Bob");
+}

@@ -210,7 +210,7 @@ impl Node {
     /// Status and body. The status is 0 without an answer. HTTP/1.0 has no chunks.
     pub(super) fn call(&self, line: &str, header: &str, body: &[u8]) -> (u16, Vec<u8>) {
         let answer = || {
-            let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
+            let mut stream = TcpStream::connect((self.address, self.port)).ok()?;
             stream.set_read_timeout(Some(PATIENCE)).ok()?;
             let head = format!(
                 "{} HTTP/1.0\r\n{header}\r\nContent-Length: {}\r\n\r\n",

@@ -88,3 +88,22 @@ fn settings_that_cannot_work_are_named_at_the_start() {
         assert!(said.contains(named), "{said}");
     }
 }
+
+#[test]
+fn the_end_of_a_certificate_is_in_check_metrics_and_alarms() {
+    let mut node = Node { flags: tls("required", "member", "ca"), ..Node::new() };
+    let expiry = |node: &Node, setting: &str, subject: &str| {
+        node.metric(&format!("tandem_certificate_expiry_timestamp_seconds{{setting=\"tandem.peer.tls.{setting}\",subject=\"CN={subject}\"}}"))
+    };
+    list_members(std::slice::from_ref(&node));
+    let authority = include_str!("keys/ca.pem");
+    node.save("ca.pem", [authority, include_str!("keys/expired.pem")].concat());
+    node.flags.push(format!("-Dtandem.peer.tls.ca={}", node.home.path().join("ca.pem").display()));
+    let warning = "of tandem.peer.tls.ca has expired on 2021-01-01";
+    assert!(node.run(&["check", "--ip", "127.0.0.1", "--port", &node.port.to_string()]).contains(warning));
+    node.start().until("the alarm is raised", |node| node.has_alarm("certificate") && node.log().contains(warning));
+    assert_eq!(expiry(&node, "ca", "expired"), Some(1_609_459_200.0));
+    assert!(expiry(&node, "certificate", "tandem") > Some(2e9) && node.is_ready());
+    node.save("ca.pem", authority);
+    node.until("both end", |node| !node.has_alarm("certificate") && expiry(node, "ca", "expired").is_none());
+}

@@ -136,3 +136,14 @@ fn a_console_that_cannot_work_is_replaced_and_one_property_switches_it_off() {
     assert!(node.get("/").1.contains("Read only"));
     assert!(tandem_console::routes().all(|(method, path)| node.send(&format!("{method} {path}"), "").0 == 404));
 }
+
+#[test]
+fn links_follow_the_prefix_of_a_proxy() {
+    let node = crate::node::standalone();
+    for (prefix, path) in [("/ops/", "/ops/nacos"), ("/nacos", "/nacos"), ("//elsewhere", "/nacos"), ("/a;b", "/nacos")]
+    {
+        let page = node.call("GET /console/services", &format!("X-Forwarded-Prefix: {prefix}"), b"").1;
+        let page = String::from_utf8(page).unwrap().replace("&#x2f;", "/");
+        assert!(page.contains(&format!(r#"<base href="{path}/console/">"#)), "{prefix}: {page:.600}");
+    }
+}

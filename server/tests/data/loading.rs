@@ -1,0 +1,87 @@
+//! A node loads all that is stored, whatever its size. What it cannot read raises an alarm, and stops nothing else.
+
+use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::postgres::Postgres;
+
+use super::clients::{Api, PASSWORD, closing};
+use super::moving::on_mysql;
+use super::node::{Node, PROGRAM, standalone, standalone_with};
+use super::upgrade::former_program;
+
+fn tag_content(number: usize) -> String {
+    format!("{number:x}").repeat(10_000_000)
+}
+
+fn publish_tags(node: &Node, count: usize) {
+    node.publish("big", "old");
+    (0..count).for_each(|it| node.publish("big", &format!("{}&tag=t{it}", tag_content(it))));
+}
+
+fn serves_tags(node: &Node, count: usize) {
+    node.publish("big", &format!("new{}", node.pid().as_raw_nonzero()));
+    assert_eq!(node.read("big").1, format!("new{}", node.pid().as_raw_nonzero()));
+    assert!([0, count - 1].into_iter().all(|it| node.read(&format!("big&tag=t{it}")).1 == tag_content(it)));
+}
+
+#[test]
+fn releases_that_no_query_can_hold_are_served() {
+    let mut node = standalone();
+    publish_tags(&node, 7);
+    serves_tags(&node, 7);
+    node.start().until_ready();
+    serves_tags(&node, 7);
+}
+
+#[test]
+#[ignore = "needs the program of a former release"]
+fn releases_of_a_former_release_are_served_beyond_the_limit() {
+    let mut node = Node { program: former_program(), ..Node::new() };
+    node.start().until_ready();
+    publish_tags(&node, 15);
+    node.program = PROGRAM.into();
+    node.start().until_ready();
+    serves_tags(&node, 15);
+    assert!(node.try_publish("big", "x&tag=more").1.contains("at most 128 MiB"));
+}
+
+#[test]
+fn an_unreadable_configuration_is_named_and_the_others_are_served() {
+    let Some(server) = Postgres::start() else { return };
+    let mut node = standalone_with(server.flags());
+    ["good", "bad"].iter().for_each(|name| node.publish(name, "text"));
+    // Bytes that are no text, as a damaged page has them.
+    server.sql("CREATE CAST (bytea AS text) WITHOUT FUNCTION");
+    server.sql("UPDATE config_info SET content = decode('ff', 'hex')::text WHERE data_id = 'bad'");
+    assert_eq!((node.refusal(), node.read("good").1.as_str()), (None, "text"));
+    node.until("the alarm names it", |node| node.has_alarm("unreadable") && node.log().contains("bad+G"));
+    assert_eq!(node.read("bad").0, 500, "a 404 would make clients drop their copy");
+    node.publish("bad", "mended");
+    node.until("the alarm ends", |node| !node.has_alarm("unreadable") && node.read("bad").1 == "mended");
+}
+
+#[test]
+fn revocations_hold_beside_a_large_role_and_while_permissions_cannot_be_read() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut node = standalone_with([closing(&[PASSWORD]), on_mysql(&server, "nacos")].concat());
+    let admin = Api::admin(&node);
+    admin.publish("dev", "app", "secret");
+    admin.add_user("staff", &["dev:*:*"]);
+    let numbers = |count: usize| Vec::from_iter((0..count).map(|it| format!("SELECT {it} AS n"))).join(" UNION ALL ");
+    let users = format!("(SELECT CONCAT('u', a.n * 50 + b.n) AS name FROM ({}) a, ({0}) b) names", numbers(50));
+    server.sql(&format!(
+        "USE nacos; INSERT INTO users SELECT name, password, 1 FROM {users}, users WHERE username = 'staff'; \
+         INSERT INTO roles SELECT name, 'staff' FROM {users}; \
+         INSERT INTO permissions SELECT 'staff', CONCAT(name, ':*:*'), 'r' FROM {users}"
+    ));
+    node.start().until_ready();
+    let admin = Api::admin(&node);
+    let [first, second, staying] = ["u1", "u2", "u2499"].map(|name| Api::log_in(&node, name, "hunter2"));
+    admin.done("DELETE /v1/auth/users", &[("username", "u1")]);
+    assert_eq!([first.read("dev", "app"), second.read("dev", "app")], [None, Some("secret".to_owned())]);
+
+    server.sql("RENAME TABLE nacos.permissions TO nacos.elsewhere; DELETE FROM nacos.users WHERE username = 'u2'");
+    node.until("the alarm is raised", |node| node.has_alarm("stale_rights"));
+    assert_eq!([second.read("dev", "app"), staying.read("dev", "app")], [None, Some("secret".to_owned())]);
+    server.sql("RENAME TABLE nacos.elsewhere TO nacos.permissions");
+    node.until("the alarm ends", |node| !node.has_alarm("stale_rights"));
+}
