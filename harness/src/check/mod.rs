@@ -42,6 +42,9 @@ pub use visibility::Visible;
 
 use history_index::HistoryIndex;
 
+/// The name by which a scenario demands an operator's settings. They are registers, so [`Check::NoLostWrite`] judges them.
+pub(crate) const NO_LOST_SETTING: &str = "no-lost-setting";
+
 /// The judgement of a history.
 #[derive(Debug, Clone)]
 pub struct Judgement {
@@ -101,7 +104,7 @@ pub fn visible(events: &[Event]) -> Vec<Visible> {
 
 fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
     let checks = &history.header.checks;
-    let is_named = checks.iter().any(|it| it == check.name());
+    let is_named = checks.iter().any(|it| it == check.name() || check == Check::NoLostWrite && it == NO_LOST_SETTING);
     let is_demanded = is_named || (checks.is_empty() && check.is_default());
     let found = match check {
         Check::Agreement => agreement::check(history),

@@ -294,6 +294,11 @@ impl Cluster {
         self.of_processes(procfs::rss_bytes)
     }
 
+    /// As [`Self::rss_bytes`], without the pages of files.
+    pub(crate) fn anonymous_bytes(&self) -> Vec<u64> {
+        self.of_processes(procfs::anonymous_bytes)
+    }
+
     /// Processor seconds each node's process has used so far; 0 for a node that is stopped, empty when no node is a
     /// process of this machine.
     pub fn cpu_seconds(&self) -> Vec<f64> {

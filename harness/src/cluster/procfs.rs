@@ -91,6 +91,11 @@ pub(crate) fn rss_bytes(pid: u32) -> Option<u64> {
     status_bytes(pid, "VmRSS:")
 }
 
+/// Resident memory that no file backs (`RssAnon`), bytes.
+pub(crate) fn anonymous_bytes(pid: u32) -> Option<u64> {
+    status_bytes(pid, "RssAnon:")
+}
+
 /// The most resident memory so far (`VmHWM`), bytes.
 pub(crate) fn peak_rss_bytes(pid: u32) -> Option<u64> {
     status_bytes(pid, "VmHWM:")

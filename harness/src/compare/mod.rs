@@ -302,8 +302,8 @@ impl Runner<'_> {
         }
         for running in &self.clusters {
             self.record.idle_memory(&running.cluster, running.cluster.rss_bytes());
-            let rows = memory::observe(&running.cluster, "idle and empty");
-            rows.into_iter().for_each(|row| self.record.rows.add(&running.cluster.target, round, row));
+            let rows = memory::observe_idle(&running.cluster);
+            rows.for_each(|row| self.record.rows.add(&running.cluster.target, round, row));
         }
         self.save()
     }

@@ -23,8 +23,17 @@ pub(crate) const ABOUT: About = About {
 
 /// One value per node; `None` if no value can be read.
 pub fn observe(cluster: &Cluster, state: &str) -> Option<Observation> {
+    of(cluster.rss_bytes(), state)
+}
+
+/// The memory of an idle cluster, also without the pages of files: how many of them Linux maps depends on its cache.
+pub(crate) fn observe_idle(cluster: &Cluster) -> impl Iterator<Item = Observation> {
+    observe(cluster, "idle and empty").into_iter().chain(of(cluster.anonymous_bytes(), "idle, without files"))
+}
+
+fn of(mut bytes: Vec<u64>, state: &str) -> Option<Observation> {
     // A stopped node reports 0 bytes, which would distort the figures.
-    let bytes: Vec<_> = cluster.rss_bytes().into_iter().filter(|it| *it > 0).collect();
+    bytes.retain(|it| *it > 0);
     if bytes.is_empty() {
         return None;
     }

@@ -278,7 +278,8 @@ pub struct Persistent {
     pub process: u32,
     /// Number of the register. The field `on` tells where the value is stored.
     pub register: u32,
-    /// `instance` or `service`: the value is in the metadata of a persistent instance or of a service.
+    /// `instance` or `service`: the value is in the metadata of a persistent instance or of a service. `weight`: it is
+    /// the weight that an operator has given to an ephemeral instance.
     pub on: String,
     /// The requested action.
     pub action: Action,

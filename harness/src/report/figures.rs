@@ -395,7 +395,7 @@ pub(super) fn table<'a>(groups: impl Iterator<Item = &'a Group>, targets: &[Stri
 }
 
 /// Labels of `results.json` that reports word differently, with their values.
-const LABELS: [(&str, &str, &str); 12] = [
+const LABELS: [(&str, &str, &str); 13] = [
     ("clock", "wall", "wall time"),
     ("clock", "processor, per node", "CPU time per node"),
     ("from", "first request", "from the first request"),
@@ -407,6 +407,7 @@ const LABELS: [(&str, &str, &str); 12] = [
     (PROCESSOR_TIME_OF, "generator", "generator CPU time per 1,000 requests"),
     ("responsible", "writer", "written at the owner"),
     ("state", "idle and empty", "idle and empty"),
+    ("state", "idle, without files", "idle, without the pages of files"),
     ("state", "at the end of a round", "after load"),
 ];
 

@@ -115,6 +115,9 @@ pub(super) async fn begin(
             if deeds.is_empty() {
                 bail!("{action} is no fault");
             }
+            if let Some((_, distance)) = step.port() {
+                narrow(cluster, &deeds, distance)?;
+            }
             // Undo the applied deeds if a later one fails.
             for deed in deeds {
                 match nemesis::apply(cluster, &deed).await {
@@ -225,6 +228,21 @@ fn deeds(action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> (Vec<D
     }
 }
 
+/// Limits the partitions among these deeds to the port at this distance from each node's HTTP port.
+fn narrow(cluster: &Cluster, deeds: &[Deed], distance: i16) -> Result<()> {
+    let fabric = cluster.fabric().context("the cluster has no network of its own")?;
+    for deed in deeds {
+        let Deed::Partition { groups, one_way } = deed else { continue };
+        for (from, to) in nemesis::directions(groups, *one_way) {
+            let node = if let Endpoint::Node(node) = to { cluster.nodes.get(node) } else { None };
+            let port =
+                node.and_then(|it| it.address.rsplit_once(':')?.1.parse::<u16>().ok()?.checked_add_signed(distance));
+            fabric.narrow(from, to, port.context("a node has no such port")?);
+        }
+    }
+    Ok(())
+}
+
 fn endpoints(nodes: &[usize]) -> Vec<Endpoint> {
     nodes.iter().copied().map(Endpoint::Node).collect()
 }
@@ -263,6 +281,11 @@ fn words(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: 
         Action::Stop => format!("{one} {are} stopped (SIGTERM)"),
         Action::Empty => format!("{one} {are} replaced by an empty one"),
         Action::Pause => format!("{one} {are} paused (SIGSTOP)"),
+        Action::Partition if let Some((port, _)) = step.port() => match step.direction.unwrap_or_default() {
+            Direction::Both => format!("{one} and {other} do not reach each other's {port} port"),
+            Direction::Outbound => format!("calls of {one} to the {port} port of {other} are lost"),
+            Direction::Inbound => format!("calls of {other} to the {port} port of {one} are lost"),
+        },
         Action::Partition => match step.direction.unwrap_or_default() {
             Direction::Both => format!("{one} and {other} do not reach each other"),
             Direction::Outbound => format!("what {one} sends to {other} is lost"),

@@ -28,7 +28,7 @@ use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress, TargetSpe
 use crate::history::{Event, Header, Phase, Recorder, Us};
 use crate::results::stats::derived_seed;
 use crate::workload::{
-    Configs, Load, Observer, Population, Probe, RegisterPlan, Registers, Server, Stay, Subscribers, all_show,
+    Configs, Load, Observer, Population, Probe, RegisterPlan, Registers, Server, Settings, Stay, Subscribers, all_show,
 };
 
 /// How long to wait for a leader of the persistent group.
@@ -95,6 +95,9 @@ pub(crate) async fn run_with_costs(
     }
     if scenario.load.grpc_at.is_some() && cluster.nodes.iter().filter(|it| it.serves_grpc()).count() < 2 {
         bail!("fewer than two of its nodes serve clients that speak gRPC");
+    }
+    if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
+        bail!("only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration");
     }
     if scenario.seats_tandem() {
         // Cargo may have to build it, which must not happen under load.
@@ -202,6 +205,7 @@ struct Clients {
     observers: Vec<Arc<Observer>>,
     subscribers: Arc<Subscribers>,
     registers: Option<Arc<Registers>>,
+    settings: Option<Arc<Settings>>,
     configs: Option<Arc<Configs>>,
     probe: Option<Arc<Probe>>,
 }
@@ -280,7 +284,12 @@ impl Clients {
                 seed: context.seed,
             })
         });
-        let mut clients = Self { recorder, load, observers, subscribers, registers: None, configs, probe: None };
+        let settings = scenario
+            .hold
+            .has_settings()
+            .then(|| Settings::new(all.clone(), population.clone(), recorder.clone()).into());
+        let mut clients =
+            Self { recorder, load, observers, subscribers, registers: None, settings, configs, probe: None };
         if spec.registers > 0 {
             let registers = Registers {
                 plan: RegisterPlan {
@@ -335,6 +344,9 @@ impl Clients {
         if let Some(configs) = &self.configs {
             tasks.spawn(configs.clone().run(working.clone()));
         }
+        if let Some(settings) = &self.settings {
+            tasks.spawn(settings.clone().run(working.clone()));
+        }
         if let Some(probe) = &self.probe {
             tasks.spawn(probe.clone().run(working.clone()));
         }
@@ -368,6 +380,9 @@ impl Phases<'_> {
         let times = &self.scenario.times;
         self.begin(Phase::Fill, timeline.target());
         timeline.pass(self.clients.load.fill() + Duration::from_secs(1)).await?;
+        if let Some(settings) = &self.clients.settings {
+            self.context.stop.run_until_cancelled(settings.make_all()).await.context("the run was interrupted")??;
+        }
         self.begin(Phase::Before, timeline.target());
         timeline.pass(times.before.get()).await?;
         self.begin(Phase::During, timeline.target());
@@ -396,6 +411,9 @@ impl Phases<'_> {
         timeline.pass(LAST_LOOKS).await?;
         if let Some(registers) = &self.clients.registers {
             registers.read_all().await;
+        }
+        if let Some(settings) = &self.clients.settings {
+            settings.read_all().await;
         }
         if let Some(configs) = &self.clients.configs {
             configs.read_all().await;

@@ -3,6 +3,7 @@
 //!
 //! - [`Population`]: services and instances, and their wire format
 //! - [`Load`]: clients of ephemeral instances, over HTTP or gRPC (`connected`); [`Subscribers`]: receivers of pushes; [`Registers`]: persistent data
+//! - [`Settings`]: an operator's settings of the load's services and instances
 //! - [`Configs`]: publishes of configurations; `edits`: their updates and removals, with listeners
 //! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
 //! - [`PushSocket`]: the receiving end of pushes
@@ -19,6 +20,7 @@ pub(crate) mod push_socket;
 mod registers;
 pub mod replicas;
 mod ring;
+mod settings;
 mod subscribers;
 
 pub(crate) use configs::Configs;
@@ -31,6 +33,7 @@ pub(crate) use probe::Probe;
 pub(crate) use push_socket::PushSocket;
 pub(crate) use registers::{RegisterPlan, Registers};
 pub(crate) use ring::Server;
+pub(crate) use settings::Settings;
 pub(crate) use subscribers::Subscribers;
 
 use std::sync::Arc;

@@ -314,3 +314,15 @@ fn an_indefinite_write_is_applied_at_one_node_only() {
     tale.persistent.push(read(2, 76_000, 2));
     fails(&tale, &[Check::EqualReplicas], "register 0 differs at the end");
 }
+
+#[test]
+fn a_lost_setting_fails_a_scenario_that_demands_settings() {
+    let demanding = |mut tale: Tale| {
+        tale.header.checks = vec!["no-lost-setting".into()];
+        tale.persistent.iter_mut().for_each(|it| it.on = "weight".into());
+        judged(&tale).verdict
+    };
+    let mut lost = good();
+    lost.persistent.iter_mut().filter(|it| it.sent > 70 * S).for_each(|it| it.outcome = Outcome::Value(None));
+    assert_eq!([demanding(good()), demanding(lost)], [Verdict::Pass, Verdict::Fail]);
+}

@@ -8,14 +8,14 @@ use crate::cluster::Cluster;
 use crate::cluster::network::{Counts, Endpoint, Rule};
 
 /// Sender and receiver.
-pub(super) type Direction = (Endpoint, Endpoint);
+pub(crate) type Direction = (Endpoint, Endpoint);
 
 /// Packet counters so far, by direction.
 pub(super) type Tally = BTreeMap<Direction, Counts>;
 
 /// All directions between endpoints of different groups. With `one_way`, only the directions from an earlier group to a
 /// later one.
-pub(super) fn between(groups: &[Vec<Endpoint>], one_way: bool) -> Vec<Direction> {
+pub(crate) fn between(groups: &[Vec<Endpoint>], one_way: bool) -> Vec<Direction> {
     let mut directions = Vec::new();
     for (i, from) in groups.iter().enumerate() {
         for (j, to) in groups.iter().enumerate() {

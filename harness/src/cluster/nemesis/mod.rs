@@ -20,6 +20,7 @@ use anyhow::{anyhow, bail};
 pub use clock::{Clocks, find_library};
 pub(crate) use clock::{variables as clock_variables, write as set_clock};
 pub(crate) use disk::mount as mount_data;
+pub(crate) use links::between as directions;
 
 use crate::cluster::Cluster;
 use crate::cluster::network::{Endpoint, Rule};

@@ -20,6 +20,8 @@ pub(super) struct Lines {
     addresses: Vec<Ipv4Addr>,
     /// Links by sender and receiver.
     links: BTreeMap<(Port, Port), Link>,
+    /// The links whose rule applies only to the packets for one TCP port.
+    narrowed: BTreeMap<(Port, Port), u16>,
     waiting: BinaryHeap<Reverse<Waiting>>,
     sequence: u64,
 }
@@ -41,12 +43,15 @@ impl Lines {
         let pairs = (0..ports).flat_map(|from| (0..ports).map(move |to| (from, to))).filter(|(from, to)| from != to);
         // Every link has its own random source, so that the traffic of a link does not influence others.
         let links = pairs.map(|(from, to)| ((from, to), Link::new(seed ^ ((from as u64) << 32 | to as u64)))).collect();
-        Self { addresses, links, waiting: BinaryHeap::new(), sequence: 0 }
+        Self { addresses, links, narrowed: BTreeMap::new(), waiting: BinaryHeap::new(), sequence: 0 }
     }
 
     /// Changes the rule of one direction. Delayed packets arrive no later than the new rule allows.
     pub(super) fn set(&mut self, now: Duration, from: Port, to: Port, rule: Rule) {
         let Some(link) = self.links.get_mut(&(from, to)) else { return };
+        if rule.is_clear() {
+            self.narrowed.remove(&(from, to));
+        }
         link.set(now, rule);
         let latest = link.due_at_latest(now);
         let waiting = std::mem::take(&mut self.waiting);
@@ -59,6 +64,11 @@ impl Lines {
                 Reverse(it)
             })
             .collect();
+    }
+
+    /// Lets the rules of one direction apply only to the packets for a TCP port, until they are cleared.
+    pub(super) fn narrow(&mut self, from: Port, to: Port, tcp_port: u16) {
+        self.narrowed.insert((from, to), tcp_port);
     }
 
     /// All directions with their rules and packet counters.
@@ -76,7 +86,8 @@ impl Lines {
     pub(super) fn send(&mut self, now: Duration, from: Port, packet: &[u8]) -> Option<Port> {
         let to = self.port_of(destination(packet)?)?;
         let link = self.links.get_mut(&(from, to))?;
-        match link.send(now, packet.len()) {
+        let is_spared = self.narrowed.get(&(from, to)).is_some_and(|port| tcp_port(packet) != Some(*port));
+        match if is_spared { link.pass(packet.len()) } else { link.send(now, packet.len()) } {
             Fate::Now => Some(to),
             Fate::Gone => None,
             Fate::At(due) => {
@@ -132,9 +143,32 @@ fn destination(packet: &[u8]) -> Option<Ipv4Addr> {
     }
 }
 
+/// Destination port of a TCP segment in an IPv4 packet.
+fn tcp_port(packet: &[u8]) -> Option<u16> {
+    const TCP: u8 = 6;
+    let header_bytes = usize::from(packet.first()? & 0xf) * 4;
+    let port = packet.get(header_bytes + 2..header_bytes + 4)?.try_into().ok()?;
+    (*packet.get(9)? == TCP).then(|| u16::from_be_bytes(port))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_narrowed_cut_drops_only_the_packets_for_its_port() {
+        let mut lines = Lines::new(vec![[10, 0, 0, 1].into(), [10, 0, 0, 2].into()], 1);
+        let arrives = |lines: &mut Lines, port: u16| {
+            let header = [0x45, 0, 0, 24, 0, 0, 0, 0, 64, 6, 0, 0, 10, 0, 0, 1, 10, 0, 0, 2, 0x80, 0];
+            lines.send(Duration::ZERO, 0, &[&header[..], &port.to_be_bytes()].concat()).is_some()
+        };
+        lines.narrow(0, 1, 8848);
+        lines.set(Duration::ZERO, 0, 1, Rule::cut());
+        assert!(!arrives(&mut lines, 8848) && arrives(&mut lines, 7848));
+        lines.set(Duration::ZERO, 0, 1, Rule::default());
+        lines.set(Duration::ZERO, 0, 1, Rule::cut());
+        assert!(!arrives(&mut lines, 7848));
+    }
 
     const MS: Duration = Duration::from_millis(1);
 

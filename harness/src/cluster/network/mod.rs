@@ -147,6 +147,11 @@ impl Fabric {
         self.switch.with_lines(|lines, now| lines.set(now, from.port(), to.port(), rule));
     }
 
+    /// Lets the next rule for packets from `from` to `to` apply only to those for a TCP port.
+    pub(crate) fn narrow(&self, from: Endpoint, to: Endpoint, tcp_port: u16) {
+        self.switch.with_lines(|lines, _| lines.narrow(from.port(), to.port(), tcp_port));
+    }
+
     /// Resets all rules. Delayed packets arrive now, in order.
     pub fn heal(&self) {
         for (from, to) in self.disturbed() {

@@ -175,10 +175,15 @@ impl Link {
             self.counts.delayed += 1;
             Fate::At(due)
         } else {
-            self.counts.forwarded += 1;
-            self.bytes += bytes as u64;
-            Fate::Now
+            self.pass(bytes)
         }
+    }
+
+    /// Lets a packet arrive at once, whatever the rule.
+    pub(super) fn pass(&mut self, bytes: usize) -> Fate {
+        self.counts.forwarded += 1;
+        self.bytes += bytes as u64;
+        Fate::Now
     }
 
     /// Whether a delayed packet arrives now. The packet is dropped if the link was cut meanwhile.

@@ -6,12 +6,12 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::Seconds;
-use crate::check::Check;
+use crate::check::{Check, NO_LOST_SETTING};
 use crate::spelling;
 
 /// Names of the checks.
 pub fn checks() -> impl Iterator<Item = &'static str> {
-    Check::ALL.into_iter().map(Check::name)
+    Check::ALL.into_iter().map(Check::name).chain([NO_LOST_SETTING])
 }
 
 /// Whether a check judges persistent data.
@@ -103,10 +103,15 @@ fn gone_within() -> Bound {
 }
 
 impl Hold {
+    /// Whether an operator makes settings, which must stay.
+    pub(in crate::scenario) fn has_settings(&self) -> bool {
+        self.checks.iter().any(|it| it == NO_LOST_SETTING)
+    }
+
     pub(super) fn check(&self) -> Result<()> {
         ensure!(!self.checks.is_empty(), "`checks` is empty, so the scenario could not fail");
         for check in &self.checks {
-            ensure!(Check::of_name(check).is_some(), "there is no check {check:?}{}", spelling::hint(check, checks()));
+            ensure!(checks().any(|it| it == check), "there is no check {check:?}{}", spelling::hint(check, checks()));
         }
         let names = |check: Check| self.checks.iter().any(|it| it == check.name());
         ensure!(

@@ -251,6 +251,10 @@ impl Scenario {
             let is_named = self.hold.checks.iter().any(|it| it == check.name());
             ensure!(is_there || !is_named, "the check {:?} needs {what}", check.name());
         }
+        ensure!(
+            !self.hold.has_settings() || load.instances >= load.services,
+            "the check \"no-lost-setting\" needs an instance in every service: [load] instances = …"
+        );
         let mut shapes = BTreeSet::new();
         for it in &self.not_for {
             ensure!(shapes.insert(it.shape), "[[not-for]] names {} twice", it.shape);
