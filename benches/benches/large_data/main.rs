@@ -143,9 +143,10 @@ fn measure(program: &Path, mysql: &[String], size: usize) -> Result<Vec<(&'stati
     drop(nodes);
     let nodes = embedded.cluster(&homes("old"), 26_100)?;
     println!(
-        "  a node: {idle_mib} MiB of memory, {:.1} times contents and history on disk, {:.1?} of CPU time to restart",
+        "  a node: {idle_mib} MiB of memory, {:.1} times contents and history on disk, {:.1?} of CPU time and {} MiB to restart",
         disk as f64 / (2 * bytes) as f64,
-        nodes[0].cpu_time()?
+        nodes[0].cpu_time()?,
+        nodes[0].peak_mib()?
     );
     drop(nodes);
     settle()?;

@@ -43,6 +43,10 @@ impl Node {
         Ok(self.counter("status", "VmRSS:")? >> 10)
     }
 
+    pub(crate) fn peak_mib(&self) -> Result<u64> {
+        Ok(self.counter("status", "VmHWM:")? >> 10)
+    }
+
     /// Bytes that it has passed to calls of `write`.
     pub(crate) fn written_bytes(&self) -> Result<u64> {
         self.counter("io", "wchar:")
