@@ -354,6 +354,11 @@ impl Members {
         self.contacts.note(address, if is_deaf && outcome == Outcome::Accepted { Outcome::Failed } else { outcome });
     }
 
+    /// Notes for [`Members::reach`] how many voters the Raft group has.
+    pub fn note_voters(&self, count: usize) {
+        self.contacts.voters.store(count, Ordering::Relaxed);
+    }
+
     /// Notes for [`Members::reach`] that a member has sent a report.
     pub fn note_call(&self, address: &str) {
         if self.is_member(address) {

@@ -2,6 +2,7 @@
 //! A member's state says less: one direction makes it `UP`.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -38,6 +39,8 @@ pub(crate) struct Contacts {
     asked: Mutex<HashMap<String, Contact>>,
     /// When each member last sent a report.
     called: Mutex<HashMap<String, Instant>>,
+    /// The voters of the Raft group. A node that finds no member by DNS lists itself alone, and is still one of many.
+    pub(crate) voters: AtomicUsize,
 }
 
 impl Contacts {
@@ -74,7 +77,8 @@ impl Contacts {
         contacts.retain(|address, _| peers.contains(&address.as_str()));
         self.called.lock().retain(|address, _| peers.contains(&address.as_str()));
         let reached = 1 + contacts.values().filter(|contact| **contact != Contact::Refuses).count();
-        match (reached * 2 > peers.len() + 1, contacts.len() == peers.len()) {
+        let members = self.voters.load(Ordering::Relaxed).max(peers.len() + 1);
+        match (reached * 2 > members, contacts.len() + 1 == members) {
             (false, _) => Reach::Minority,
             (true, false) => Reach::Majority,
             (true, true) => Reach::All,
@@ -101,5 +105,7 @@ mod tests {
         assert_eq!(after("a", Outcome::Refused), Reach::Minority);
         assert_eq!(after("b", Outcome::Accepted), Reach::All);
         assert_eq!(after("a", Outcome::Failed), Reach::Majority);
+        contacts.voters.store(3, Ordering::Relaxed);
+        assert_eq!(contacts.reach(&[]), Reach::Minority);
     }
 }

@@ -27,6 +27,7 @@ impl Node {
             loop {
                 clock::next_tick(PERIOD).await;
                 let Some(node) = this.upgrade() else { continue };
+                node.persistent.get().into_iter().for_each(|group| node.members.note_voters(group.voters()));
                 let is_own_fault = match (node.persistent.get(), node.watch.get()) {
                     (Some(group), _) => node.compare_notes(&group.writer).await,
                     (_, Some(watch)) if node.lacks_majority() => watch.has_majority_elsewhere(&node.settings).await,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tandem_cluster::phase::Phase;
+use tandem_cluster::reach::Reach;
 use tandem_common::clock;
 use tandem_naming::expiry::Expiry;
 use tandem_naming::health_check::HealthCheck;
@@ -78,10 +79,10 @@ impl Node {
         let members = Arc::clone(&self.members);
         let health_is_replicated = Box::new(move || members.all_stream());
         let registry = Arc::clone(&self.registry);
-        let this = self.this.clone();
+        let members = Arc::clone(&self.members);
         let expiry =
             Expiry::new(registry, Box::new(responsible), health_is_replicated, switches, naming.expire_instance)
-                .resting_while(move || this.upgrade().is_some_and(|node| node.is_isolated()));
+                .local_while(move || members.reach() == Reach::Minority);
         self.tasks.keep("expiry", expiry.run(self.members.subscribe()));
     }
 }

@@ -18,7 +18,7 @@
 //! health at once.
 //!
 //! A process that was suspended (a frozen virtual machine, a sleeping computer) received no beats meanwhile, so all
-//! timers start again when it continues. They do the same while the node refuses beats ([`Expiry::resting_while`]).
+//! timers start again when it continues.
 //!
 //! # Layout
 //! - [`beat_grace`]: since when missing beats count, across changes of owner
@@ -81,7 +81,7 @@ pub struct Expiry {
     switches: Arc<Switches>,
     /// The setting `nacos.naming.expireInstance`. If it is off, instances become unhealthy but are not removed.
     remove: bool,
-    refuses_beats: Box<dyn Fn() -> bool + Send + Sync>,
+    is_outvoted: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 impl std::fmt::Debug for Expiry {
@@ -121,13 +121,13 @@ impl Expiry {
         switches: Arc<Switches>,
         remove: bool,
     ) -> Self {
-        Expiry { registry, responsible, health_is_replicated, switches, remove, refuses_beats: Box::new(|| false) }
+        Expiry { registry, responsible, health_is_replicated, switches, remove, is_outvoted: Box::new(|| false) }
     }
 
-    /// Lets no instance expire while the node sends its clients to other members.
+    /// While the node lacks a majority, instances expire only here. Their beats may go to the others, who must keep them.
     #[must_use]
-    pub fn resting_while(self, refuses_beats: impl Fn() -> bool + Send + Sync + 'static) -> Self {
-        Expiry { refuses_beats: Box::new(refuses_beats), ..self }
+    pub fn local_while(self, is_outvoted: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        Expiry { is_outvoted: Box::new(is_outvoted), ..self }
     }
 
     /// Runs until dropped. `moved` changes whenever services may have a new owner.
@@ -149,7 +149,7 @@ impl Expiry {
                 // stream of changes cannot delay checks.
                 biased;
                 end = periods.tick() => {
-                    if end.elapsed() > STOPPED || (self.refuses_beats)() {
+                    if end.elapsed() > STOPPED {
                         watched.keys().for_each(|id| self.take_over(id));
                     }
                     // Some switches change what a check does.
@@ -284,7 +284,7 @@ impl Expiry {
             let periods = u32::try_from(wait.as_millis() / PERIOD.as_millis()).unwrap_or(u32::MAX);
             return if is_settled { periods.saturating_add(1) } else { 1 };
         }
-        let mut silent = 0;
+        let (mut silent, is_local) = (0, (self.is_outvoted)());
         self.registry.update(service, |state| {
             service.keep_checksum(state);
             let mut change = Change::default();
@@ -313,7 +313,9 @@ impl Expiry {
                     log("removed", instance);
                     change.ephemeral_local = true;
                     // A node that received a later beat keeps the instance.
-                    removals.record(instance.key(), instance.last_beat.max(since), now);
+                    if !is_local {
+                        removals.record(instance.key(), instance.last_beat.max(since), now);
+                    }
                     gone.insert(instance.key());
                 }
             });

@@ -298,6 +298,11 @@ impl GroupMember {
         }
     }
 
+    /// The number of voters in the group.
+    pub fn voters(&self) -> usize {
+        self.group.status().configuration.peers.len()
+    }
+
     /// Whether this node knows a leader.
     pub fn has_leader(&self) -> bool {
         self.group.status().leader.is_some()

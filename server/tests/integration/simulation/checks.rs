@@ -2,7 +2,7 @@
 //!
 //! During faults:
 //! - No service is emptied. A node that has shown instances of a service since its start keeps showing some while the
-//!   clients of that service send beats and get answers. Exceptions: the node, alone or together with the former owner,
+//!   clients of that service send beats and get answers. Exceptions: the node, alone or together with the former owners,
 //!   owned the service for 30 s without receiving a beat; or it follows such a node.
 //! - A node that starts and reaches the others does not begin empty.
 //! - Nothing panics.
@@ -244,7 +244,15 @@ impl Checks {
         // Knowledge that only the killed node had is lost.
         for (number, client) in book.clients.iter_mut().enumerate() {
             let (id, key) = (service_of(number, self.services), key(number));
-            let known = || others.iter().any(|(_, host)| host.node.registry.remembers_removal(&id, &key));
+            // The removal of an earlier registration says nothing about a copy of a later one.
+            let copies =
+                others.iter().filter_map(|(_, host)| host.node.registry.get(&id)?.read().ephemeral.get(&key).cloned());
+            let latest = copies.max_by_key(|copy| copy.last_beat);
+            let knows = |host: &Host| match (host.node.registry.get(&id), &latest) {
+                (Some(service), Some(latest)) => service.read().removals.covers(latest),
+                _ => host.node.registry.remembers_removal(&id, &key),
+            };
+            let known = || others.iter().any(|(_, host)| knows(host));
             match &mut client.state {
                 State::Left { surely } => *surely &= known(),
                 // The answer to the deregistration is on its way.
@@ -293,12 +301,17 @@ impl Checks {
         };
         let is_starved = got_no_beat(at);
         let long_responsible = book.responsible.get(&at).is_some_and(|since| {
-            let from = |(node, began, ended): &(usize, u64, u64)| {
-                // The ring does not change on all nodes at the same time, and each owner tells the next one by its own clock
-                // since when it got no beat.
-                began + DELETE_MS <= now + self.skew_ms && ended + SETTLING_MS as u64 >= *since && got_no_beat(*node)
+            // The ring does not change on all nodes at the same time, and each owner tells the next one by its own clock
+            // since when it got no beat.
+            let before = |since: &u64| {
+                let former = book
+                    .were_responsible
+                    .iter()
+                    .filter(|(node, _, ended)| ended + SETTLING_MS as u64 >= *since && got_no_beat(*node));
+                former.map(|(_, began, _)| *began).min().filter(|began| began < since)
             };
-            since + DELETE_MS <= now || book.were_responsible.iter().any(from)
+            let began = std::iter::successors(before(since), before).last();
+            since + DELETE_MS <= now || began.is_some_and(|began| began + DELETE_MS <= now + self.skew_ms)
         });
         if long_responsible && is_starved {
             book.starved.insert(at, now);

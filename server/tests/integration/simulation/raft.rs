@@ -69,6 +69,7 @@ impl Raft {
         let ((data, machine), consensus) =
             (machine(registry, switches), Arc::new(Seat { raft: Arc::downgrade(self), at }));
         let writer = Arc::new(Writer::new(consensus, data, Arc::clone(registry), Arc::clone(switches)));
+        host.node.members.note_voters(self.nodes);
         host.node.naming.write_through(Arc::clone(&writer));
         let mut state = self.state.lock();
         state.leader = state.leader.filter(|leader| *leader != at);
