@@ -59,6 +59,10 @@ pub(super) struct Remote {
 }
 
 impl Remote {
+    pub(super) fn user(&self) -> Option<&str> {
+        self.login.user.as_deref()
+    }
+
     /// The node at a URL. One without a path gets `context_path`. `issuers` is a file with the trusted certificates.
     pub(super) fn new(url: &str, context_path: &str, mut login: Login, issuers: Option<&Path>) -> anyhow::Result<Self> {
         let url = Url::parse(url).ok().filter(|it| matches!(it.scheme(), "http" | "https") && it.query().is_none());

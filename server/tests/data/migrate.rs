@@ -14,6 +14,7 @@ fn a_migration_can_be_rehearsed_and_repeated() {
         "POST /v1/cs/configs",
         "dataId=a.toml&group=E&tenant=ns0&content=%0D%0A+x+&type=toml&encryptedDataKey=k",
     );
+    source.write("POST /v1/cs/configs", "dataId=lost&group=E&tenant=never-created&content=found");
     source.write("POST /v1/ns/instance", "serviceName=passing&ip=127.0.0.9&port=9");
     let key = format!("-Dnacos.core.auth.default.token.secret.key={KEY}");
     source.flags = ["-Dnacos.core.auth.enabled=true", "-Dnacos.core.auth.default.token.expire.seconds=2", &key]
@@ -32,7 +33,10 @@ fn a_migration_can_be_rehearsed_and_repeated() {
     says(migrate(&["--user", "nacos", "--dry-run"], "nacos"), 0, "Dry run");
     assert_eq!(target.read("app0").0, 404);
 
-    says(migrate(&["--user", "nacos"], "nacos"), 0, "7 equal, 0 different");
+    says(migrate(&["--user", "nacos"], "nacos"), 0, "8 equal, 0 different");
+    assert_eq!(target.get("/v1/cs/configs?dataId=lost&group=E&tenant=never-created").1, "found");
+    let line = format!("tandem verify http://nacos@127.0.0.1:{}/nacos {}/nacos\n", source.port, url(&target));
+    says(migrate(&["--user", "nacos"], "nacos"), 0, &line);
     assert_eq!(target.read("app0").1, "password=密0");
     let detail = target.get("/v1/cs/configs?dataId=a.toml&group=E&tenant=ns0&show=all").1;
     assert!(

@@ -284,6 +284,7 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
     let mut expected: HashMap<_, _> = OFFICIAL
         .iter()
         .chain(CLOSED_HERE)
+        .chain(&[("GET", "/v1/core/ops/tandem/namespaces", Resource::Named("nacos/admin"), Action::Read)])
         .chain(&[("GET", "/v1/core/ops/backup", Resource::Named("nacos/admin"), Action::Write)])
         .chain(&[("GET", "/v1/cs/communication/tandem/listeners", Resource::Everything, Action::Read)])
         .map(|&(method, path, resource, action)| ((method, path), Guard { resource, action }))

@@ -18,6 +18,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use futures::{StreamExt as _, stream};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tandem_common::telemetry::logs::{Seldom, printable};
 use tandem_persistent::disk::folder::Folder;
 use tokio::runtime::Handle;
@@ -149,7 +150,7 @@ impl Migration {
         println!("\nNo API lets this command copy:");
         println!("  the users{users} with their roles and permissions: create them again");
         println!(
-            "  the history, tag releases, capacities, and namespaces that the source does not list (see --namespace)"
+            "  the history, tag releases, capacities, and namespaces that the source neither lists nor finds (see --namespace)"
         );
         println!(
             "  weights and metadata that an operator gave to ephemeral instances: they look like the client's own"
@@ -165,7 +166,21 @@ impl Migration {
                 source.setting()
             );
         }
+        if !is_dry {
+            println!("\nTo compare both again, also after the clients have moved:\n  {}", self.verify_line());
+        }
         Ok(is_whole)
+    }
+
+    /// The command that compares source and target.
+    fn verify_line(&self) -> String {
+        let url = |Server { remote, .. }: &Server| match remote.user() {
+            Some(user) => {
+                remote.base.replacen("://", &format!("://{}@", utf8_percent_encode(user, NON_ALPHANUMERIC)), 1)
+            }
+            None => remote.base.clone(),
+        };
+        format!("tandem verify {} {}", url(&self.source), url(&self.target))
     }
 
     /// Reads both sides again, and says whether the target has everything that the source has.

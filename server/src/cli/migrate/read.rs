@@ -9,6 +9,7 @@ use tandem_database::layout::GrayRule;
 
 use super::item::{Item, Kind, Params, sorted, text};
 use super::server::Server;
+use crate::http::api::namespaces::IN_USE;
 
 const DECRYPTED: &str = "the source decrypts it for every reader: publish it again with its client";
 
@@ -37,10 +38,25 @@ impl Server {
         Ok(list.as_array().cloned().unwrap_or_default())
     }
 
-    /// The ids of all namespaces. The default one is empty.
+    /// The ids of all namespaces. The default one is empty. Clients can publish in one that nobody has created, which a search
+    /// finds if the server takes a pattern for the namespace. Tandem lists them.
     pub(super) async fn namespaces(&self) -> anyhow::Result<Vec<String>> {
-        let ids = self.namespace_list().await?.into_iter().map(|it| text(&it, &["namespace"]));
-        Ok([String::new()].into_iter().chain(ids.filter(|id| named(id) != "public")).collect())
+        let list = self.namespace_list().await?;
+        let mut ids = Vec::from_iter(list.iter().map(|it| text(it, &["namespace"])));
+        let path = self.path("/v1/cs/configs", "/v3/admin/cs/config/list");
+        let names =
+            if self.is_v3 { [("namespaceId", "*"), ("groupName", "")] } else { [("tenant", "*"), ("group", "")] };
+        let params = [&names[..], &[("search", "blur"), ("dataId", "")]].concat();
+        let first = self.get(path, &[&params[..], &[("pageNo", "1"), ("pageSize", "1")]].concat()).await;
+        if first.is_ok_and(|page| {
+            page["totalCount"].as_u64() > Some(list.iter().filter_map(|it| it["configCount"].as_u64()).sum())
+        }) {
+            let pick = |entry: &Value| (text(entry, &["tenant", "namespaceId"]), text(entry, &["id"]));
+            ids.extend(self.list(path, &params, pick).await?.into_iter().map(|(namespace, _)| namespace));
+        }
+        let in_use = self.get(IN_USE, &[]).await.unwrap_or_default();
+        ids.extend(in_use.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned));
+        Ok([String::new()].into_iter().chain(ids.into_iter().filter(|id| named(id) != "public")).collect())
     }
 
     /// The configurations and services of a namespace.

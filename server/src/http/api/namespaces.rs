@@ -1,7 +1,9 @@
 //! `NamespaceController` (compat/spec/config-auth-console.md §6).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tandem_auth::resource;
 use tandem_common::java;
 
 use crate::console::namespaces::{self, Namespace};
@@ -13,6 +15,8 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 const PATH: &str = "/v1/console/namespaces";
+/// Clients can use a namespace that nobody has created. No route of Nacos lists those.
+pub(crate) const IN_USE: &str = "/v1/core/ops/tandem/namespaces";
 const NAMESPACES: Resource = Resource::Named("console/namespaces");
 /// Message of the JVM for a namespace that does not exist.
 const ABSENT: &str = "Cannot invoke \"com.alibaba.nacos.config.server.model.TenantInfo.getTenantName()\" because \
@@ -25,7 +29,17 @@ pub fn routes() -> Vec<Route> {
         Route::local("POST", PATH, create).writes(NAMESPACES),
         Route::local("PUT", PATH, rename).writes(NAMESPACES),
         Route::local("DELETE", PATH, remove).writes(NAMESPACES),
+        Route::local("GET", IN_USE, in_use).reads(Resource::Named(resource::ADMIN)),
     ]
+}
+
+/// The ids of the namespaces with configurations or services.
+fn in_use<'a>(node: &'a Arc<Node>, _: &'a Request) -> Answer<'a> {
+    Box::pin(async {
+        let of_services = node.naming.read().services().into_iter().map(|service| service.id().namespace.to_string());
+        let of_configs = node.configs()?.cache.keys().into_iter().map(|key| key.parts()[2].clone());
+        rest_result::success(of_services.chain(of_configs).collect::<BTreeSet<_>>())
+    })
 }
 
 /// The list, one namespace, or whether one exists.
