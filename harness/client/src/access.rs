@@ -1,5 +1,6 @@
 //! The state that all clients of one cluster share: protocol and namespace, TLS, the login, and a rate limit.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -23,6 +24,8 @@ pub struct Access {
     pub(crate) api: Api,
     pub(crate) tls: Option<Tls>,
     pub(crate) holders: Holders,
+    /// The gRPC ports that are not at the usual offset, by the HTTP address of their node.
+    pub(crate) grpc_ports: BTreeMap<String, u16>,
     login: Option<Login>,
     /// Time between two requests, and the earliest time for the next one.
     pace: Option<(Duration, Mutex<Instant>)>,
@@ -55,6 +58,26 @@ impl Access {
     pub fn with_rate_limit(self, rate: Option<u32>) -> Self {
         let pace = rate.map(|rate| (Duration::from_secs(1) / rate.max(1), Mutex::new(Instant::now())));
         Self { pace, ..self }
+    }
+
+    /// Names the gRPC ports of nodes by their HTTP addresses (`host:port`).
+    #[must_use]
+    pub fn with_grpc_ports(self, grpc_ports: BTreeMap<String, u16>) -> Self {
+        Self { grpc_ports, ..self }
+    }
+
+    /// The same way to the nodes, without a login and a rate limit.
+    #[must_use]
+    pub fn anonymous(&self) -> Self {
+        Self::new(self.api.clone()).with_tls(self.tls.clone()).with_grpc_ports(self.grpc_ports.clone())
+    }
+
+    /// The address for gRPC clients of the node with this HTTP address.
+    pub(crate) fn grpc_address(&self, address: &str) -> Option<String> {
+        match self.grpc_ports.get(address) {
+            Some(port) => Some(format!("{}:{port}", address.rsplit_once(':')?.0)),
+            None => super::grpc::address_of(address),
+        }
     }
 
     /// The requests of the protocol.

@@ -273,7 +273,15 @@ impl Api {
 }
 
 fn grpc(kind: &str, request: &Value) -> Call {
-    grpc_call(GrpcRequest { message: Message::new(kind, request.to_string()), instance: None, is_removal: false })
+    Call::grpc(Message::new(kind, request.to_string()))
+}
+
+impl Call {
+    /// A request for the gRPC port that registers no instance.
+    #[must_use]
+    pub fn grpc(message: Message) -> Self {
+        grpc_call(GrpcRequest { message, instance: None, is_removal: false })
+    }
 }
 
 fn grpc_call(request: GrpcRequest) -> Call {

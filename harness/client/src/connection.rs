@@ -28,6 +28,14 @@ pub struct Reply {
     pub body: Bytes,
 }
 
+impl Reply {
+    /// The body, if it is JSON.
+    #[must_use]
+    pub fn json(&self) -> Option<serde_json::Value> {
+        serde_json::from_slice(&self.body).ok()
+    }
+}
+
 /// A connection to a node, which is opened on first use.
 #[derive(Debug)]
 pub struct Connection {
@@ -67,7 +75,7 @@ impl Connection {
     /// When the connection fails.
     pub fn with_stream<'a>(address: &'a str, access: &'a Arc<Access>) -> Exchange<'a, (Self, Stream)> {
         Box::pin(async move {
-            let (client, stream) = GrpcClient::connect_client(address, access.tls.as_ref()).await?;
+            let (client, stream) = GrpcClient::connect_client(address, access).await?;
             Ok((Self { grpc: Grpc::Own(client), ..Self::to(address, access, 0)? }, stream))
         })
     }
@@ -79,6 +87,13 @@ impl Connection {
         self
     }
 
+    /// Names a client in the header `X-Forwarded-For` of HTTP requests, as a proxy does.
+    #[must_use]
+    pub fn forwarding_for(mut self, client: IpAddr) -> Self {
+        self.http.forwarded_for = client.to_string().try_into().ok();
+        self
+    }
+
     /// Opens the connection now, so that the first request is not delayed.
     ///
     /// # Errors
@@ -86,7 +101,7 @@ impl Connection {
     pub fn open(&mut self) -> Exchange<'_, ()> {
         Box::pin(async move {
             match (&self.grpc, self.access.api.protocol) {
-                (Grpc::Shared(lane), Protocol::Grpc) => lane.client(self.access.tls.as_ref()).await.map(drop),
+                (Grpc::Shared(lane), Protocol::Grpc) => lane.client(&self.access).await.map(drop),
                 _ => self.http.connect().await,
             }
         })
@@ -137,7 +152,7 @@ impl Connection {
         // Boxed, so that HTTP requests need no room for it.
         match &self.grpc {
             Grpc::Own(client) => Box::pin(client.send(&self.http.address, &request.message, token, limit)).await,
-            Grpc::Shared(lane) => Box::pin(access.holders.send(lane, access.tls.as_ref(), request, token, limit)).await,
+            Grpc::Shared(lane) => Box::pin(access.holders.send(lane, access, request, token, limit)).await,
         }
     }
 }

@@ -221,14 +221,14 @@ pub struct Stream {
 impl GrpcClient {
     /// Opens a connection to the node with this HTTP address (`host:port`), without setting it up.
     pub fn open(address: &str) -> Exchange<'_, Self, Status> {
-        Box::pin(Self::dial(address, None))
+        Box::pin(async move { Self::dial(address, &Access::default()).await })
     }
 
     /// As [`Self::open`], with the TLS and the token of an access.
     pub fn open_by<'a>(address: &'a str, access: &'a Access) -> Exchange<'a, Self, Status> {
         Box::pin(async move {
             let token = access.token_text(address).await.map_err(|error| Status::unauthenticated(error.to_string()))?;
-            Ok(Self { token: token.map(Secret), ..Self::dial(address, access.tls.as_ref()).await? })
+            Ok(Self { token: token.map(Secret), ..Self::dial(address, access).await? })
         })
     }
 
@@ -237,9 +237,10 @@ impl GrpcClient {
         Box::pin(async move { Self::open_by(address, access).await?.greet(answers).await })
     }
 
-    async fn dial(address: &str, tls: Option<&Tls>) -> Result<Self, Status> {
+    async fn dial(address: &str, access: &Access) -> Result<Self, Status> {
+        let tls = access.tls.as_ref();
         let unusable = || Status::new(Code::InvalidArgument, format!("{address} is no address of a node"));
-        let peer = address_of(address).ok_or_else(unusable)?;
+        let peer = access.grpc_address(address).ok_or_else(unusable)?;
         let scheme = if tls.is_some() { "https" } else { "http" };
         let endpoint = Endpoint::from_shared(format!("{scheme}://{peer}")).map_err(|_| unusable())?;
         let endpoint = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true);
@@ -254,12 +255,12 @@ impl GrpcClient {
     /// Connects like an official client: the server knows the connection when this returns. `answers` says whether the
     /// client acknowledges what it receives.
     pub fn connect(address: &str, answers: bool) -> Exchange<'_, (Self, Stream), Status> {
-        Box::pin(async move { Self::dial(address, None).await?.greet(answers).await })
+        Box::pin(async move { Self::dial(address, &Access::default()).await?.greet(answers).await })
     }
 
     /// Like [`Self::connect`], for a client that acknowledges what it receives.
-    pub(crate) async fn connect_client(address: &str, tls: Option<&Tls>) -> Result<(Self, Stream), ClientError> {
-        let connected = async { Self::dial(address, tls).await?.greet(true).await };
+    pub(crate) async fn connect_client(address: &str, access: &Access) -> Result<(Self, Stream), ClientError> {
+        let connected = async { Self::dial(address, access).await?.greet(true).await };
         let reason = |status: Status| format!("gRPC: {}", excerpt(status.message()));
         connected.await.map_err(|status| ClientError::Connect { address: address.to_owned(), reason: reason(status) })
     }

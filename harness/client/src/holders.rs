@@ -11,11 +11,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::access::Access;
 use super::call::{GrpcRequest, Instance};
 use super::connection::Reply;
 use super::error::ClientError;
 use super::grpc::GrpcClient;
-use super::tls::Tls;
 
 /// A gRPC connection to a node, opened on first use and reopened after a close.
 #[derive(Debug)]
@@ -27,12 +27,12 @@ pub(crate) struct Lane {
 }
 
 impl Lane {
-    pub(crate) async fn client(&self, tls: Option<&Tls>) -> Result<GrpcClient, ClientError> {
+    pub(crate) async fn client(&self, access: &Access) -> Result<GrpcClient, ClientError> {
         let mut open = self.open.lock().await;
         if let Some((client, _)) = open.as_ref().filter(|(_, reader)| !reader.is_finished()) {
             return Ok(client.clone());
         }
-        let (client, mut stream) = GrpcClient::connect_client(&self.address, tls).await?;
+        let (client, mut stream) = GrpcClient::connect_client(&self.address, access).await?;
         let reader = tokio::spawn(async move { while stream.next().await.is_some() {} });
         *open = Some((client.clone(), AbortOnDropHandle::new(reader)));
         Ok(client)
@@ -71,13 +71,13 @@ impl Holders {
     pub(crate) async fn send(
         &self,
         own: &Arc<Lane>,
-        tls: Option<&Tls>,
+        access: &Access,
         request: &GrpcRequest,
         token: Option<&str>,
         limit: Duration,
     ) -> Result<Reply, ClientError> {
         let lane = request.instance.as_ref().map_or_else(|| own.clone(), |it| self.holder(it, own));
-        let reply = lane.client(tls).await?.send(&lane.address, &request.message, token, limit).await?;
+        let reply = lane.client(access).await?.send(&lane.address, &request.message, token, limit).await?;
         if let Some(instance) = request.instance.as_ref().filter(|_| request.is_removal && reply.status == 200) {
             self.release(instance);
         }

@@ -45,6 +45,7 @@ pub(crate) struct Http {
     tls: Option<Tls>,
     /// Local address; `None` for the system's choice.
     pub(crate) from: Option<IpAddr>,
+    pub(crate) forwarded_for: Option<HeaderValue>,
     /// `None` before the first use, during a request, and after any failure.
     sender: Option<SendRequest<Full<Bytes>>>,
     /// The underlying socket, needed to abort a request.
@@ -56,7 +57,7 @@ impl Http {
     pub(crate) fn new(address: &str, tls: Option<Tls>) -> Result<Self, ClientError> {
         let host = HeaderValue::from_str(address)
             .map_err(|error| ClientError::Unsendable { what: address.to_owned(), reason: error.to_string() })?;
-        Ok(Self { address: address.to_owned(), host, tls, from: None, sender: None, socket: None })
+        Ok(Self { address: address.to_owned(), host, tls, from: None, forwarded_for: None, sender: None, socket: None })
     }
 
     pub(crate) async fn connect(&mut self) -> Result<(), ClientError> {
@@ -140,6 +141,9 @@ impl Http {
         *request.uri_mut() = call.target.clone();
         request.headers_mut().insert(HOST, self.host.clone());
         request.headers_mut().insert(USER_AGENT, AGENT);
+        if let Some(client) = &self.forwarded_for {
+            request.headers_mut().insert("x-forwarded-for", client.clone());
+        }
         if let Some(token) = token {
             request.headers_mut().insert(AUTHORIZATION, token.bearer.clone());
         }

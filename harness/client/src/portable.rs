@@ -1,5 +1,6 @@
 //! Calls and the access to a cluster as plain data, so that another process can send the same requests.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -78,13 +79,16 @@ pub struct PortableAccess {
     is_encrypted: bool,
     login: Option<(String, String)>,
     rate_max: Option<f64>,
+    #[serde(default)]
+    grpc_ports: BTreeMap<String, u16>,
 }
 
 impl From<&Access> for PortableAccess {
     fn from(access: &Access) -> Self {
         let Api { protocol, context, namespace } = access.api.clone();
         let login = access.credentials().map(|it| (it.user.clone(), it.password.clone()));
-        Self { protocol, context, namespace, is_encrypted: access.tls.is_some(), login, rate_max: access.rate_max() }
+        let (is_encrypted, grpc_ports) = (access.tls.is_some(), access.grpc_ports.clone());
+        Self { protocol, context, namespace, is_encrypted, login, rate_max: access.rate_max(), grpc_ports }
     }
 }
 
@@ -92,8 +96,9 @@ impl PortableAccess {
     /// The access of one among `processes`, which share the rate limit. It trusts only the public issuers.
     #[must_use]
     pub fn shared_by(self, processes: usize) -> Access {
-        let Self { protocol, context, namespace, is_encrypted, login, rate_max } = self;
+        let Self { protocol, context, namespace, is_encrypted, login, rate_max, grpc_ports } = self;
         Access::new(Api { protocol, context, namespace })
+            .with_grpc_ports(grpc_ports)
             .with_tls(is_encrypted.then(Tls::public))
             .with_credentials(login.map(|(user, password)| Credentials { user, password }))
             .with_rate_limit(rate_max.map(|it| (it.round() / processes as f64).ceil() as u32))

@@ -1,5 +1,7 @@
 //! Text of a server or a file, made safe to show.
 
+use md5::Digest as _;
+
 /// Replaces control characters by visible signs (`␀`, `␛`), and characters that reorder or hide text by U+FFFD. Line
 /// breaks and tabs stay.
 #[must_use]
@@ -20,4 +22,10 @@ pub fn visible(text: &str) -> String {
 #[must_use]
 pub fn excerpt(text: &str) -> String {
     visible(&text.chars().take(200).collect::<String>()).replace(['\n', '\t'], " ")
+}
+
+/// The MD5 of a content, as Nacos writes it.
+#[must_use]
+pub fn md5(content: &[u8]) -> String {
+    format!("{:032x}", u128::from_be_bytes(md5::Md5::digest(content).into()))
 }

@@ -12,16 +12,18 @@ use tokio::time::timeout;
 use super::access::AccessOptions;
 use super::launch::CONTEXT_PATH;
 use super::options::LaunchOptions;
-use super::spec::{Kind, TargetSpec};
+use super::spec::{Kind, TargetSpec, grpc_port};
 use super::{Cluster, Node, NodeKind};
 use crate::client::text::excerpt;
-use crate::client::{Access, Call, ClientError, Connection};
+use crate::client::{Access, Call, ClientError, Connection, NacosClient};
 
 /// How long a running server may take to accept a connection.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// The paths at which Nacos states its version: up to 2.x, and from 3.0 on.
 const STATES: [&str; 2] = ["/v1/console/server/state", "/v3/admin/core/state"];
+
+const CONSOLE_STATE: &str = "/v3/console/server/state";
 
 /// Connects to a running cluster, logs in, and waits until it is usable.
 pub(super) async fn join(spec: &TargetSpec, urls: &[String], options: &LaunchOptions) -> Result<Cluster> {
@@ -37,36 +39,61 @@ pub(super) async fn join(spec: &TargetSpec, urls: &[String], options: &LaunchOpt
 pub async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>> {
     let mut nodes = nodes(urls, options)?;
     for node in &mut nodes {
-        // gRPC is tried by the requests that need it.
-        let mut connection = Connection::to(&node.address, &node.access, 0)?;
-        match timeout(CONNECT_LIMIT, connection.open_http()).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error @ ClientError::Untrusted { .. })) => return Err(error.into()),
-            Ok(Err(ClientError::Connect { reason, .. })) => bail!("nothing answers at {}: {reason}", node.address),
-            _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
-        }
-        if let Some(version) = version(node).await? {
-            node.version = version;
-        }
+        greet(node).await?;
     }
     Ok(nodes)
 }
 
+/// As [`reach`], for one node. Returns the state that it tells, and notes its version.
+pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
+    // gRPC is tried by the requests that need it.
+    let mut connection = Connection::to(&node.address, &node.access, 0)?;
+    match timeout(CONNECT_LIMIT, connection.open_http()).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error @ ClientError::Untrusted { .. })) => return Err(error.into()),
+        Ok(Err(ClientError::Connect { reason, .. })) => bail!("nothing answers at {}: {reason}", node.address),
+        _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
+    }
+    let state = state(node).await;
+    if !state.as_ref().is_ok_and(Value::is_object) && is_console(node).await {
+        bail!("{} is the console's port of Nacos 3: name the main port, usually 8848", node.address);
+    }
+    let state = state?;
+    state["version"].as_str().into_iter().for_each(|version| node.version = excerpt(version));
+    Ok(state)
+}
+
 /// The version that a node states, if any. Fails when it refuses the credentials.
 pub(crate) async fn version(node: &Node) -> Result<Option<String>> {
+    Ok(state(node).await?["version"].as_str().map(excerpt))
+}
+
+/// The state of a node, or `null` if it tells none with a version.
+async fn state(node: &Node) -> Result<Value> {
     let client = node.client();
     for path in STATES {
-        let call = Call::get(&node.context_path, path, &[])?.with_any_status();
-        let state: Value = match client.send(&call).await {
-            Ok(reply) => serde_json::from_slice(&reply.body).unwrap_or_default(),
+        let state = match client.send(&Call::get(&node.context_path, path, &[])?.with_any_status()).await {
+            Ok(reply) => reply.json().unwrap_or_default(),
             Err(error @ ClientError::Denied { .. }) => return Err(error.into()),
-            Err(_) => return Ok(None),
+            Err(_) => break,
         };
-        if let Some(version) = state["version"].as_str().or(state["data"]["version"].as_str()) {
-            return Ok(Some(excerpt(version)));
+        if let Some(state) = [&state, &state["data"]].into_iter().find(|it| it["version"].is_string()) {
+            return Ok(state.clone());
         }
     }
-    Ok(None)
+    Ok(Value::Null)
+}
+
+/// Whether the address is that of the console of Nacos 3, which has no API for clients.
+async fn is_console(node: &Node) -> bool {
+    let client = NacosClient::with(&node.address, Arc::new(node.access.anonymous()));
+    for context in ["", &node.context_path] {
+        let Ok(call) = Call::get(context, CONSOLE_STATE, &[]) else { continue };
+        if client.send(&call).await.is_ok_and(|reply| reply.json().is_some_and(|it| it["version"].is_string())) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether today's official client would speak gRPC to every node of a target. Running nodes are asked. Containers and
@@ -94,19 +121,24 @@ pub(crate) fn nodes(urls: &[String], options: &AccessOptions) -> Result<Vec<Node
     ensure!(uris.iter().all(is_alike), "the URLs of one cluster must have the same scheme and context path");
     let hosts: Vec<&str> = uris.iter().filter_map(Uri::authority).map(|it| it.as_str()).collect();
     let access = options.of_running(context_path(first), &hosts, first.scheme_str() == Some("https"));
+    let grpc_ports = uris.iter().filter_map(|uri| Some((address(uri)?, grpc_port(uri)?))).collect();
+    let access = Arc::new(access.with_grpc_ports(grpc_ports));
     urls.iter().zip(&uris).map(|(url, uri)| node(url, uri, &access)).collect()
 }
 
+fn address(uri: &Uri) -> Option<String> {
+    let usual_port = if uri.scheme_str() == Some("https") { 443 } else { 80 };
+    Some(format!("{}:{}", uri.host()?, uri.port_u16().unwrap_or(usual_port)))
+}
+
 fn node(url: &str, uri: &Uri, access: &Arc<Access>) -> Result<Node> {
-    let host = uri.host().with_context(|| format!("{url:?} names no host"))?;
-    let usual_port = if access.scheme() == "https" { 443 } else { 80 };
     Ok(Node {
         kind: NodeKind::Url,
         version: "unknown".to_owned(),
         launch: "already running".to_owned(),
         artifact: url.to_owned(),
         is_former: false,
-        address: format!("{host}:{}", uri.port_u16().unwrap_or(usual_port)),
+        address: address(uri).with_context(|| format!("{url:?} names no host"))?,
         context_path: access.api().context.clone(),
         access: access.clone(),
         pid: None,
