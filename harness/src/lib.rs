@@ -8,6 +8,7 @@
 //! - [`doctor`]: checks the machine, and the harness' own checks
 //! - [`compare`]: runs every experiment at every target, alternating
 //! - [`report`]: renders `results.json` as Markdown, HTML and JUnit; compares with a baseline
+//! - `verify`: compares what the nodes of running clusters serve
 //! - [`conformance`]: API cases as data, run live against every target; [`experiment`]: latency, load, capacity
 //! - [`scenario`]: fault scenarios as files, and the engine that runs them
 //! - [`check`]: judges a history; `workload`: simulated clients and observers that write it
@@ -15,7 +16,7 @@
 //! - [`history`]: the events of a run; [`results`]: its record
 //! - [`client`]: the client of all protocols
 //!
-//! Helpers: `compat` finds the folder with cases and recordings, `named` gives enums names, and [`spelling`] finds the
+//! Helpers: `compat` finds the folder with cases and recordings, `named` gives enums names, `text_file` opens users' files, and [`spelling`] finds the
 //! nearest known word.
 
 pub use tandem_client as client;
@@ -47,4 +48,6 @@ pub mod report;
 pub mod results;
 pub mod scenario;
 pub mod spelling;
+mod text_file;
+mod verify;
 mod workload;

@@ -66,6 +66,24 @@ pub(crate) struct Cost {
     pub(crate) peak_mib: u64,
 }
 
+impl Cost {
+    /// Runs a command, which must succeed.
+    pub(crate) fn of(command: &mut Command) -> Result<Cost> {
+        let (begun, mut process, mut peak_kib) = (Instant::now(), command.spawn()?, 0);
+        loop {
+            let status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
+            let peak =
+                status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
+            peak_kib = peak.unwrap_or(peak_kib);
+            if let Some(status) = process.try_wait()? {
+                ensure!(status.success(), "{command:?} failed");
+                return Ok(Cost { time: begun.elapsed(), peak_mib: peak_kib >> 10 });
+            }
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+}
+
 impl Server<'_> {
     /// Starts a cluster with these homes, at ports from `first` on, and waits until it is ready.
     pub(crate) fn cluster(self, homes: &[PathBuf], first: u16) -> Result<Vec<Node>> {
@@ -93,18 +111,7 @@ impl Server<'_> {
     pub(crate) fn command(self, name: &str, file: &Path, home: &Path, more: &[&str]) -> Result<Cost> {
         let mut command = Command::new(self.program);
         command.arg(name).arg(file).arg("--home").arg(home).args(more).args(self.flags).stdout(Stdio::null());
-        let (begun, mut process, mut peak_kib) = (Instant::now(), command.spawn()?, 0);
-        loop {
-            let status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
-            let peak =
-                status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
-            peak_kib = peak.unwrap_or(peak_kib);
-            if let Some(status) = process.try_wait()? {
-                ensure!(status.success(), "{name} failed");
-                return Ok(Cost { time: begun.elapsed(), peak_mib: peak_kib >> 10 });
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
+        Cost::of(&mut command)
     }
 }
 

@@ -19,11 +19,13 @@ mod live;
 mod measure;
 mod random;
 mod record;
+mod rehearse;
 mod released;
 mod repeat;
 mod report;
 mod time;
 mod up;
+mod verify;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -48,13 +50,14 @@ const COULD_NOT_RUN: u8 = 2;
 const EXAMPLES: &str = "\
 Examples:
   tandem compare                          Tandem beside Nacos 2.3.2, with a report
+  tandem verify URL,URL,URL --user me     do the nodes of my cluster serve the same?
   tandem bench latency 3xtandem 3xnacos   one measurement
   tandem bench push URL --user me         a running cluster; the password is in NACOS_PASSWORD
   tandem conform http://127.0.0.1:8848    API compatibility of a running server
   tandem fault kill-and-restart 3xtandem  a fault under load
 
 Targets: [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into
-one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT],...
+one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],...
 
 Exit codes: 0 passed, 1 a check failed, 2 could not run.";
 
@@ -68,6 +71,10 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Compare what every node of a running cluster serves; it only reads
+    Verify(verify::VerifyArgs),
+    /// Find out whether Tandem can replace your nodes, at a copy of your settings and database
+    Rehearse(rehearse::RehearseArgs),
     /// Start a cluster and keep it until Ctrl-C, printing its addresses
     Up(up::Up),
     /// Compare Tandem with Nacos 2.3.2, or any targets with each other, and write a report
@@ -173,6 +180,8 @@ fn log_to_terminal() {
 
 async fn run(command: Command) -> anyhow::Result<ExitCode> {
     match command {
+        Command::Verify(args) => verify::run(args).await,
+        Command::Rehearse(args) => rehearse::run(args).await,
         Command::Up(args) => up::run(args).await,
         Command::Compare(args) => compare::run(args).await,
         Command::Bench(bench) => bench::run(bench).await,

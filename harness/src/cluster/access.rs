@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::mariadb::URL_PARAMETERS;
 use super::options::LaunchOptions;
 use crate::client::tls::Tls;
 use crate::client::{Access, Api, Credentials, Protocol};
@@ -12,6 +13,8 @@ pub const OWN_NAMESPACE: &str = "tandem-harness";
 
 /// Name and password of the administrator of a new server.
 pub(super) const FIRST_USER: &str = "nacos";
+
+const OWN_ADMINISTRATOR: (&str, &str) = ("rehearsal", "$2a$10$Qm9vdHN0cmFwUmVoZWFycuBg.Zvp74CsV.izwUFWCJRlrNuLfy7Mm");
 
 /// The switch for authentication in every version.
 pub const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
@@ -57,6 +60,8 @@ pub struct AccessOptions {
     pub(crate) has_http_clients: bool,
     /// Whether a gRPC client that dies in a scenario leaves its connection open, like a frozen process.
     pub(crate) clients_hang: bool,
+    /// Name and password hash of an administrator that is added to the database of a started cluster. Its name is its password.
+    pub(super) administrator: Option<(&'static str, &'static str)>,
 }
 
 impl AccessOptions {
@@ -67,16 +72,17 @@ impl AccessOptions {
 
     /// The access to a cluster that the harness starts.
     pub(super) fn of_started(&self, context: &str) -> Arc<Access> {
-        let first_user = || Credentials { user: FIRST_USER.to_owned(), password: FIRST_USER.to_owned() };
-        Arc::new(self.access(context, "").with_credentials(self.authenticates.then(first_user)))
+        let user = self.administrator.map_or(FIRST_USER, |it| it.0);
+        let credentials = || Credentials { user: user.to_owned(), password: user.to_owned() };
+        Arc::new(self.access(context, "").with_credentials(self.authenticates.then(credentials)))
     }
 
     /// The access to a running cluster whose nodes have these `HOST[:PORT]`.
-    pub(super) fn of_running(&self, context: &str, hosts: &[&str], is_encrypted: bool) -> Arc<Access> {
+    pub(super) fn of_running(&self, context: &str, hosts: &[&str], is_encrypted: bool) -> Access {
         let credentials = hosts.iter().find_map(|it| self.credentials_by_host.get(*it)).or(self.credentials.as_ref());
         let tls = is_encrypted.then(|| self.issuers.clone().unwrap_or_else(Tls::public));
         let access = self.access(context, if self.is_guest { OWN_NAMESPACE } else { "" });
-        Arc::new(access.with_credentials(credentials.cloned()).with_tls(tls))
+        access.with_credentials(credentials.cloned()).with_tls(tls)
     }
 
     fn access(&self, context: &str, usual_namespace: &str) -> Access {
@@ -94,6 +100,14 @@ impl LaunchOptions {
         self.access.authenticates = true;
         self.add_defaults(&AUTHENTICATION);
         self.share_identity();
+    }
+
+    /// Prepares for an operator's users, whose passwords are unknown, and for the parameters of the operator's JDBC URL.
+    pub(crate) fn copy_cluster(&mut self, url_parameters: &str, needs_login: bool) {
+        (self.access.administrator, self.access.authenticates) = (Some(OWN_ADMINISTRATOR), needs_login);
+        self.properties.insert(URL_PARAMETERS.to_owned(), url_parameters.to_owned());
+        // The checks of a scenario read by `/v1`.
+        self.properties.retain(|key, _| !key.starts_with("nacos.core.api.compatibility."));
     }
 
     /// Gives all nodes one identity and one signing key.

@@ -6,16 +6,20 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use indexmap::IndexMap;
 use tempfile::TempDir;
 
 use super::nacos::Nacos;
 use super::process::Running;
 use super::setup::{self, DatabaseServer, Setup};
-use super::{LaunchOptions, java, launch};
+use super::{LaunchOptions, dump, java, launch};
 use crate::cluster::guard::Guard;
 
 /// The property that chooses the database of a node.
 pub const PLATFORM: &str = "spring.datasource.platform";
+
+/// The property of [`LaunchOptions`] with further parameters of the JDBC URL. They replace the usual ones of the same name.
+pub(super) const URL_PARAMETERS: &str = "harness.url-parameters";
 
 /// Time in which the server must accept connections.
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -75,7 +79,9 @@ impl MariaDb {
         };
         let (at_start, chosen, host) = (options.clone(), setup.clone(), host.unwrap_or(Ipv4Addr::LOCALHOST));
         let database = tokio::task::spawn_blocking(move || Self::start(&schema, &chosen, host, &at_start)).await??;
-        options.properties.extend(database.properties(&setup).chain([(setup::PROPERTY.to_owned(), setup.to_string())]));
+        Box::pin(dump::load(database.address, setup.database, options)).await?;
+        let properties = database.properties(&setup, options.properties.get(URL_PARAMETERS).map_or("", String::as_str));
+        options.properties.extend(properties.chain([(setup::PROPERTY.to_owned(), setup.to_string())]));
         Ok(database)
     }
 
@@ -116,6 +122,7 @@ impl MariaDb {
             .args([format!("--socket={}", path("socket")), format!("--init-file={}", path("setup.sql"))])
             .arg(format!("--default-time-zone={}", setup.database_zone))
             .args(serving)
+            .args(options.access.administrator.map(|_| format!("--max-allowed-packet={}", dump::STATEMENT_BYTES_MAX)))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null());
@@ -136,13 +143,14 @@ impl MariaDb {
     }
 
     /// Properties of nodes that use this server.
-    fn properties(&self, setup: &Setup) -> impl Iterator<Item = (String, String)> + use<> {
-        let zone = setup.server_timezone.as_ref().map(|it| format!("&serverTimezone={it}")).unwrap_or_default();
-        let url = format!(
-            "jdbc:mysql://{}/nacos?characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&\
-             autoReconnect=true&useUnicode=true&useSSL=false&allowPublicKeyRetrieval=true{zone}",
-            self.address
-        );
+    fn properties(&self, setup: &Setup, further: &str) -> impl Iterator<Item = (String, String)> + use<> {
+        let zone = setup.server_timezone.as_ref().map(|it| format!("serverTimezone={it}")).unwrap_or_default();
+        let usual = "characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&autoReconnect=true&useUnicode=true&\
+                     useSSL=false&allowPublicKeyRetrieval=true";
+        let pairs =
+            [usual, further, &zone].into_iter().flat_map(|it| it.split('&')).filter_map(|it| it.split_once('='));
+        let parameters = pairs.collect::<IndexMap<_, _>>().into_iter().map(|(name, value)| format!("{name}={value}"));
+        let url = format!("jdbc:mysql://{}/nacos?{}", self.address, Vec::from_iter(parameters).join("&"));
         let all = [
             (PLATFORM, "mysql"),
             ("db.num", "1"),

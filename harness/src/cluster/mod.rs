@@ -11,7 +11,7 @@
 //! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database
 //! - `runtime`: where a node runs, implemented by `local`, `docker` and [`kubernetes`]
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
-//!   start; `swap`: the steps of the guide that replace one; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
+//!   start; `swap`: the steps of the guide that replace one; `dump`: an operator's data; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
 //! - `ring`: the member that owns a service
 //! - [`guard`]: releases everything when the harness itself is killed
 //! - [`network`]: a network between the nodes that the harness can break; [`nemesis`]: faults, each with a proof of its
@@ -28,6 +28,7 @@ use tempfile::TempDir;
 pub mod access;
 mod control;
 pub(crate) mod docker;
+mod dump;
 mod former;
 pub mod guard;
 pub mod guest;
@@ -125,6 +126,8 @@ pub struct Cluster {
     shared: Option<std::collections::BTreeMap<String, String>>,
     /// The stopped nodes that have given their seat to another one.
     retired: Vec<swap::Retired>,
+    /// What the checks before replacements have said.
+    findings: parking_lot::Mutex<swap::Findings>,
 }
 
 /// A member of a running cluster.
@@ -251,6 +254,7 @@ impl Cluster {
             database: None,
             shared: None,
             retired: Vec::new(),
+            findings: parking_lot::Mutex::default(),
         })
     }
 

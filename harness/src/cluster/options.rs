@@ -26,6 +26,9 @@ pub(crate) const PUSH_DELAY: &str = "nacos.naming.push.pushTaskDelay";
 /// The property with the version of Nacos that a Tandem node stands in for. Real Nacos ignores it.
 pub(crate) const COMPAT: &str = "tandem.compat";
 
+/// The beginning of the properties that no node gets.
+const OF_THE_HARNESS: &str = "harness.";
+
 /// The delays of real Nacos, in ms, that a tuned target sets to 0: replication in 1.x, replication and push from 2.0 on.
 /// Its task queues are still polled every 100 ms.
 const DELAYS: [&str; 3] =
@@ -197,7 +200,7 @@ impl LaunchOptions {
 
     /// The additional properties of a node. Later ones take precedence.
     pub(crate) fn properties_of(&self, node: usize) -> impl Iterator<Item = (&String, &String)> {
-        let of_all = self.properties.iter().filter(|(key, _)| *key != setup::PROPERTY);
+        let of_all = self.properties.iter().filter(|(key, _)| !key.starts_with(OF_THE_HARNESS));
         of_all.chain(self.node_properties.get(&node).into_iter().flatten())
     }
 }

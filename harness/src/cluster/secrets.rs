@@ -48,7 +48,7 @@ fn without_users(word: &str, users: &mut BTreeMap<String, UserInfo>) -> String {
             |before: &str| !before.contains('@') && NEXT_GROUP.as_ref().is_some_and(|it| it.is_match(before));
         if let Some((info, place)) = rest.rsplit_once('@').filter(|it| !is_version(it.0)) {
             let (user, password) = info.split_once(':').map_or((info, None), |(user, password)| (user, Some(password)));
-            let host = place.split(['/', ',']).next().unwrap_or_default();
+            let host = place.split(['/', ',', '?']).next().unwrap_or_default();
             users.insert(host.to_owned(), (decoded(user), password.map(decoded)));
             rest = place;
         }

@@ -6,7 +6,7 @@
 //! kind    = "tandem" [ "@" COMMIT ] | "nacos" [ "@" VERSION ] | "docker:" IMAGE | "rnacos" [ "@" VERSION ]
 //!         | [ "url:" ] URL{","URL}
 //! ```
-//! A URL or an image takes no suffix, because a slash is part of it.
+//! A URL or an image takes no suffix, because a slash is part of it. A URL may name its gRPC port: `?grpc=PORT`.
 //!
 //! A [`TargetSpec`] says only what was written; whether this machine can start it is the launcher's business.
 
@@ -98,7 +98,7 @@ pub enum SpecError {
     #[error("{0:?} names no usable image; write for example docker:nacos/nacos-server:1.4.1")]
     Image(String),
     /// Not an `http[s]://host[:port][/path]`.
-    #[error("{0:?} is not a URL of the form http://host:port or https://host:port")]
+    #[error("{0:?} is not a URL of the form http://host:port or https://host:port, which may end with ?grpc=PORT")]
     Url(String),
     /// Something after a `/` that is no suffix, or that does not fit the nodes.
     #[error("{0:?} has an unusable suffix; a target takes /grpc, /v1, /v2 or /v3, and real Nacos also /tuned")]
@@ -323,11 +323,19 @@ fn is_word(text: &str, marks: &[u8]) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || marks.contains(&byte))
 }
 
+/// The port in the query `grpc=PORT` of a node's URL.
+pub(super) fn grpc_port(uri: &Uri) -> Option<u16> {
+    uri.query()?.strip_prefix("grpc=")?.parse().ok().filter(|port| *port != 0)
+}
+
 fn parse_url(text: &str) -> Result<String, SpecError> {
     let wrong = || SpecError::Url(text.to_owned());
     let uri: Uri = text.parse().map_err(|_| wrong())?;
     let host = uri.host().unwrap_or_default();
-    if !matches!(uri.scheme_str(), Some("http" | "https")) || host.is_empty() || uri.query().is_some() {
+    if !matches!(uri.scheme_str(), Some("http" | "https"))
+        || host.is_empty()
+        || uri.query().is_some() && grpc_port(&uri).is_none()
+    {
         return Err(wrong());
     }
     // `http::Uri` takes any digits for a port and remembers none when they do not fit.

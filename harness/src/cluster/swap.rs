@@ -1,6 +1,7 @@
 //! Replaces a member of Nacos 2.x or 3.x as `docs/operate-a-cluster.md` says. Tandem gets a new home with a copy of `conf/`,
 //! and is checked while the official node still runs. That node returns to the home that it has left.
 
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::Path;
@@ -35,6 +36,14 @@ pub(super) struct Retired {
     pub(super) seat: usize,
     node: Node,
     pub(super) runtime: Box<dyn Runtime>,
+}
+
+/// What `tandem-server check` has told the operator.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Findings {
+    /// The lines that were added to the settings.
+    pub(crate) lines: BTreeSet<String>,
+    pub(crate) warnings: BTreeSet<String>,
 }
 
 /// What takes a seat.
@@ -91,6 +100,10 @@ impl Cluster {
         Ok(Instant::now())
     }
 
+    pub(crate) fn findings_of_checks(&self) -> Findings {
+        self.findings.lock().clone()
+    }
+
     fn retired_official(&self, i: usize) -> Option<usize> {
         self.retired.iter().position(|it| it.seat == i && it.node.kind == NodeKind::Nacos)
     }
@@ -109,8 +122,13 @@ impl Cluster {
             options.progress.line(&format!("{}: node {i} gets {line}, as its check advises", self.target));
             let file = OpenOptions::new().append(true).open(seat.home.join("conf/application.properties"));
             file.and_then(|mut it| writeln!(it, "{line}")).context("cannot add the setting")?;
+            self.findings.lock().lines.insert(line.to_owned());
             findings = check(&command, guard).await?;
         }
+        self.findings
+            .lock()
+            .warnings
+            .extend(findings.lines().filter(|it| it.starts_with("warning:")).map(str::to_owned));
         ensure!(findings.ends_with(CAN_JOIN), "tandem-server check does not say that node {i} can join:\n{findings}");
         Ok(Successor::Checked(Box::new((launcher.describe(&seat, options)?, command))))
     }
@@ -135,7 +153,8 @@ async fn check(node: &CommandLine, guard: &Guard) -> Result<String> {
 }
 
 fn findings(output: &Path) -> String {
-    process::tail(output, FINDINGS).trim_end().to_owned()
+    let is_setting = |line: &&str| line.starts_with("  ") && line.contains(" = ");
+    Vec::from_iter(process::tail(output, FINDINGS).trim_end().lines().filter(|it| !is_setting(it))).join("\n")
 }
 
 fn advice(findings: &str) -> Option<&str> {

@@ -6,6 +6,7 @@
 //! follows, on nodes of its own. `results.json` is written after every visit, so an interrupted run keeps its results.
 //! An experiment that is skipped or fails is listed in `skipped` with the reason, and the run goes on.
 //!
+//! - `rehearsal`: the replacement of nodes at a copy of an operator's cluster
 //! - [`profile`]: the amount of each experiment in a run; [`expect`]: expectations on a run, for use as a gate
 
 pub mod allowance;
@@ -15,6 +16,7 @@ pub mod parts;
 pub mod profile;
 pub mod ratios;
 pub mod record;
+pub(crate) mod rehearsal;
 pub mod rows;
 pub mod scenarios;
 mod visit;

@@ -16,7 +16,7 @@ use crate::cluster::access::AccessOptions;
 use crate::cluster::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec};
 use crate::conformance::clients::{self, sdk::Sdk};
 use crate::results::Results;
-use crate::scenario::{self, JudgedRun, Program, Scenario, Shape};
+use crate::scenario::{self, Attendants, JudgedRun, Program, Scenario, Shape};
 
 /// Time limit until a cluster is usable again between two scenarios. It includes the restart of an official node that
 /// hangs during its start.
@@ -271,7 +271,7 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
     let run = async {
         let programs =
             if scenario::is_rehearsal(cluster, scenario) { applications(context.options).await? } else { Vec::new() };
-        scenario::run_with_costs(cluster, scenario, context, programs).await
+        scenario::run_with_costs(cluster, scenario, context, Attendants { programs, inspections: None }).await
     };
     let outcome = run.await;
     match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(shape, events)?, costs))) {
@@ -288,7 +288,7 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
 }
 
 /// Installs the official clients of a rehearsal.
-async fn applications(options: &LaunchOptions) -> Result<Vec<Program>> {
+pub(super) async fn applications(options: &LaunchOptions) -> Result<Vec<Program>> {
     let of_clients = options.clone();
     let install = move || {
         let program = |(sdk, speaks_grpc): (Sdk, bool)| {

@@ -25,7 +25,7 @@ const ASK_AGAIN: [f64; 2] = [10_000.0, 3000.0];
 
 /// Lists the differences that a client would notice, without values. `call` is the call of an official client, if it is
 /// one. `readable` turns masked text into valid JSON.
-pub(super) fn differs(
+pub(crate) fn differs(
     expected: &[BareAnswer],
     observed: &[BareAnswer],
     call: Option<ClientCall>,

@@ -43,7 +43,7 @@ pub mod hostile;
 pub mod kept;
 mod later;
 pub mod logins;
-mod meaning;
+pub(crate) mod meaning;
 pub mod members;
 pub mod normal;
 pub mod place;

@@ -5,15 +5,59 @@ use std::fmt::Write as _;
 use super::format;
 use super::score;
 use super::table::{Row, Table};
-use crate::results::{Agreement, PairCheck, Results};
+use crate::results::{Agreement, Outcome, PairCheck, Results, VERIFY};
 
 /// Maximum number of differences and failures shown per target.
 const LINES_MAX: usize = 10;
 
 // Writing to a string cannot fail, so the results of `write!` below are ignored.
 
+/// Maximum number of differences shown for `tandem verify`, whose whole result they are.
+const VERIFIED_LINES_MAX: usize = 200;
+
+/// Whether the nodes were only read.
+pub(super) fn is_verification(results: &Results) -> bool {
+    results.run.profile == VERIFY
+}
+
+/// How the verdicts came about.
+pub(super) fn method(results: &Results) -> &'static str {
+    match is_verification(results) {
+        true => "Every item was read at all nodes. A difference counts only if it has lasted through further reads.",
+        false => {
+            "After random operations by many clients at every node: what each node replicates and serves, compared with the \
+                  others and with what the clients were told."
+        }
+    }
+}
+
+pub(super) fn served_differently(it: &Agreement) -> Vec<String> {
+    let more = (it.differing as usize).saturating_sub(VERIFIED_LINES_MAX);
+    let more = (more > 0).then(|| format!("… and {} more", format::count(more as u64)));
+    it.differences.iter().take(VERIFIED_LINES_MAX).map(|it| format::one_line(it, 8_000)).chain(more).collect()
+}
+
+/// The verdict of `tandem verify`, after the name of the target.
+pub(super) fn verified(it: &Agreement) -> String {
+    match it.outcome {
+        Outcome::Pass => "serves the same at all nodes".to_owned(),
+        Outcome::Fail => format!("has nodes that differ in {}", format::plural(it.differing, "item", "items")),
+        _ => "could not be read completely".to_owned(),
+    }
+}
+
 /// A row per verdict.
 pub(super) fn table(results: &Results) -> Table {
+    if is_verification(results) {
+        let row = |it: &Agreement| Row {
+            name: it.target.clone(),
+            cells: vec![it.target.clone(), score::word(it.outcome).to_owned(), it.notes.join(". ")],
+            wrong: served_differently(it),
+            ..Row::default()
+        };
+        let columns = &[("Nodes", false), ("Verdict", false), ("What was read", false)];
+        return Table { columns, rows: results.agreements.iter().map(row).collect() };
+    }
     let row =
         |it: &Agreement| Row { name: it.target.clone(), cells: cells(it).to_vec(), wrong: wrong(it), ..Row::default() };
     Table {

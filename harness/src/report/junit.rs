@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use super::agreement;
 use super::compatibility::is_unexplained;
 use super::format;
 use super::score;
@@ -41,6 +42,15 @@ pub(super) fn junit(results: &Results) -> String {
         if let Some(outcome) = it.outcome {
             add(2, &it.target, "hostile", Case { name: it.attack.clone(), outcome, reason: it.reason.clone(), detail });
         }
+    }
+    for it in results.agreements.iter().filter(|_| agreement::is_verification(results)) {
+        let (reason, detail) = (agreement::verified(it), agreement::served_differently(it).join("\n"));
+        add(
+            1,
+            &it.target,
+            "verify",
+            Case { name: "all nodes serve the same".to_owned(), outcome: it.outcome, reason, detail },
+        );
     }
     for it in &results.faults {
         add(3, &it.target, "faults", fault(it));

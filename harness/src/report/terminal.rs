@@ -1,6 +1,6 @@
 //! The summary at the end of a run in the terminal: warnings, a sentence per target, the figures, and verdicts on them.
 
-use super::agreement::agreement_text;
+use super::agreement::{agreement_text, is_verification, served_differently};
 use super::figures;
 use super::scaling::{is_in, scalings};
 use super::score::Score;
@@ -35,7 +35,10 @@ pub fn summary(results: &Results) -> String {
         lines.extend(it.notes.iter().map(|note| format!("{}: {note}", it.target)));
     }
     for it in &results.agreements {
-        lines.extend([String::new(), agreement_text(it)]);
+        match is_verification(results) {
+            true => lines.extend(served_differently(it).into_iter().chain(it.notes.iter().cloned())),
+            false => lines.extend([String::new(), agreement_text(it)]),
+        }
     }
     if !results.windows.is_empty() {
         let header = ["", "", "", "", "came after", "official nodes", "real in this run"].map(str::to_owned);

@@ -119,6 +119,9 @@ fn answers(results: &Results, score: Option<&Score<'_>>, target: &str) -> Option
 /// Whether the nodes agreed after random operations.
 fn agreement(results: &Results, target: &str) -> Option<String> {
     let it = results.agreements.iter().find(|it| it.target == target)?;
+    if super::agreement::is_verification(results) {
+        return Some(super::agreement::verified(it));
+    }
     let after = format!("after {} random operations", format::count(it.acknowledged));
     Some(match (it.outcome, it.agreed_after_ms) {
         (Outcome::Error | Outcome::Skip, _) => format!("could not be judged on whether its nodes agree {after}"),

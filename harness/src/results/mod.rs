@@ -30,6 +30,8 @@ pub const NOT_PLANNED: &str = "not in this profile for such a target";
 pub(crate) const NO_VALUE: &str = "no value";
 /// Value of [`Run::profile`] in the default comparison.
 pub(crate) const OVERVIEW: &str = "overview";
+/// Value of [`Run::profile`] of `tandem verify`, whose result is an [`Agreement`] without operations.
+pub(crate) const VERIFY: &str = "verify";
 /// Value of [`Results::schema`] that this version writes and reads.
 pub const SCHEMA: &str = "tandem-results/1";
 

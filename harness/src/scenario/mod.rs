@@ -21,7 +21,7 @@ mod verdict;
 pub use beside::compare_with_official;
 pub(crate) use beside::share_violations;
 pub use file::{Action, Scenario, Setting, Shape};
-pub(crate) use rehearsal::Program;
+pub(crate) use rehearsal::{Attendants, Inspection, Program, Settings};
 pub use run::{Context, run, shape_of};
 pub(crate) use run::{is_rehearsal, run_with_costs};
 pub use verdict::JudgedRun;

@@ -18,7 +18,7 @@ use super::costs::Meter;
 use super::file::{Scenario, Shape};
 use super::inject;
 use super::leader;
-use super::rehearsal::{Program, Rehearsal};
+use super::rehearsal::{Attendants, Rehearsal};
 use super::timeline::Timeline;
 use crate::check::Figure;
 use crate::client::Protocol;
@@ -71,7 +71,7 @@ pub fn shape_of(cluster: &Cluster) -> Shape {
 /// When the run cannot begin, because the target is unsuitable or lacks a capability. The message is the reason for
 /// skipping the scenario.
 pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_>) -> Result<Vec<Event>> {
-    Ok(run_with_costs(cluster, scenario, context, Vec::new()).await?.0)
+    Ok(run_with_costs(cluster, scenario, context, Attendants::default()).await?.0)
 }
 
 /// Whether the scenario replaces nodes as `docs/operate-a-cluster.md` does for Nacos 2.x and 3.x.
@@ -79,12 +79,12 @@ pub(crate) fn is_rehearsal(cluster: &Cluster, scenario: &Scenario) -> bool {
     scenario.replaces() && cluster.is_nacos_2()
 }
 
-/// As [`run`], and also returns the costs of each node. A rehearsal runs the `applications`.
+/// As [`run`], and also returns the costs of each node. Only a rehearsal has `attendants`.
 pub(crate) async fn run_with_costs(
     cluster: &mut Cluster,
     scenario: &Scenario,
     context: Context<'_>,
-    applications: Vec<Program>,
+    attendants: Attendants,
 ) -> Result<(Vec<Event>, Vec<Figure>)> {
     let shape = shape_of(cluster);
     if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len(), cluster.nodes.iter().any(|it| it.is_former)) {
@@ -119,8 +119,7 @@ pub(crate) async fn run_with_costs(
     let mut rehearsal = None;
     if is_rehearsal(cluster, scenario) {
         let shared = (recorder.clone(), clients.configs.clone());
-        let prepared =
-            context.stop.run_until_cancelled(Rehearsal::prepare(cluster, applications, &context.tag, shared));
+        let prepared = context.stop.run_until_cancelled(Rehearsal::prepare(cluster, attendants, &context.tag, shared));
         rehearsal = Some(Arc::new(prepared.await.context("the run was interrupted")??));
     }
     recorder.add(Event::Run(header(cluster, scenario, shape, &clients, &context)));

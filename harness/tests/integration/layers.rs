@@ -4,13 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// From the bottom up. A module imports only modules of earlier lines.
-const LAYERS: [&[&str]; 10] = [
-    &["client", "named", "results", "spelling"],
+const LAYERS: [&[&str]; 11] = [
+    &["client", "named", "results", "spelling", "text_file"],
     &["history"],
     &["cluster"],
     &["check", "compat", "workload"],
     &["scenario"],
     &["conformance", "experiment"],
+    &["verify"],
     &["report"],
     &["compare"],
     &["doctor"],

@@ -18,4 +18,7 @@ mod released;
 mod running;
 mod selftest;
 mod tandem_cluster;
+mod verify;
+#[path = "../common/verifying.rs"]
+mod verifying;
 mod workers;

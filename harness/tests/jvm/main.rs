@@ -19,6 +19,10 @@ mod hung_start;
 mod mixed_2;
 mod moving_in;
 mod persistent;
+mod rehearse;
+mod verify;
+#[path = "../common/verifying.rs"]
+mod verifying;
 
 /// Two tests run beside each other, since a starting JVM takes a core. A test with short timeouts takes both permits.
 static PROCESSORS: Semaphore = Semaphore::const_new(ALL_PROCESSORS as usize);

@@ -3,22 +3,26 @@
 //!
 //! - `estate`: the operator's own data, with offline instances
 //! - `applications`: official Java clients that stay through the run; `connections`: moves them between nodes
+//! - `settings`: the copy of an operator's settings
 
 mod applications;
 mod connections;
 mod estate;
+mod settings;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use self::applications::Applications;
 pub(crate) use self::applications::Program;
 use self::estate::{Estate, SERVING};
+pub(crate) use self::settings::Settings;
 use crate::check::RENEWAL;
 use crate::cluster::ring::responsible;
 use crate::cluster::{Cluster, Node, NodeKind};
@@ -31,12 +35,28 @@ const SPREAD_LIMIT: Duration = Duration::from_secs(40);
 /// Time in which a node has announced its last publish. An official node that stops announces nothing any more.
 const ANNOUNCED: Duration = Duration::from_secs(2);
 
+/// Who goes with a rehearsal.
+#[derive(Default)]
+pub(crate) struct Attendants {
+    pub(crate) programs: Vec<Program>,
+    /// Is asked after each replacement.
+    pub(crate) inspections: Option<mpsc::Sender<Inspection>>,
+}
+
+/// The request to look at the nodes, of which one is new. A bad verdict ends the run.
+pub(crate) struct Inspection {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) new: usize,
+    pub(crate) verdict: oneshot::Sender<Result<()>>,
+}
+
 /// A rehearsal in progress.
 pub(super) struct Rehearsal {
     recorder: Arc<Recorder>,
     configs: Option<Arc<Configs>>,
     estate: Estate,
     applications: Applications,
+    inspections: Option<mpsc::Sender<Inspection>>,
     /// Number of the fault that is the latest replacement.
     replacement: AtomicUsize,
 }
@@ -45,13 +65,13 @@ impl Rehearsal {
     /// Starts the applications, and writes the operator's data. All names begin with `tag`.
     pub(super) async fn prepare(
         cluster: &Cluster,
-        programs: Vec<Program>,
+        Attendants { programs, inspections }: Attendants,
         tag: &str,
         (recorder, configs): (Arc<Recorder>, Option<Arc<Configs>>),
     ) -> Result<Self> {
         let applications = Applications::start(cluster, programs, tag).await?;
         let estate = Estate::create(cluster, tag, applications.services()).await?;
-        Ok(Self { recorder, configs, estate, applications, replacement: AtomicUsize::new(0) })
+        Ok(Self { recorder, configs, estate, applications, inspections, replacement: AtomicUsize::new(0) })
     }
 
     /// Watches the offline instances until `over` is cancelled.
@@ -88,6 +108,15 @@ impl Rehearsal {
     pub(super) async fn after(&self, cluster: &Cluster, node: usize) -> Result<()> {
         self.applications.starts.end(Duration::from_micros(RENEWAL));
         self.estate.agrees().await?;
+        if let Some(inspections) = &self.inspections {
+            let (verdict, given) = oneshot::channel();
+            inspections
+                .send(Inspection { nodes: cluster.nodes.clone(), new: node, verdict })
+                .await
+                .ok()
+                .context("nobody inspects")?;
+            given.await??;
+        }
         self.estate.spreads(&format!("after-{}", self.replacement.load(Ordering::Relaxed))).await?;
         let new = cluster.node(node)?;
         if new.kind == NodeKind::Tandem {

@@ -1,0 +1,88 @@
+//! Reads a node's view of members and leaders, and its users, roles and permissions.
+
+use anyhow::Result;
+use serde_json::Value;
+
+use super::item::{Kind, Reading};
+use super::reader::{Reader, entries, text};
+use crate::client::grpc::{GrpcClient, Message};
+use crate::client::text::md5;
+
+const PAGE_SIZE: usize = 500;
+
+impl Reader {
+    pub(super) async fn members(&self) -> Result<Reading> {
+        let mut reading = Reading::default();
+        for member in
+            entries(&self.get(self.path("/v1/core/cluster/nodes", "/v3/admin/core/cluster/node/list"), &[]).await?)
+        {
+            reading.add(Kind::Member, text(member, &["address"]), text(member, &["state"]));
+        }
+        Ok(reading)
+    }
+
+    pub(super) async fn leaders(&self) -> Result<Reading> {
+        let own = self.get(self.path("/v1/core/cluster/self", "/v3/admin/core/cluster/node/self"), &[]).await?;
+        let mut reading = Reading::default();
+        for (group, state) in own["extendInfo"]["raftMetaData"]["metaDataMap"].as_object().into_iter().flatten() {
+            reading.add(Kind::Leader, format_args!("of {group}"), state["leader"].as_str().unwrap_or("none"));
+        }
+        Ok(reading)
+    }
+
+    /// A node that responds as Nacos 1.x need not have this port.
+    pub(super) async fn grpc_port(&self) -> Result<Reading> {
+        let mut reading = Reading::default();
+        if !self.node.version.starts_with("1.") && self.lost().is_none() {
+            let check = async {
+                let client = GrpcClient::open_by(&self.node.address, &self.node.access).await?;
+                client.ask(&Message::new("ServerCheckRequest", "{}")).await
+            };
+            let takes_clients = check.await.is_ok_and(|answer| !answer.is_refusal());
+            reading.add(
+                Kind::GrpcPort,
+                "for gRPC clients",
+                if takes_clients { "takes clients" } else { "takes no clients" },
+            );
+        }
+        Ok(reading)
+    }
+
+    /// These fields of all entries of a list.
+    async fn rows<const N: usize>(&self, path: &str, fields: [&str; N]) -> Result<Vec<[String; N]>> {
+        self.list((path, &[("search", "accurate")]), PAGE_SIZE, |row: &Value| fields.map(|it| text(row, &[it]))).await
+    }
+
+    pub(super) async fn users(&self) -> Result<Reading> {
+        let mut reading = Reading::default();
+        for [name, hash] in
+            self.rows(self.path("/v1/auth/users", "/v3/auth/user/list"), ["username", "password"]).await?
+        {
+            if hash.starts_with('$') {
+                reading.add(
+                    Kind::Password,
+                    format_args!("of {name}"),
+                    format!("a hash with MD5 {:.8}", md5(hash.as_bytes())),
+                );
+            }
+            reading.add(Kind::User, name, "exists");
+        }
+        Ok(reading)
+    }
+
+    pub(super) async fn roles(&self) -> Result<Reading> {
+        let mut reading = Reading::default();
+        for [role, user] in self.rows(self.path("/v1/auth/roles", "/v3/auth/role/list"), ["role", "username"]).await? {
+            reading.add(Kind::Role, format_args!("{role} of {user}"), "granted");
+        }
+        Ok(reading)
+    }
+
+    pub(super) async fn permissions(&self) -> Result<Reading> {
+        let (path, mut reading) = (self.path("/v1/auth/permissions", "/v3/auth/permission/list"), Reading::default());
+        for [role, resource, action] in self.rows(path, ["role", "resource", "action"]).await? {
+            reading.add(Kind::Permission, format_args!("{action} on {resource} of {role}"), "granted");
+        }
+        Ok(reading)
+    }
+}

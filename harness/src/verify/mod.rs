@@ -1,0 +1,269 @@
+//! Compares what the nodes of running clusters serve (`docs/verify.md`). It only reads.
+//!
+//! The data is divided into units, such as one configuration or one service. Each unit is read at all nodes at once, and kept only
+//! if they differ.
+//!
+//! # Layout
+//! - `item`: what is compared
+//! - `reader`: the requests to one node; `configs`, `services` and `cluster` read their units with it
+//! - `access_log`: the requests in a log; `replay` compares their responses
+//! - `suspect`: follows a difference until it has ended or lasted; `difference`: the result, with its likely cause
+
+mod access_log;
+mod cluster;
+mod configs;
+mod difference;
+mod item;
+mod reader;
+mod replay;
+mod services;
+mod suspect;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use futures::future::join_all;
+use futures::{StreamExt as _, stream};
+use tokio::time::{Instant, sleep};
+
+pub(crate) use self::access_log::AccessLog;
+pub(crate) use self::difference::Difference;
+pub(crate) use self::item::Topic;
+use self::item::{Key, Kind, Reading, Unit};
+use self::reader::Reader;
+use self::suspect::Suspect;
+use crate::cluster::{Node, Progress};
+use crate::results::{Agreement, Outcome, Skipped};
+
+/// Units that are read at a time.
+const AT_ONCE: usize = 16;
+/// The pauses before differences are read again, as shares of the time that they must last. Uneven ones meet no rhythm of a writer.
+const PAUSES: [f64; 6] = [0.03, 0.07, 0.13, 0.19, 0.27, 0.31];
+/// Differences that `results.json` lists.
+const RECORDED_MAX: usize = 10_000;
+/// The default of [`Options::lasting`]. Official nodes need up to three rounds of 5 s to repair a list.
+pub(crate) const LASTING: Duration = Duration::from_secs(20);
+
+/// What to compare.
+#[derive(Debug, Default)]
+pub(crate) struct Options {
+    pub(crate) skipped: Vec<Topic>,
+    /// Ids of the namespaces; empty for all that can be found.
+    pub(crate) namespaces: Vec<String>,
+    /// Configurations and services whose names begin with this are left out.
+    pub(crate) ignored_prefix: Option<String>,
+    pub(crate) lasting: Duration,
+    /// Whether contents and metadata stand in place of their hashes.
+    pub(crate) shows_contents: bool,
+    pub(crate) access_log: Option<AccessLog>,
+}
+
+/// The result of a comparison.
+#[derive(Debug, Default)]
+pub(crate) struct Verification {
+    /// The nodes of each cluster, with the versions that they state.
+    pub(crate) clusters: Vec<Vec<Node>>,
+    pub(crate) differences: Vec<Difference>,
+    /// How many units were not read, by topic and node, with the first reason.
+    unread: BTreeMap<(Topic, String), (usize, String)>,
+    /// The items that differed at every read, while they changed at every node.
+    busy: BTreeSet<String>,
+    counts: BTreeMap<Kind, u64>,
+}
+
+impl Verification {
+    /// A difference weighs more than what was not read.
+    pub(crate) fn outcome(&self) -> Outcome {
+        match (self.differences.is_empty(), self.unread.is_empty()) {
+            (false, _) => Outcome::Fail,
+            (true, false) => Outcome::Error,
+            (true, true) => Outcome::Pass,
+        }
+    }
+
+    /// What could not be read.
+    pub(crate) fn unread(&self) -> Vec<Skipped> {
+        let skipped = |((topic, node), (count, reason)): (&(Topic, String), &(usize, String))| {
+            let more = if *count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
+            Skipped { what: format!("{} at {node}", topic.name()), reason: format!("{reason}{more}") }
+        };
+        self.unread.iter().map(skipped).collect()
+    }
+
+    /// What was compared, and what changed too often for that.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let counts = Vec::from_iter(self.counts.iter().filter_map(|(kind, count)| kind.counted(*count)));
+        let compared = if counts.is_empty() { "nothing".to_owned() } else { counts.join(", ") };
+        let busy = self.busy.first().map(|first| {
+            format!("Not compared, because they changed at every read: {} items, such as {first}", self.busy.len())
+        });
+        [format!("Compared: {compared}")].into_iter().chain(busy).collect()
+    }
+
+    /// The result for the record of a run.
+    pub(crate) fn agreement(&self, target: String, options: &Options) -> Agreement {
+        let count = |kind| self.counts.get(&kind).copied().unwrap_or_default();
+        Agreement {
+            target,
+            outcome: self.outcome(),
+            services: count(Kind::Service),
+            instances: count(Kind::PersistentInstance) + count(Kind::EphemeralInstance),
+            limit_ms: options.lasting.as_secs_f64() * 1e3,
+            differing: self.differences.len() as u64,
+            differences: self.differences.iter().take(RECORDED_MAX).map(Difference::one_line).collect(),
+            notes: self.notes().into_iter().chain(options.access_log.iter().flat_map(AccessLog::notes)).collect(),
+            ..Agreement::default()
+        }
+    }
+
+    fn not_read(&mut self, topic: Topic, node: &str, reason: String) {
+        self.unread.entry((topic, node.to_owned())).or_insert((0, reason)).0 += 1;
+    }
+}
+
+/// A comparison under way.
+struct Comparison<'a> {
+    readers: Vec<Reader>,
+    options: &'a Options,
+    progress: &'a dyn Progress,
+}
+
+/// Compares the nodes of one cluster, or of two.
+///
+/// # Errors
+/// When no node can be read.
+pub(crate) async fn verify(clusters: &[Vec<Node>], options: &Options, progress: &dyn Progress) -> Result<Verification> {
+    let nodes = clusters.iter().enumerate().flat_map(|(cluster, nodes)| nodes.iter().map(move |it| (cluster, it)));
+    let readers =
+        join_all(nodes.map(|(cluster, node)| Reader::connect(cluster, node.clone(), options.shows_contents))).await;
+    if let Some(reasons) = readers.iter().map(Reader::lost).collect::<Option<BTreeSet<_>>>() {
+        bail!(Vec::from_iter(reasons).join("; "));
+    }
+    let of_cluster = |cluster| readers.iter().filter(|it| it.cluster == cluster).map(|it| it.node.clone()).collect();
+    let mut found = Verification { clusters: (0..clusters.len()).map(of_cluster).collect(), ..Verification::default() };
+    let comparison = Comparison { readers, options, progress };
+    let units = comparison.units(&mut found).await;
+    let suspects = comparison.read_once(units, &mut found).await;
+    comparison.follow(suspects, &mut found).await;
+    Ok(found)
+}
+
+impl Comparison<'_> {
+    fn wants(&self, topic: Topic) -> bool {
+        !self.options.skipped.contains(&topic)
+    }
+
+    /// All that any node lists.
+    async fn units(&self, found: &mut Verification) -> Vec<Unit> {
+        let mut units = vec![Unit::Members, Unit::Leaders, Unit::GrpcPort, Unit::Users, Unit::Roles, Unit::Permissions];
+        let mut namespaces = BTreeSet::from_iter(self.options.namespaces.iter().map(|id| item::namespace(id)));
+        if namespaces.is_empty() {
+            units.push(Unit::Namespaces);
+            namespaces = self.listed(Topic::Namespaces, found, async |it| it.namespace_ids().await).await;
+            namespaces.insert(String::new());
+        }
+        let is_kept = |key: &Key| self.options.ignored_prefix.as_ref().is_none_or(|it| !key.name.starts_with(it));
+        for namespace in &namespaces {
+            self.progress.status(&format!("listing the namespace {}", item::shown_namespace(namespace)));
+            if self.wants(Topic::Configurations) || self.wants(Topic::GrayReleases) {
+                let keys = self.listed(Topic::Configurations, found, async |it| it.config_keys(namespace).await).await;
+                units
+                    .extend(keys.into_iter().filter(is_kept).flat_map(|it| [Unit::Config(it.clone()), Unit::Gray(it)]));
+            }
+            if self.wants(Topic::Services) || self.wants(Topic::Instances) {
+                let keys = self.listed(Topic::Services, found, async |it| it.service_keys(namespace).await).await;
+                units.extend(keys.into_iter().filter(is_kept).map(Unit::Service));
+            }
+        }
+        units.extend(self.options.access_log.iter().flat_map(AccessLog::reads).cloned().map(Unit::Request));
+        units.retain(|unit| unit.topics().iter().any(|topic| self.wants(*topic)));
+        if let (true, [_], Some(reader)) = (self.wants(Topic::Members), &*found.clusters, self.readers.first()) {
+            let (members, named) = (reader.members().await.map_or(0, |it| it.values.len()), self.readers.len());
+            if members > named {
+                let reason = format!("the cluster has {members} members, and the command names {named}");
+                found.not_read(Topic::Members, "other nodes", reason);
+            }
+        }
+        units
+    }
+
+    /// The union of a list at all nodes.
+    async fn listed<T: Ord>(
+        &self,
+        topic: Topic,
+        found: &mut Verification,
+        list: impl AsyncFn(&Reader) -> Result<Vec<T>>,
+    ) -> BTreeSet<T> {
+        let mut all = BTreeSet::new();
+        for (reader, listed) in self.readers.iter().zip(join_all(self.readers.iter().map(|it| list(it))).await) {
+            match listed {
+                Ok(entries) => all.extend(entries),
+                Err(error) => found.not_read(topic, &reader.node.address, format!("{error:#}")),
+            }
+        }
+        all
+    }
+
+    /// Reads a unit at all nodes. A `thorough` read also looks for the cause of a difference.
+    async fn read(&self, unit: &Unit, thorough: bool) -> Vec<Result<Reading>> {
+        let read = async |reader: &Reader| match unit {
+            Unit::Namespaces => reader.namespaces().await,
+            Unit::Config(key) => reader.config(key, thorough).await,
+            Unit::Gray(key) => reader.gray_releases(key).await,
+            Unit::Service(key) => reader.service(key).await,
+            Unit::Users => reader.users().await,
+            Unit::Roles => reader.roles().await,
+            Unit::Permissions => reader.permissions().await,
+            Unit::Members => reader.members().await,
+            Unit::Leaders => reader.leaders().await,
+            Unit::GrpcPort => reader.grpc_port().await,
+            Unit::Request(_) => Ok(Reading::default()),
+        };
+        let mut readings = match unit {
+            Unit::Request(target) => replay::read(&self.readers, target).await,
+            _ => join_all(self.readers.iter().map(read)).await,
+        };
+        readings.iter_mut().flatten().for_each(|it| it.values.retain(|item, _| self.wants(item.kind.topic())));
+        readings
+    }
+
+    /// Returns the units that differ or could not be read.
+    async fn read_once(&self, units: Vec<Unit>, found: &mut Verification) -> Vec<Suspect> {
+        let (total, mut suspects, mut shown) = (units.len(), Vec::new(), Instant::now());
+        let read = async |unit: Unit| (self.read(&unit, false).await, unit);
+        let mut reads = stream::iter(units).map(read).buffer_unordered(AT_ONCE).enumerate();
+        while let Some((done, (readings, unit))) = reads.next().await {
+            let items = BTreeSet::from_iter(readings.iter().flatten().flat_map(|it| it.values.keys()));
+            items.into_iter().for_each(|item| *found.counts.entry(item.kind).or_default() += 1);
+            if matches!(unit, Unit::Service(_)) && self.wants(Topic::Services) {
+                *found.counts.entry(Kind::Service).or_default() += 1;
+            }
+            suspects.extend(Suspect::of(unit, &readings, &self.readers));
+            if shown.elapsed() > Duration::from_millis(500) {
+                self.progress.status(&format!("read {done} of {total}; {} to read again", suspects.len()));
+                shown = Instant::now();
+            }
+        }
+        suspects
+    }
+
+    /// Reads the suspects again and again. What is left in the end goes into the result.
+    async fn follow(&self, mut suspects: Vec<Suspect>, found: &mut Verification) {
+        for share in PAUSES {
+            if suspects.is_empty() {
+                return;
+            }
+            self.progress.status(&format!("reading {} again, to see whether their differences last", suspects.len()));
+            sleep(self.options.lasting.mul_f64(share)).await;
+            let again = async |suspect: Suspect| {
+                let readings = self.read(&suspect.unit, true).await;
+                suspect.after(&readings, &self.readers)
+            };
+            suspects =
+                stream::iter(suspects).map(again).buffered(AT_ONCE).filter_map(std::future::ready).collect().await;
+        }
+        suspects.into_iter().for_each(|suspect| suspect.conclude(&self.readers, found));
+        found.differences.sort_by(|one, other| one.item.cmp(&other.item));
+    }
+}
