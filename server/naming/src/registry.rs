@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::changes::{Announcer, Change, Changes};
 use super::model::removals::Absent;
-use super::model::{InstanceKey, Override, Overrides, Service, ServiceId, ServiceState};
+use super::model::{Instance, InstanceKey, Override, Overrides, Service, ServiceId, ServiceState};
 use super::write::instances::new_service;
 
 /// Above this number, namespaces without a service are forgotten. Official Nacos remembers all, so a caller could
@@ -258,6 +258,15 @@ impl Registry {
         match self.get(id) {
             Some(service) => service.read().removals.since(0).any(|(known, _)| known == key),
             None => self.absent.lock().remembers(id, key),
+        }
+    }
+
+    /// Whether a remembered removal is later than this record, so that a copy of it would be refused.
+    #[doc(hidden)]
+    pub fn is_outdated(&self, id: &ServiceId, record: &Instance) -> bool {
+        match self.get(id) {
+            Some(service) => service.read().removals.covers(record),
+            None => self.absent.lock().covers(id, record),
         }
     }
 

@@ -132,6 +132,11 @@ impl Absent {
         self.0.get(id).is_some_and(|(removals, _)| removals.removed.contains_key(key))
     }
 
+    /// Whether a remembered removal is later than this record.
+    pub(crate) fn covers(&self, id: &ServiceId, record: &Instance) -> bool {
+        self.0.get(id).is_some_and(|(removals, _)| removals.covers(record))
+    }
+
     /// Returns the removals to a service that exists again.
     pub fn take(&mut self, id: &ServiceId) -> Removals {
         self.0.shift_remove(id).map(|(removals, _)| removals).unwrap_or_default()

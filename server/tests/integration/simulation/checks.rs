@@ -11,7 +11,7 @@
 //! - All nodes have the same records and checksums.
 //! - A client that sends beats is on every node, and healthy.
 //! - A client that deregistered and got its answer is on no node, even before its record would expire. Exceptions:
-//! - every node that knew of the removal was killed since;
+//! - every node that knew of the removal and has the stream to pass it on was killed since;
 //! - an earlier request of the client, which had already timed out, reached a node just then;
 //! - the clocks differ by more than the time between its last beat and its removal, so the order cannot be known;
 //! - the removal was handled by a node with a different view of the cluster, or by one with pending transfers, in a
@@ -100,8 +100,8 @@ struct Book {
 pub(super) struct Checks {
     services: usize,
     skew_ms: u64,
-    nodes: usize,
-    all_stream: bool,
+    /// Whether each node has the stream.
+    stream: Vec<bool>,
     book: Arc<Mutex<Book>>,
     pub(super) connections: ConnectionChecks,
 }
@@ -137,8 +137,7 @@ impl Checks {
         Checks {
             services: plan.services,
             skew_ms: plan.skew_ms(),
-            nodes: plan.nodes,
-            all_stream: plan.stream.iter().all(|it| *it),
+            stream: plan.stream.clone(),
             book: Arc::new(Mutex::new(book)),
             connections: ConnectionChecks::new(plan),
         }
@@ -183,10 +182,10 @@ impl Checks {
                 let is_pending = |other: &Host| other.node.distro.is_pending_transfer(node.members.self_address(), &id);
                 let client = &mut book.clients[client];
                 client.removed_ms = elapsed_ms();
-                let sees_all = node.members.ring().addresses().len() == self.nodes;
+                let sees_all = node.members.ring().addresses().len() == self.stream.len();
                 let all_see_it =
                     others.iter().all(|other| other.node.members.ring().contains(node.members.self_address()));
-                client.untold |= !self.all_stream && (!sees_all || !all_see_it || others.iter().any(is_pending));
+                client.untold |= self.stream.contains(&false) && (!sees_all || !all_see_it || others.iter().any(is_pending));
             }
         }
         for client in &open.clients {
@@ -248,11 +247,13 @@ impl Checks {
             let copies =
                 others.iter().filter_map(|(_, host)| host.node.registry.get(&id)?.read().ephemeral.get(&key).cloned());
             let latest = copies.max_by_key(|copy| copy.last_beat);
-            let knows = |host: &Host| match (host.node.registry.get(&id), &latest) {
-                (Some(service), Some(latest)) => service.read().removals.covers(latest),
-                _ => host.node.registry.remembers_removal(&id, &key),
+            let knows = |host: &Host| match &latest {
+                Some(latest) => host.node.registry.is_outdated(&id, latest),
+                None => host.node.registry.remembers_removal(&id, &key),
             };
-            let known = || others.iter().any(|(_, host)| knows(host));
+            // Plain Distro cannot pass a removal on to a node that still has a copy.
+            let can_tell = |other: usize| self.stream[other] || latest.is_none();
+            let known = || others.iter().any(|(other, host)| knows(host) && can_tell(*other));
             match &mut client.state {
                 State::Left { surely } => *surely &= known(),
                 // The answer to the deregistration is on its way.

@@ -102,7 +102,7 @@ fn troubled_ports_take_no_setting_of_an_operator_away() {
 #[test]
 fn rare_worlds_keep_every_promise() {
     for seed in
-        [355, 1271, 1642, 1030, 1673, 1886, 545, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264, 2_001_524]
+        [355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264, 2_001_524]
     {
         run(seed, None, false).0.unwrap_or_else(|violation| panic!("{}\n{}", violation.0, replay(seed)));
     }
