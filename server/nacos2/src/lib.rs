@@ -117,7 +117,7 @@ impl Membership {
             tokio::join!(
                 this.call_members(),
                 distro.run(),
-                groups.remind_returning_members(),
+                groups.remind_returning_members(&this.reporter.member_starts),
                 groups.rescue_overrides()
             );
         });

@@ -31,7 +31,7 @@ pub(crate) const CALL_MAX: Duration = Duration::from_secs(3);
 const MESSAGE_BYTES_MAX: usize = 128 << 20;
 pub(crate) const WINDOW_BYTES: u32 = 1 << 20;
 /// Error codes: the member still starts, and it does not know the connection.
-const STARTING: i32 = 300;
+pub(crate) const STARTING: i32 = 300;
 const UNREGISTERED: i32 = 301;
 /// Pause until a member is asked again whether it knows the connection.
 const SETUP_PAUSE: Duration = Duration::from_millis(20);

@@ -16,9 +16,10 @@ use tandem_common::java::jackson;
 use tandem_common::peers::transport::{Call, PeerError, PeerHttp};
 use tandem_common::settings::Settings;
 use tandem_common::telemetry::logs::Seldom;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use crate::link::{CALL_MAX, CallError, Links};
+use crate::link::{CALL_MAX, CallError, Links, STARTING};
 use crate::port::Rejection;
 use crate::questions::member_headers;
 
@@ -72,16 +73,19 @@ pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection
 pub(crate) struct Reporter {
     http: PeerHttp,
     context_path: String,
+    /// Notified when a member is found to be starting. It does so for some seconds before it serves.
+    pub(crate) member_starts: Notify,
 }
 
 impl Reporter {
     pub(crate) fn new(settings: &Settings) -> Self {
-        Reporter { http: PeerHttp::new(2 * CALL_MAX), context_path: settings.context_path.clone() }
+        let context_path = settings.context_path.clone();
+        Reporter { http: PeerHttp::new(2 * CALL_MAX), context_path, member_starts: Notify::new() }
     }
 
     /// Reports to a member until dropped.
     pub(crate) async fn send(&self, members: &Members, links: &Links, address: &str) {
-        let warning = Seldom::every(WARNING_PERIOD);
+        let (warning, mut is_starting) = (Seldom::every(WARNING_PERIOD), false);
         loop {
             let call = async || match links.version.has(Behaviour::ReportsByGrpc) || members.is_tandem(address) {
                 true => links.call::<Report>(address, REQUEST, &own(members), CALL_MAX).await.map(|it| it.member()),
@@ -93,6 +97,11 @@ impl Reporter {
                 Err(CallError::Failed(_)) if begun.elapsed() < CALL_MAX => call().await,
                 called => called,
             };
+            let was_starting =
+                std::mem::replace(&mut is_starting, matches!(called, Err(CallError::Rejected(STARTING, _))));
+            if is_starting && !was_starting {
+                self.member_starts.notify_one();
+            }
             match called.map(|member| member.filter(|member| member.address == address)) {
                 Ok(Some(member)) => {
                     members.accept_report(member, now_ms());

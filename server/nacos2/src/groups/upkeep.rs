@@ -9,6 +9,7 @@ use tandem_cluster::member::{Member, MemberState};
 use tandem_naming::health_check::ByAddress;
 use tandem_naming::model::{InstanceKey, Override, ServiceId};
 use tandem_naming::write::consistency::Overriding as _;
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Groups;
@@ -33,14 +34,20 @@ impl ByAddress for Groups {
 }
 
 impl Groups {
-    /// Reminds an official member that has returned, if this is the first Tandem node. Runs until dropped.
-    pub(crate) async fn remind_returning_members(&self) {
+    /// Reminds an official member that returns, if this is the first Tandem node. That happens while it starts, because it serves
+    /// before its first report, and again after that report. Runs until dropped.
+    pub(crate) async fn remind_returning_members(&self, member_starts: &Notify) {
         let official = || self.up(|it| it.has_reported() && !it.is_tandem()).collect::<HashSet<_>>();
         let (mut changes, mut known) = (self.common.members.subscribe(), official());
-        while changes.changed().await.is_ok() {
+        loop {
+            let starts = tokio::select! {
+                () = member_starts.notified() => true,
+                // The sender lives as long as the members.
+                _ = changes.changed() => false,
+            };
             let before = std::mem::replace(&mut known, official());
             let is_first = self.up(Member::is_tandem).next().as_deref() == Some(self.common.members.self_address());
-            if is_first && !known.is_subset(&before) {
+            if is_first && (starts || !known.is_subset(&before)) {
                 self.remind().await;
             }
         }
