@@ -137,7 +137,7 @@ async fn push(distro: &Distro, peer: &str) {
         let has_change = timeout(PERIOD, revision.wait_for(|revision| *revision > sent)).await.is_ok();
         // Members that cannot call this node learn only by a push that it is alive.
         let is_unheard = sent > 0 && distro.exchange.pulled.lock().is_none_or(|at| at.elapsed() > SUSPENDED);
-        if !has_change && !is_unheard {
+        if !has_change && (!is_unheard || has_client_flaw(ClientFlaw::NeverPulls)) {
             continue;
         }
         if failures == 0 {

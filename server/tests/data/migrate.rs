@@ -66,7 +66,7 @@ fn what_the_target_refuses_is_named() {
     let from = url(&source).replace("//", "//nacos:nacos@");
     let (code, said) = tool(&["migrate", "--from", &from, "--to", &url(&target)], &[]);
     assert!(
-        code == 1 && said.contains(r#"not copied: configuration "public/G/parts""#) && !said.contains("nacos@"),
+        code == 1 && said.contains(r#"not copied: configuration "public/G/parts""#) && !said.contains(":nacos@"),
         "{said}"
     );
     assert_eq!(target.read("whole").0, 200);

@@ -3,7 +3,8 @@ use std::io::Write as _;
 use super::*;
 use crate::cluster::mariadb::MariaDb;
 
-const OFFICIAL: &str = "CREATE TABLE config_info (id int, content text); CREATE TABLE users (username text, password text, enabled int);\n\
+const OFFICIAL: &str = "CREATE TABLE config_info (id int, content text);\n\
+    CREATE TABLE users (username text, password text, enabled int);\n\
     CREATE TABLE roles (username text, role text);\nINSERT INTO users VALUES ('nacos', 'official', 1);";
 
 /// As `mysqldump --databases` of MySQL 8 writes it, with an application's database first.

@@ -248,5 +248,5 @@ fn replicas_behind_one_address_are_not_asked_at_each_change() {
         doubted.iter().for_each(|connection| holder.confirm(connection));
     }
     ticks(&holder, 5);
-    assert_eq!(listed(&holder), [1; 100]);
+    assert_eq!(listed(&holder), [1], "equal instances are listed once");
 }

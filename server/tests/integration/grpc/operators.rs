@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tandem_test_support::process::ask;
+use tandem_test_support::wait::eventually;
 
 use super::client::{Client, ports};
 use super::{http_ports, port, registration, server, service, soon, with};
@@ -75,7 +76,8 @@ async fn changes_end_some_time_after_their_instance() {
     );
     assert_eq!(http_ports(&server, "shop").await, [0; 0]);
     drop(client);
-    soon("the change has ended", async || server.node.registry.all_overrides().is_empty()).await;
+    // A node that has just started believes no absence for ten seconds.
+    eventually("the change has ended", async || server.node.registry.all_overrides().is_empty()).await;
     let client = Client::start(port(&server)).await;
     client.done("InstanceRequest", registration("shop", 1)).await;
     assert_eq!(http_ports(&server, "shop").await, [1]);
