@@ -145,8 +145,8 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
             "persistent instance 127.0.0.9:3@DEFAULT of dev/DEFAULT_GROUP/db",
         ),
         (
-            "POST /v1/ns/instance",
-            persistent(4, "healthy=false"),
+            "PUT /v1/ns/health/instance test-identity:of-a-test-cluster",
+            persistent(4, "healthy=false&clusterName=DEFAULT"),
             "persistent instance 127.0.0.9:4@DEFAULT of dev/DEFAULT_GROUP/db",
         ),
         (
