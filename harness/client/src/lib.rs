@@ -12,6 +12,7 @@
 //! - [`connection`]: sends calls to a node, by `http` or over the gRPC connections of `holders`
 //! - [`nacos`]: a convenient client with named calls and a small connection pool
 //! - [`fleet`]: many instances that send heartbeats, at the lowest cost; `load`: the open and the closed loop
+//! - `applications`: thousands of gRPC clients that subscribe to each other
 //! - [`grpc`]: a client of Nacos 2.x and 3.x, message by message
 //! - [`wire`]: raw requests and answers, exact to the byte, for conformance cases
 //! - [`raft`]: requests to the Raft port, as another member sends them
@@ -22,6 +23,8 @@ use std::pin::Pin;
 
 pub mod access;
 pub mod api;
+#[doc(hidden)]
+pub mod applications;
 pub mod call;
 pub mod connection;
 pub mod error;

@@ -6,6 +6,7 @@ mod calls;
 mod capacity;
 mod config;
 mod expiry;
+mod fleet;
 mod latency;
 mod load;
 mod persistent;
@@ -42,6 +43,8 @@ pub(super) enum Bench {
     Agreement(agreement::AgreementArgs),
     /// Time until listeners at every node have a published configuration
     Config(config::ConfigArgs),
+    /// CPU time, pushes and staleness while thousands of applications start, see a deployment, and lose a node
+    Fleet(fleet::FleetArgs),
 }
 
 impl Bench {
@@ -63,5 +66,6 @@ pub(super) async fn run(bench: Bench) -> Result<ExitCode> {
         Bench::Expiry(args) => expiry::run(args).await,
         Bench::Agreement(args) => agreement::run(args).await,
         Bench::Config(args) => config::run(args).await,
+        Bench::Fleet(args) => fleet::run(args).await,
     }
 }

@@ -1,7 +1,7 @@
 //! The texts that reports show about experiments.
 
 use super::{
-    agreement, burst_convergence, capacity, configs, expiry, latency, load, memory, persistent, scaling, startup,
+    agreement, burst_convergence, capacity, configs, expiry, fleet, latency, load, memory, persistent, scaling, startup,
 };
 
 /// The form of an experiment's drawing.
@@ -49,7 +49,7 @@ impl About {
 }
 
 /// All experiments in the order of reports.
-pub(crate) const ALL: [About; 26] = [
+pub(crate) const ALL: [About; 32] = [
     latency::SYNC,
     latency::PUSH,
     latency::PUSH_GRPC,
@@ -65,6 +65,12 @@ pub(crate) const ALL: [About; 26] = [
     configs::converge::ABOUT,
     load::PUBLISH,
     load::READ,
+    fleet::STALENESS,
+    fleet::CPU,
+    fleet::BYTES,
+    fleet::PUSHES,
+    fleet::MEMORY,
+    fleet::GENERATOR,
     capacity::ABOUT,
     capacity::ABOUT_AT_SIZE,
     scaling::REGISTER,

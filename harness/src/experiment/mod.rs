@@ -9,6 +9,7 @@
 //! - [`expiry`]: time until a missing heartbeat or a closed port shows at every node
 //! - [`agreement`]: random operations, then a comparison of all nodes
 //! - [`configs`]: time until listeners are told a published configuration
+//! - `fleet`: costs and staleness while thousands of applications subscribe to a service that is deployed
 //! - [`scaling`]: costs of an operation against the size of the data and the number of nodes
 //! - [`fixture`]: the instances that the load works on
 //! - [`bulk`], [`census`], [`visibility`]: shared by several experiments
@@ -27,6 +28,7 @@ pub mod configs;
 mod directions;
 pub mod expiry;
 pub mod fixture;
+pub(crate) mod fleet;
 pub(crate) mod foreign_cpu;
 pub mod latency;
 pub mod load;

@@ -10,6 +10,7 @@ mod common;
 mod compare;
 mod containers;
 mod fault;
+mod fleet;
 mod generated;
 mod give_back;
 mod layers;

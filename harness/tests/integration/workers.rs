@@ -72,7 +72,7 @@ impl Witness {
     }
 }
 
-fn processes(count: usize) -> Vec<Command> {
+pub(crate) fn processes(count: usize) -> Vec<Command> {
     let worker = |_| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
         command.arg(WORKER_SUBCOMMAND);

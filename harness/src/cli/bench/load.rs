@@ -9,6 +9,7 @@ use clap::Args;
 use crate::cli::kubernetes_args::image;
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
+use crate::cluster::LaunchOptions;
 use crate::cluster::kubernetes::{WORKERS_MAX, Workers};
 use crate::compare::profile::{LOAD_CONNECTIONS, Planned, Profile, REGISTER_RATE, WARM_UP};
 use crate::experiment::load::{Calls, Load, LoadPlan};
@@ -40,15 +41,31 @@ pub(in crate::cli) struct LoadArgs {
     /// Rounds; a ratio needs three
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
-    /// Send the open loop from this many pods, as an Indexed Job; leaves out the rate that the target reaches
+    #[command(flatten)]
+    workers: WorkerArgs,
+    #[command(flatten)]
+    measure: MeasureArgs,
+}
+
+/// Flags that move the generator into pods.
+#[derive(Debug, Args)]
+pub(super) struct WorkerArgs {
+    /// Generate the load in this many pods, as an Indexed Job; bench load then leaves out the rate that the target reaches
     #[arg(long, value_name = "N", requires_all = ["kube_context", "worker_image"], conflicts_with = "cacert",
         value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX as i64))]
     workers: Option<u32>,
     /// Image of the workers, with this version of tandem in its PATH
     #[arg(long, value_name = "IMAGE", value_parser = image, requires = "workers")]
     worker_image: Option<String>,
-    #[command(flatten)]
-    measure: MeasureArgs,
+}
+
+impl WorkerArgs {
+    pub(super) fn apply(self, options: &mut LaunchOptions) {
+        if let Some(kubernetes) = &mut options.kubernetes {
+            let workers = self.workers.zip(self.worker_image);
+            kubernetes.workers = workers.map(|(count, image)| Workers { count: count as usize, image });
+        }
+    }
 }
 
 /// The plan of a load from the flags.
@@ -67,15 +84,12 @@ pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
         LoadPlan { warm_up: args.warm_up.unwrap_or(WARM_UP), ..plan(args.rate, args.connections, args.duration) };
     let limit = args.duration * 3 / 2 + SET_UP;
     let plan = args.kinds.iter().map(|calls| Planned::new(Load(*calls, plan), limit)).collect();
-    let workers = args.workers.zip(args.worker_image).map(|(count, image)| Workers { count: count as usize, image });
     ensure!(
-        args.workers.is_none_or(|it| it <= args.connections),
+        args.workers.workers.is_none_or(|it| it <= args.connections),
         "each of the --workers needs one of the --connections"
     );
     let mut begun = measure::prepare(args.measure, Profile::of("load", args.rounds as usize, plan)).await?;
-    if let Some(kubernetes) = &mut begun.parts.options.kubernetes {
-        kubernetes.workers = workers;
-    }
+    args.workers.apply(&mut begun.parts.options);
     let rate_max = begun.parts.options.access.rate_max.unwrap_or(u32::MAX);
     ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}", args.rate);
     begun.run(|_| true).await

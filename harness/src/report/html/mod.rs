@@ -5,6 +5,7 @@
 mod boards;
 mod faults;
 mod figure;
+mod fleet;
 mod glance;
 pub(super) mod headline;
 mod matrix;
@@ -54,6 +55,7 @@ struct Page {
     conformance: Option<matrix::View>,
     plots: Vec<figure::Plot>,
     scalings: Vec<scaling::View>,
+    timelines: Vec<fleet::Timeline>,
     bars: Vec<figure::Bars>,
     directions: Vec<figure::Plot>,
     agreements: Table,
@@ -149,6 +151,7 @@ fn page(results: &Results, comparison: Option<&Comparison>, site: Option<templat
             .map(|group| figure::plot(results, group, &colours))
             .collect::<anyhow::Result<_>>()?,
         scalings: scalings.iter().map(|it| scaling::view(it, &colours)).collect::<anyhow::Result<_>>()?,
+        timelines: fleet::timelines(results, &colours)?,
         bars: bars.iter().filter(|it| !is_scaled(it)).map(|group| figure::bars(results, group, &colours)).collect(),
         directions: figure::directions(&groups)?,
         agreements: agreement::table(results),

@@ -13,7 +13,7 @@ use plotters::prelude::*;
 
 use super::format;
 pub(super) use curves::{Line, curves};
-pub(super) use scaling::{Point, ScalingLine, scaling};
+pub(super) use scaling::{Point, ScalingLine, over_time, scaling};
 pub(super) use timeline::{Lane, timeline};
 
 /// Line colours by series, light scheme. `report.css` lists the same values with their dark counterparts.

@@ -53,6 +53,20 @@ pub(in crate::report) fn scaling(
     svg(size.pixels(), label, size, |root| draw(root, lines, (&x, varied), (&y, unit), size))
 }
 
+/// As [`scaling`], over the seconds since a beginning.
+pub(in crate::report) fn over_time(
+    lines: &[ScalingLine],
+    unit: &str,
+    label: &str,
+    size: Size,
+) -> anyhow::Result<String> {
+    let points = || lines.iter().flat_map(|it| &it.points).filter(|it| it.x.is_finite() && it.y.is_finite());
+    let end = points().map(|it| it.x).fold(1.0, f64::max) * 1.04;
+    let x = Scale { is_logarithmic: false, range: 0.0..end, named: steps(end, 6) };
+    let y = Scale::of_measured(&Vec::from_iter(points().map(|it| it.y)), size);
+    svg(size.pixels(), label, size, |root| draw(root, lines, (&x, "seconds"), (&y, unit), size))
+}
+
 /// An axis: the positions of its values and labels.
 struct Scale {
     is_logarithmic: bool,

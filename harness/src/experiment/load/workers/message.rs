@@ -3,6 +3,8 @@
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
+use super::fleet::FleetOrder;
+use crate::client::applications::tally::Tally;
 use crate::client::portable::{PortableAccess, PortableCall};
 use crate::experiment::load::open_loop::{OpenLoopDone, Slice};
 
@@ -18,6 +20,14 @@ const CONNECTIONS_MAX: usize = 4096;
 const SECONDS_MAX: u64 = 86_400;
 
 /// The first line to a worker.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub(super) enum AnyOrder {
+    Load(Order),
+    Fleet(FleetOrder),
+}
+
+/// The order for a load.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Order {
@@ -50,6 +60,8 @@ pub(super) enum Report {
     Ready,
     /// The slice is over.
     Done(Box<OpenLoopDone>),
+    /// A phase of a fleet is over.
+    Phase(Tally),
     /// The worker gives up, for this reason.
     Failed(String),
 }

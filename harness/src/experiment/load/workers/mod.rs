@@ -8,7 +8,9 @@
 //! worker that starts late shifts its slice, but no latency.
 //!
 //! - `message`: the lines between harness and worker; `serve`: the worker
+//! - `fleet`: the same workers as the applications of a fleet
 
+mod fleet;
 mod message;
 mod serve;
 
@@ -18,6 +20,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::future::{join_all, try_join_all};
 use rand::RngExt as _;
+use serde::Serialize;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
@@ -30,6 +33,8 @@ use crate::cluster::Node;
 use crate::experiment::Session;
 use message::{GO, LINE_BYTES_MAX, Order, Report};
 
+#[doc(hidden)]
+pub use fleet::FleetWorkers;
 pub use serve::serve;
 
 /// Time for a worker to read its order and open its connections.
@@ -109,7 +114,7 @@ struct Worker {
 }
 
 impl Worker {
-    async fn prepare(mut command: Command, order: &Order) -> Result<Self> {
+    async fn prepare(mut command: Command, order: &impl Serialize) -> Result<Self> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().context("its command cannot be started")?;
         let (input, output) = child.stdin.take().zip(child.stdout.take()).context("its command has no pipes")?;

@@ -7,7 +7,8 @@ use anyhow::{Context as _, Result, ensure};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::message::{GO, LINE_BYTES_MAX, Order, Report};
+use super::fleet;
+use super::message::{AnyOrder, GO, LINE_BYTES_MAX, Order, Report};
 use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
 use crate::experiment::bulk;
@@ -23,24 +24,29 @@ pub async fn serve() -> Result<()> {
     let reading = ended.clone().drop_guard();
     std::thread::spawn(move || {
         let _reading = reading;
-        // The order and the start are all that is sent.
+        // Only the order is a long line.
         for line in std::io::stdin().lock().take(LINE_BYTES_MAX).lines().map_while(Result::ok) {
             let _ = sender.blocking_send(line);
         }
     });
-    let (report, outcome) = match work(&mut lines, &ended).await {
-        Ok(done) => (Report::Done(Box::new(done)), Ok(())),
-        Err(error) => (Report::Failed(format!("{error:#}")), Err(error)),
-    };
-    say(&report)?;
+    let outcome = work(&mut lines, &ended).await;
+    if let Err(error) = &outcome {
+        say(&Report::Failed(format!("{error:#}")))?;
+    }
     // Kubernetes may lose the last output of a container that exits.
     while lines.recv().await.is_some() {}
     outcome
 }
 
-async fn work(lines: &mut mpsc::Receiver<String>, ended: &CancellationToken) -> Result<OpenLoopDone> {
+async fn work(lines: &mut mpsc::Receiver<String>, ended: &CancellationToken) -> Result<()> {
     let line = lines.recv().await.context("no order arrived")?;
-    let order: Order = serde_json::from_str(&line).context("the order is not one of this version of tandem")?;
+    match serde_json::from_str(&line).context("the order is not one of this version of tandem")? {
+        AnyOrder::Load(order) => say(&Report::Done(Box::new(load(order, lines, ended).await?))),
+        AnyOrder::Fleet(order) => fleet::work(order, lines, ended).await,
+    }
+}
+
+async fn load(order: Order, lines: &mut mpsc::Receiver<String>, ended: &CancellationToken) -> Result<OpenLoopDone> {
     order.check()?;
     let access = Arc::new(order.access.shared_by(order.slice.workers));
     let calls = order.calls.into_iter().map(Call::try_from).collect::<Result<_, _>>()?;
@@ -60,7 +66,7 @@ async fn work(lines: &mut mpsc::Receiver<String>, ended: &CancellationToken) -> 
     open_loop::drive(connections, order.slice, calls, ended).await
 }
 
-fn say(report: &Report) -> Result<()> {
+pub(super) fn say(report: &Report) -> Result<()> {
     let mut out = std::io::stdout().lock();
     writeln!(out, "{}", serde_json::to_string(report)?)?;
     Ok(out.flush()?)
