@@ -26,6 +26,7 @@ use tandem_benches::{fill, id, instance, pair};
 use tandem_common::clock::now_ms;
 use tandem_common::limits::Limits;
 use tandem_common::settings::Settings;
+use tandem_common::settings::push::LongestPause;
 use tandem_distro::receive::Sender;
 use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, ServiceId, ServiceState};
@@ -278,7 +279,9 @@ async fn push(subscribers: u16, times: i32) -> Outcome<()> {
     let (registry, known, count) =
         (Arc::new(Registry::new()), Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
     let (changed, asked, counted) = (Arc::clone(&registry), Arc::clone(&known), Arc::clone(&count));
-    tokio::spawn(Push::new(changed, asked, counted, Arc::default(), &Limits::default()).run());
+    let push = Push::new(changed, asked, counted, Arc::default(), &Limits::default());
+    // Nobody acknowledges, and a round within the longest pause would leave everybody out.
+    tokio::spawn(push.pausing_up_to(LongestPause::of(Duration::ZERO)).run());
     // Changes before its start would not be pushed.
     tokio::time::sleep(Duration::from_millis(100)).await;
     let host = IpAddr::from(Ipv4Addr::LOCALHOST);
@@ -301,6 +304,12 @@ async fn push(subscribers: u16, times: i32) -> Outcome<()> {
     }
     for time in 1..=times {
         fill(&registry, &id(), 10);
+        // An equal list would not be pushed.
+        let change = |state: &mut ServiceState| {
+            state.ephemeral.insert(Instance { weight: time.into(), ..instance(0) });
+            ((), Change { ephemeral_local: true, ..Change::default() })
+        };
+        registry.upsert(&id(), || ServiceState::new("DEFAULT_GROUP"), change);
         while count.get().0 < usize::from(subscribers) * usize::try_from(time)? {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }

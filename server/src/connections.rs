@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Weak;
+use std::time::Duration;
 
 use tandem_cluster::conf_syntax::{self, Entry};
 use tandem_nacos2::balance::{Balancer, LoadMetrics};
@@ -34,6 +35,11 @@ pub trait Connections: fmt::Debug + Send + Sync {
 
     /// Asks a client to connect again, to this host and HTTP port if one is given. Returns false for an unknown id.
     fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool;
+
+    /// How long the oldest list has waited for its client.
+    fn longest_wait(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 impl Node {

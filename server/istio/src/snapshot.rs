@@ -10,16 +10,15 @@ use prost::Message as _;
 use tandem_common::clock::now_ms;
 use tandem_common::settings::istio::IstioSettings;
 use tandem_naming::model::ServiceId;
+use tandem_naming::push::Pause;
 use tandem_naming::read::Reader;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use twox_hash::XxHash3_64;
 
 use crate::messages::{Any, Metadata, Resource, Timestamp};
 use crate::{entry, names};
 
-/// Least time between two snapshots. Changes meanwhile share the next one.
-const REST: Duration = Duration::from_millis(50);
 /// Time between two looks at whether the node serves.
 const LOOK: Duration = Duration::from_millis(200);
 
@@ -42,7 +41,7 @@ struct Entries<'a> {
     encoded: BTreeMap<String, BTreeMap<ServiceId, (u64, Bytes)>>,
 }
 
-/// Publishes a snapshot after every change, until dropped.
+/// Publishes a snapshot after every change, until dropped. Changes during the pause that follows share the next one.
 pub(crate) async fn follow(
     services: Reader<'_>,
     settings: &IstioSettings,
@@ -59,11 +58,15 @@ pub(crate) async fn follow(
         let (mut changes, mut entries) =
             (services.changes(), Entries { services, settings, created, encoded: BTreeMap::new() });
         services.services().iter().for_each(|service| _ = entries.renew(service.id()));
-        let mut has_changed = true;
+        let (mut has_changed, mut pause) = (true, Pause::new(settings.longest_pause));
         while is_serving() {
             if has_changed {
-                latest.send_replace(Some(Arc::new(entries.snapshot())));
-                sleep(REST).await;
+                let (began, snapshot) = (Instant::now(), entries.snapshot());
+                // The port has one receiver, and each client one for its connection and one for its stream.
+                let clients = latest.receiver_count().saturating_sub(1).div_ceil(2);
+                let bytes = snapshot.resources.iter().map(Bytes::len).sum::<usize>() * clients.max(1);
+                latest.send_replace(Some(Arc::new(snapshot)));
+                sleep_until(pause.after_round(began, bytes)).await;
             }
             let changed = timeout(LOOK, changes.next()).await.unwrap_or_default();
             has_changed = changed.iter().filter(|(id, _)| entries.renew(id)).count() > 0;

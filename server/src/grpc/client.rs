@@ -118,7 +118,7 @@ bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id);
 impl Client {
     pub(super) fn new(node: Arc<Node>, patterns: Arc<Patterns>, turns: Arc<Turns>, peer: SocketAddr) -> Arc<Self> {
         let asker = node.asker(peer.ip());
-        let outbox = Outbox::new(asker, Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
+        let outbox = Outbox::new(asker, &node);
         let state = State {
             about: None,
             has_stream: false,
@@ -294,6 +294,7 @@ impl Client {
         };
         let is_subscribed = self.node.subscribers.subscribe(subscriber);
         if is_subscribed {
+            self.outbox.subscribed(id);
             state.subscriptions.insert(id.clone(), (clusters.to_owned(), None));
         }
         is_subscribed

@@ -82,7 +82,7 @@ async fn send(client: &Client, outgoing: &mut SendStream<Bytes>) -> Result<(), h
             }
         }
         client.outbox.set_blocked(false);
-        let Some(message) = poll_fn(|context| client.outbox.poll_next(context)).await else { return Ok(()) };
+        let Some(message) = client.outbox.next().await else { return Ok(()) };
         outgoing.send_data(message, false)?;
     }
 }

@@ -5,10 +5,13 @@
 //! again. The connection is reliable, so a client that is alive has got it.
 //!
 //! A list for which there is no memory is postponed. Its service stays due, and the client gets the latest list later.
+//!
+//! A list waits for the acknowledgement of the last one of its service, at most for the longest pause of pushes.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,12 +24,17 @@ use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::ServiceId;
 use tandem_naming::push::PushCount;
 use tandem_naming::push::connected::{Connection, ListMessage};
-use tokio::time::Instant;
+use tandem_naming::push::fingerprint::{Fingerprint, LastList};
+use tokio::time::{Instant, sleep_until};
 
+use crate::node::Node;
 use tandem_nacos2::payload;
 
 /// The official time for acknowledgements of pushes.
 pub(super) const ACK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long [`Outbox::hold_lists`] holds them. Official nodes push a change after this time.
+const HOLD: Duration = Duration::from_millis(500);
 
 /// The type of a message with the instances of a service.
 const LIST: &str = "NotifySubscriberRequest";
@@ -50,6 +58,7 @@ pub(super) struct Outbox {
     asker: Asker,
     answers: Arc<Budget>,
     count: Arc<PushCount>,
+    longest_pause: Duration,
     messages: Mutex<Messages>,
 }
 
@@ -57,6 +66,9 @@ pub(super) struct Outbox {
 struct Messages {
     waiting: IndexMap<Subject, Message>,
     unacknowledged: HashMap<Subject, Sent>,
+    /// The last list of each subscription.
+    lists: HashMap<ServiceId, LastList>,
+    held_until: Option<Instant>,
     /// Services whose list is postponed, each with its last known size.
     postponed: IndexMap<ServiceId, usize>,
     /// Since when the client has not read the last message.
@@ -73,6 +85,14 @@ struct Message {
     /// The number in the acknowledgement; `None` if there is none.
     number: Option<u64>,
     is_repeated: bool,
+    /// Since when it waits, or the message that it has replaced.
+    since: Instant,
+}
+
+impl Message {
+    fn new(bytes: Bytes, number: Option<u64>, is_repeated: bool) -> Self {
+        Message { bytes, number, is_repeated, since: Instant::now() }
+    }
 }
 
 #[derive(Debug)]
@@ -88,34 +108,60 @@ impl Messages {
         self.number
     }
 
-    fn put(&mut self, subject: Subject, message: Message) {
+    fn put(&mut self, subject: Subject, mut message: Message) {
         if self.is_closed {
             return;
         }
         if let Subject::Service(service) = &subject {
             self.postponed.swap_remove(service);
         }
+        message.since = self.waiting.get(&subject).map_or(message.since, |replaced| replaced.since);
         self.waiting.insert(subject, message);
+        self.wake();
+    }
+
+    fn wake(&mut self) {
         if let Some(reader) = self.reader.take() {
             reader.wake();
         }
     }
 
+    fn put_list(&mut self, service: &ServiceId, message: &ListMessage) {
+        if !message.has_room {
+            return self.postpone(service, message.bytes.len());
+        }
+        self.put(Subject::Service(service.clone()), Message::new(message.bytes.clone(), Some(message.number), false));
+    }
+
+    /// The time before which a waiting message is not sent.
+    fn not_before(&self, subject: &Subject, message: &Message, longest_pause: Duration) -> Option<Instant> {
+        if self.is_closed || !matches!(subject, Subject::Service(_)) {
+            return None;
+        }
+        let held = self.held_until.map(|until| until.min(message.since + 2 * HOLD));
+        held.max(self.unacknowledged.get(subject).map(|sent| sent.at + longest_pause))
+    }
+
     fn postpone(&mut self, service: &ServiceId, bytes: usize) {
         self.waiting.shift_remove(&Subject::Service(service.clone()));
         self.postponed.insert(service.clone(), bytes);
+        if let Some(last) = self.lists.get_mut(service) {
+            *last = LastList::unknown();
+        }
     }
 }
 
 impl Outbox {
-    pub(super) fn new(asker: Asker, answers: Arc<Budget>, count: Arc<PushCount>) -> Arc<Self> {
-        Arc::new(Outbox { asker, answers, count, messages: Mutex::default() })
+    pub(super) fn new(asker: Asker, node: &Node) -> Arc<Self> {
+        let (answers, count) = (Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
+        let longest_pause = node.safeguards().longest_pause.get();
+        Arc::new(Outbox { asker, answers, count, longest_pause, messages: Mutex::default() })
     }
 
     /// Sends a message without an acknowledgement.
     pub(super) fn tell(&self, kind: &'static str, json: Vec<u8>) {
         let bytes = payload::write(kind, json);
-        self.messages.lock().put(Subject::Connection(kind), Message { bytes, number: None, is_repeated: false });
+        self.messages.lock().put(Subject::Connection(kind), Message::new(bytes, None, false));
     }
 
     /// Sends a request of this type, which the client has to acknowledge. `fields` are its own fields as JSON, each
@@ -124,7 +170,7 @@ impl Outbox {
         let mut messages = self.messages.lock();
         let number = messages.next_number();
         let bytes = payload::write(kind, request(number, fields));
-        messages.put(subject, Message { bytes, number: Some(number), is_repeated });
+        messages.put(subject, Message::new(bytes, Some(number), is_repeated));
     }
 
     /// Asks the client for a sign of life.
@@ -144,14 +190,46 @@ impl Outbox {
     pub(super) fn list(&self, service: &ServiceId, is_repeated: bool, write: impl FnOnce() -> Vec<u8>) {
         let mut messages = self.messages.lock();
         let number = messages.next_number();
-        let bytes = payload::write(LIST, request(number, &list_fields(&write())));
+        let (list, fingerprint) = Fingerprint::of(write);
+        if let Some(last) = messages.lists.get_mut(service) {
+            last.replace(fingerprint);
+        }
+        let bytes = payload::write(LIST, request(number, &list_fields(&list)));
         match self.answers.take(self.asker, bytes.len()) {
             Some(share) => {
-                let message = Message { bytes: share.hold(bytes), number: Some(number), is_repeated };
+                let message = Message::new(share.hold(bytes), Some(number), is_repeated);
                 messages.put(Subject::Service(service.clone()), message);
             }
             None => messages.postpone(service, bytes.len()),
         }
+    }
+
+    /// Begins to note which list of this service the client has.
+    pub(super) fn subscribed(&self, service: &ServiceId) {
+        self.messages.lock().lists.insert(service.clone(), LastList::unknown());
+    }
+
+    /// Writes the list of a service into a response. Some SDKs keep it in place of the pushed one, so the next push is news.
+    pub(super) fn respond_with_list(&self, service: &ServiceId, write: impl FnOnce()) {
+        let mut messages = self.messages.lock();
+        let Some(last) = messages.lists.get_mut(service) else {
+            drop(messages);
+            return write();
+        };
+        write();
+        *last = LastList::unknown();
+    }
+
+    /// Sends no list for a moment. Repeated calls delay a list by at most twice that time.
+    pub(super) fn hold_lists(&self) {
+        self.messages.lock().held_until = Some(Instant::now() + HOLD);
+    }
+
+    /// Since when the oldest list waits.
+    pub(super) fn oldest_list(&self) -> Option<Instant> {
+        let messages = self.messages.lock();
+        let lists = messages.waiting.iter().filter(|(subject, _)| matches!(subject, Subject::Service(_)));
+        lists.map(|(_, message)| message.since).min()
     }
 
     /// The postponed services for whose lists there is room now.
@@ -194,6 +272,9 @@ impl Outbox {
         {
             self.count.acknowledged(sent.at.elapsed());
         }
+        if messages.waiting.contains_key(&subject) {
+            messages.wake();
+        }
         if messages.unacknowledged.is_empty() {
             messages.unacknowledged = HashMap::new();
         }
@@ -229,35 +310,56 @@ impl Outbox {
         messages.unacknowledged.remove(subject);
         if let Subject::Service(service) = subject {
             messages.postponed.swap_remove(service);
+            messages.lists.remove(service);
         }
     }
 
     /// The next message. `None` after the end.
-    pub(super) fn poll_next(&self, context: &Context<'_>) -> Poll<Option<Bytes>> {
-        let mut messages = self.messages.lock();
-        let Some((subject, message)) = messages.waiting.shift_remove_index(0) else {
-            if messages.is_closed {
-                return Poll::Ready(None);
+    pub(super) async fn next(&self) -> Option<Bytes> {
+        // Boxed, so that idle connections keep no room for it.
+        let mut timer = None;
+        poll_fn(|context| {
+            loop {
+                match self.take(context.waker()) {
+                    Ok(message) => return Poll::Ready(message),
+                    Err(Some(free)) => ready!(timer.insert(Box::pin(sleep_until(free))).as_mut().poll(context)),
+                    Err(None) => return Poll::Pending,
+                }
             }
+        })
+        .await
+    }
+
+    /// Takes the next message. If none may be sent now, the error has the time when a waiting one may.
+    fn take(&self, reader: &Waker) -> Result<Option<Bytes>, Option<Instant>> {
+        let (mut messages, now) = (self.messages.lock(), Instant::now());
+        let times =
+            || messages.waiting.iter().map(|(it, message)| messages.not_before(it, message, self.longest_pause));
+        let Some(free) = times().position(|time| time <= Some(now)) else {
+            if messages.is_closed {
+                return Ok(None);
+            }
+            let first = times().flatten().min();
             // Idle connections keep no room for messages.
-            messages.waiting = IndexMap::new();
-            messages.reader = Some(context.waker().clone());
-            return Poll::Pending;
+            messages.waiting.shrink_to_fit();
+            messages.reader = Some(reader.clone());
+            return Err(first);
         };
-        if let Some(number) = message.number {
-            let sent = Sent { number, at: Instant::now(), is_repeated: message.is_repeated };
-            messages.unacknowledged.insert(subject, sent);
+        let (subject, message) = messages.waiting.shift_remove_index(free).ok_or(None)?;
+        if matches!(subject, Subject::Service(_)) {
+            self.count.left(message.bytes.len());
         }
-        Poll::Ready(Some(message.bytes))
+        if let Some(number) = message.number {
+            messages.unacknowledged.insert(subject, Sent { number, at: now, is_repeated: message.is_repeated });
+        }
+        Ok(Some(message.bytes))
     }
 
     /// Ends the messages after those that wait.
     pub(super) fn close(&self) {
         let mut messages = self.messages.lock();
         messages.is_closed = true;
-        if let Some(reader) = messages.reader.take() {
-            reader.wake();
-        }
+        messages.wake();
     }
 }
 
@@ -279,12 +381,15 @@ impl Connection for Outbox {
     }
 
     fn send(&self, service: &ServiceId, message: &ListMessage) {
+        self.messages.lock().put_list(service, message);
+    }
+
+    fn offer(&self, service: &ServiceId, message: &ListMessage, list: Fingerprint) -> bool {
         let mut messages = self.messages.lock();
-        if !message.has_room {
-            return messages.postpone(service, message.bytes.len());
-        }
-        let message = Message { bytes: message.bytes.clone(), number: Some(message.number), is_repeated: false };
-        messages.put(Subject::Service(service.clone()), message);
+        let Some(last) = messages.lists.get_mut(service).filter(|last| !last.is(list)) else { return false };
+        last.replace(list);
+        messages.put_list(service, message);
+        true
     }
 
     fn find_room(&self, message: &mut ListMessage) {

@@ -104,6 +104,11 @@ impl Connections for Clients {
     fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool {
         self.0.lock().get(id).map(|watched| watched.client.reset(to)).is_some()
     }
+
+    fn longest_wait(&self) -> Duration {
+        let oldest = self.0.lock().values().filter_map(|watched| watched.client.outbox.oldest_list()).min();
+        oldest.map(|since| since.elapsed()).unwrap_or_default()
+    }
 }
 
 /// The time before which the client cannot become overdue, even if it gets a message right now.

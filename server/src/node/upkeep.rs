@@ -45,7 +45,8 @@ impl Node {
             Arc::clone(&self.switches),
             &self.settings.limits,
         )
-        .responding_as(&self.compat);
+        .responding_as(&self.compat)
+        .pausing_up_to(self.safeguards.longest_pause);
         self.tasks.keep("push", push.run());
         let registry = Arc::clone(&self.registry);
         self.tasks.keep("times after a jump of the clock", async move {

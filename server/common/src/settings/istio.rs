@@ -1,6 +1,7 @@
 //! `nacos.istio.*` and `tandem.istio.*`: the port at which Istio gets the services (docs/istio.md).
 
 use super::layers::{Layers, SettingsError};
+use super::push::LongestPause;
 use crate::key_files::{Identity, KeyFile};
 
 /// The beginning of the keys about TLS.
@@ -22,6 +23,8 @@ pub struct IstioSettings {
     pub identity: Option<Identity>,
     /// `tls.ca`: the issuers of client certificates. `None` if clients need none.
     pub client_issuers: Option<KeyFile>,
+    /// The longest time between two responses while services keep changing.
+    pub longest_pause: LongestPause,
 }
 
 /// Whether a text may stand between the dots of a host.
@@ -64,5 +67,6 @@ pub(super) fn read(layers: &Layers) -> Result<Option<IstioSettings>, SettingsErr
         namespaces: layers.list("tandem.istio.namespaces")?,
         identity,
         client_issuers,
+        longest_pause: LongestPause::read(layers)?,
     }))
 }

@@ -97,6 +97,10 @@ pub const KEYS: &[(&str, Use)] = &[
         ),
     ),
     (
+        "tandem.push.max-pause-ms",
+        Honoured("longest pause between two pushes of a service that keeps changing, from 20 to 5000 [1000]"),
+    ),
+    (
         "tandem.max-subscription-memory",
         Honoured(
             "memory for subscriptions of services, and as much for listeners of configurations, such as 512MB; by default an eighth of the memory, and at least 128MB",

@@ -38,6 +38,7 @@ pub mod layers;
 pub mod ldap;
 mod notes;
 pub mod properties;
+pub mod push;
 mod read;
 pub mod safeguards;
 mod self_ip;

@@ -9,6 +9,7 @@ use super::auth::{self, OperatorSide};
 use super::exceptions::{self, Allowance, Topic};
 use super::layers::{Layers, SettingsError};
 use super::ldap::{self, LdapSettings};
+use super::push::LongestPause;
 use crate::key_files::{Identity, KeyFile};
 use crate::peers::tls::PeerTls;
 use crate::telemetry::audit::AuditLog;
@@ -35,6 +36,8 @@ pub struct Safeguards {
     pub tolerated: Vec<Topic>,
     /// The side that needs no login, although the other one does.
     pub open_side: Option<OperatorSide>,
+    /// The bound of the pauses that keep pushes from flooding subscribers.
+    pub longest_pause: LongestPause,
 }
 
 pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsError> {
@@ -55,6 +58,7 @@ pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsE
         allowed: exceptions::allowed(layers)?,
         tolerated: exceptions::tolerated(layers)?,
         open_side: auth::open_side(layers)?,
+        longest_pause: LongestPause::read(layers)?,
     })
 }
 

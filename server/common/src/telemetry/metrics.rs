@@ -31,6 +31,10 @@ const SYNC_INSTANCES: &str = "tandem_sync_instances_total";
 /// Two counters, each under both of its released names.
 const WRITES_FORWARDED: [&str; 2] = ["tandem_writes_forwarded_total", "tandem_beats_handed_on_total"];
 const WRITE_BATCHES: [&str; 2] = ["tandem_write_batches_total", "tandem_beat_batches_total"];
+const PUSHES: &str = "tandem_pushes_total";
+const PUSH_BYTES: &str = "tandem_push_bytes_total";
+const PUSH_MERGED: &str = "tandem_push_merged_changes_total";
+const PUSH_LAG: &str = "tandem_push_lag_seconds";
 const BEATS: &str = "tandem_beats_total";
 const MEMBERS: &str = "tandem_members";
 const STORAGE_HEALTHY: &str = "tandem_storage_healthy";
@@ -122,6 +126,10 @@ fn describe() {
         describe_counter!(writes, "Writes and heartbeats forwarded to the owner in batches, between Tandem nodes");
         describe_counter!(batches, "Batches of forwarded writes and heartbeats");
     }
+    describe_counter!(PUSHES, "Lists that were sent to subscribers");
+    describe_counter!(PUSH_BYTES, "Bytes of the lists that were sent to subscribers");
+    describe_counter!(PUSH_MERGED, "Changes of a service that were pushed together with an earlier one");
+    describe_gauge!(PUSH_LAG, "Age of the oldest list that waits for the end of a pause, or for its subscriber");
     describe_counter!(BEATS, "Beats received from clients and from members that forward them");
     describe_gauge!(MEMBERS, "Members by state, as this node sees them");
     describe_gauge!(STORAGE_HEALTHY, "1 while this node applies the changes of persistent data");
@@ -293,6 +301,14 @@ pub fn health(is_ready: bool, alarms: impl IntoIterator<Item = (&'static str, bo
 pub fn disk(available: u64, size: u64) {
     gauge!(DISK_AVAILABLE).set(available as f64);
     gauge!(DISK_SIZE).set(size as f64);
+}
+
+/// The pushed lists, their bytes and the merged changes since the start, and the age of the oldest waiting list.
+pub fn pushes(lists: u64, bytes: u64, merged: u64, lag: Duration) {
+    counter!(PUSHES).absolute(lists);
+    counter!(PUSH_BYTES).absolute(bytes);
+    counter!(PUSH_MERGED).absolute(merged);
+    gauge!(PUSH_LAG).set(lag.as_secs_f64());
 }
 
 /// A password was checked.

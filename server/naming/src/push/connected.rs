@@ -5,6 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::fingerprint::Fingerprint;
 use crate::model::ServiceId;
 
 /// The connection of a subscriber.
@@ -14,6 +15,12 @@ pub trait Connection: fmt::Debug + Send + Sync {
 
     /// Sends a message with the list of this service. It replaces an earlier one that still waits.
     fn send(&self, service: &ServiceId, message: &ListMessage);
+
+    /// As [`Connection::send`], unless the client has this list. Returns whether it is sent.
+    fn offer(&self, service: &ServiceId, message: &ListMessage, _list: Fingerprint) -> bool {
+        self.send(service, message);
+        true
+    }
 
     /// Tries to give a message without room a share of other memory, once for all who get it.
     fn find_room(&self, _message: &mut ListMessage) {}

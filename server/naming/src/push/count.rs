@@ -1,9 +1,10 @@
 //! Statistics of pushes, for `operator/push/state` and the metrics.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tandem_common::telemetry::metrics;
 use tokio::time::Instant;
 
 /// Time for which acknowledgements are summed up, as in official nodes.
@@ -15,6 +16,11 @@ pub struct PushCount {
     total: AtomicUsize,
     failed: AtomicUsize,
     costs: Mutex<(Option<Span>, Option<Span>)>,
+    /// The lists that have left this node, and their bytes. Unlike `total`, these are never reset.
+    lists: AtomicU64,
+    bytes: AtomicU64,
+    merged: AtomicU64,
+    oldest_change: Mutex<Option<Instant>>,
 }
 
 /// The acknowledgements of one [`SPAN`].
@@ -30,6 +36,29 @@ impl PushCount {
     /// Counts a sent packet.
     pub fn sent(&self) {
         self.total.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a list of this size that leaves the node.
+    pub fn left(&self, bytes: usize) {
+        self.lists.fetch_add(1, Ordering::Relaxed);
+        self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Counts a change that shares its round with an earlier one.
+    pub(super) fn merged(&self) {
+        self.merged.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Notes the time of the oldest change that waits for its round.
+    pub(super) fn waits_since(&self, oldest_change: Option<Instant>) {
+        *self.oldest_change.lock() = oldest_change;
+    }
+
+    /// Updates the metrics. `at_connections` is how long the oldest list has waited for its client.
+    pub fn measure(&self, at_connections: Duration) {
+        let [lists, bytes, merged] = [&self.lists, &self.bytes, &self.merged].map(|it| it.load(Ordering::Relaxed));
+        let for_a_round = self.oldest_change.lock().map(|changed| changed.elapsed()).unwrap_or_default();
+        metrics::pushes(lists, bytes, merged, for_a_round.max(at_connections));
     }
 
     /// Counts a packet that was never acknowledged.

@@ -1,9 +1,12 @@
 //! Pushes changed lists to subscribers: by UDP to the clients that asked for them with a `udpPort`
 //! (compat/spec/health-and-push.md §5), and over their connection to clients from 2.0 on (compat/spec/grpc.md §5).
 //!
-//! The first change of a service is pushed at once. Changes within the next 20 ms go into one packet, and a change
-//! during a push causes another push. Official nodes collect changes for a second, and lose those that arrive while
+//! The first change of a service is pushed at once. Changes during the pause that follows go into one list, and a change
+//! during a round causes another round. Official nodes collect changes for a second, and lose those that arrive while
 //! they send.
+//!
+//! A subscriber is not sent the list that it has. One that has not acknowledged a list gets the next one after the longest
+//! pause.
 //!
 //! A packet without an acknowledgement is sent once more after 10 s. Clients that did not ask for the list within
 //! `defaultPushCacheMillis` (a switch, 10 s) are forgotten. Connections repeat their messages and end their
@@ -12,29 +15,33 @@
 //! # Layout
 //! - [`subscribers`]: the clients to push to; [`user_agent`]: which of them can be pushed
 //! - [`connected`]: what a connection has to do
-//! - `pace`: when a service may be pushed next
+//! - `pace`: when a service may be pushed next; `round`: one list to all subscribers; [`fingerprint`]: whether it is news
 //! - `packet`, `sockets`: the datagrams, and the sockets that send them
 //! - `count`: statistics
 
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 pub use count::PushCount;
-use pace::{Pace, SPACING};
+use futures::FutureExt as _;
+use pace::Pace;
+pub use pace::Pause;
 pub use packet::acknowledged;
+use round::{Round, SentPackets};
 use sockets::Sockets;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::{Behaviour, Compat};
 use tandem_common::limits::Limits;
+use tandem_common::settings::push::LongestPause;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 
 use self::connected::{Connection, ListMessage};
+use self::fingerprint::Fingerprint;
 use self::subscribers::{Subscriber, Subscribers};
-use self::user_agent::Agent;
 use super::changes::Change;
 use super::json::JsonBuffer;
 use super::model::ServiceId;
@@ -45,8 +52,10 @@ use super::switches::Switches;
 
 pub mod connected;
 mod count;
+pub mod fingerprint;
 mod pace;
 mod packet;
+mod round;
 mod sockets;
 pub mod subscribers;
 pub mod user_agent;
@@ -56,6 +65,8 @@ pub mod user_agent;
 const ACK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time between two searches for subscribers that stopped asking. Pushes of their service drop them as well.
 const ZOMBIE_SWEEP: Duration = Duration::from_secs(20);
+/// Most datagrams that are read between two turns.
+const ACKS_AT_ONCE: usize = 128;
 /// Pause before the socket is opened again after it failed.
 const REOPEN: Duration = Duration::from_secs(5);
 
@@ -78,6 +89,8 @@ struct Unacknowledged {
     /// When it was sent last.
     sent: Instant,
     retried: bool,
+    /// The service whose next list waits for this acknowledgement.
+    holds_back: Option<ServiceId>,
 }
 
 /// Sends pushes.
@@ -100,6 +113,14 @@ pub struct Push {
     lists_max: usize,
     /// Whether packets have the list of Nacos 2.x.
     has_later_lists: bool,
+    longest_pause: LongestPause,
+    pace: Pace,
+    /// The rounds that have begun, in the order of their next slices.
+    rounds: VecDeque<Round>,
+    /// What UDP subscribers were sent last, of the services that are in no round.
+    sent: HashMap<ServiceId, SentPackets>,
+    /// Services with UDP subscribers that were left out, by the time when they no longer are.
+    again: BTreeSet<(Instant, ServiceId)>,
 }
 
 impl Push {
@@ -125,12 +146,22 @@ impl Push {
             unanswered_max: limits.unanswered_pushes,
             lists_max: limits.lists_per_push,
             has_later_lists: false,
+            longest_pause: LongestPause::default(),
+            pace: Pace::new(LongestPause::default()),
+            rounds: VecDeque::new(),
+            sent: HashMap::new(),
+            again: BTreeSet::new(),
         }
     }
 
     /// The same, with the lists of another version of Nacos.
     pub fn responding_as(self, compat: &Compat) -> Self {
         Push { has_later_lists: compat.has(Behaviour::LaterV1), ..self }
+    }
+
+    /// The same, with another bound for its pauses.
+    pub fn pausing_up_to(self, longest_pause: LongestPause) -> Self {
+        Push { longest_pause, pace: Pace::new(longest_pause), ..self }
     }
 
     /// Pushes until dropped. The system chooses the port, at which acknowledgements arrive as well.
@@ -151,103 +182,102 @@ impl Push {
         let subscribers = Arc::clone(&self.subscribers);
         let mut changes =
             self.registry.subscribe_to(move |id, change| concerns_consumers(change) && subscribers.any(id));
-        let mut pace = Pace::default();
         let mut sweep = Instant::now() + ZOMBIE_SWEEP;
         let mut datagram = [0u8; 2048];
         loop {
+            self.take_turn(sockets).await;
+            self.count.waits_since(self.pace.oldest_change());
+            let has_work = !self.rounds.is_empty() || self.pace.next_due().is_some_and(|due| due <= Instant::now());
             tokio::select! {
                 changed = changes.next() => {
                     let now = Instant::now();
                     for (service, _) in changed {
-                        if pace.admit(&service, now) {
-                            self.push_service(sockets, &service).await;
+                        if !self.pace.ask(service, now) {
+                            self.count.merged();
                         }
                     }
                 }
-                () = until(pace.next_due()) => {
-                    for service in pace.due(Instant::now()) {
-                        self.push_service(sockets, &service).await;
+                () = std::future::ready(()), if has_work => {}
+                () = until(self.pace.next_due()) => {}
+                () = until(self.again.first().map(|(due, _)| *due)) => {
+                    if let Some((due, service)) = self.again.pop_first() {
+                        self.pace.ask(service, due);
                     }
                 }
                 received = sockets.receive(&mut datagram) => {
-                    // An error reports that an earlier packet did not arrive (port unreachable). That packet is sent
-                    // again in any case.
-                    if let Ok((length, from)) = received
-                        && let Some(sequence) = datagram.get(..length).and_then(packet::acknowledged)
-                        && let Some(known) = self.unacknowledged.remove(&(from, sequence))
-                    {
-                        self.count.acknowledged(known.sent.elapsed());
-                        self.unanswered.remove(&from.ip());
+                    self.received(received.ok(), &datagram);
+                    // A slice causes many acknowledgements, and those that overflow the socket are lost.
+                    for _ in 0..ACKS_AT_ONCE {
+                        let Some(received) = sockets.receive(&mut datagram).now_or_never() else { break };
+                        self.received(received.ok(), &datagram);
                     }
                 }
                 () = until(self.timeouts.front().map(|(due, _)| *due)) => self.retry_or_give_up(sockets).await,
                 () = sleep_until(sweep) => {
                     sweep = Instant::now() + ZOMBIE_SWEEP;
                     self.subscribers.forget_silent(now_ms(), self.switches.get().default_push_cache_millis);
-                    pace.forget_before(Instant::now() - SPACING);
+                    self.pace.forget_rested(Instant::now());
+                    self.sent.retain(|_, sent| sent.retain_live());
                     self.unanswered.clear();
                 }
             }
         }
     }
 
-    async fn push_service(&mut self, sockets: &Sockets, service: &ServiceId) {
-        let cache_millis = self.switches.get().default_push_cache_millis;
-        let subscribers = self.subscribers.of(service, now_ms(), cache_millis);
-        let mut packets: HashMap<(&str, bool), Option<Arc<Packet>>> = HashMap::new();
-        let mut messages: HashMap<&str, ListMessage> = HashMap::new();
-        // Most subscribers in a row have the same agent.
-        let (mut agent, mut shows_groups) = ("", false);
-        for subscriber in &subscribers {
-            if let Some(connection) = &subscriber.connection {
-                let is_made = messages.contains_key(subscriber.clusters.as_str());
-                if !is_made {
-                    tokio::task::yield_now().await;
-                }
-                if is_made || messages.len() < self.lists_max {
-                    let message = messages
-                        .entry(&subscriber.clusters)
-                        .or_insert_with(|| self.message(service, &subscriber.clusters, &**connection, cache_millis));
-                    if !message.has_room {
-                        connection.find_room(message);
-                    }
-                    self.count.sent();
-                    connection.send(service, message);
-                } else {
-                    connection.postpone(service);
-                }
-                continue;
-            }
-            if subscriber.agent != agent {
-                agent = &subscriber.agent;
-                shows_groups = Agent::parse(agent).shows_groups().unwrap_or(false);
-            }
-            let packed = packets.len();
-            let packet = match packets.entry((&subscriber.clusters, shows_groups)) {
-                Entry::Occupied(known) => known.get().clone(),
-                // Clients that invent clusters must not delay pushes to others. They can still ask for the list.
-                Entry::Vacant(_) if packed >= self.lists_max => None,
-                Entry::Vacant(new) => {
-                    // Compressing a large list takes long, so other tasks may run in between.
-                    tokio::task::yield_now().await;
-                    let data = self.render(service, new.key().0, shows_groups, cache_millis);
-                    new.insert(self.pack(&data)).clone()
-                }
-            };
-            let packet = packet.filter(|_| self.may_reach(subscriber));
-            self.push_one(sockets, subscriber.address, packet).await;
+    /// Pushes the first slice of a new round, which is all for most services, and the next slice of an older one.
+    async fn take_turn(&mut self, sockets: &Sockets) {
+        let older = self.rounds.pop_front();
+        let new = self.pace.begin(Instant::now()).map(|service| self.begin_round(service));
+        for round in [new, older].into_iter().flatten() {
+            self.advance(sockets, round).await;
+            // The connections of these subscribers send before more of them are woken.
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Pushes one slice of a round.
+    async fn advance(&mut self, sockets: &Sockets, mut round: Round) {
+        self.push_slice(sockets, &mut round).await;
+        if !round.is_over() {
+            return self.rounds.push_back(round);
+        }
+        self.again.extend(round.again.map(|again| (again, round.service.clone())));
+        if round.sent.retain_live() {
+            self.sent.insert(round.service.clone(), round.sent);
+        }
+        self.pace.end(round.service, round.began, round.bytes);
+    }
+
+    /// Handles a datagram of this length and sender. `None` stands for an error, which reports that an earlier packet did
+    /// not arrive (port unreachable). That packet is sent again in any case.
+    fn received(&mut self, received: Option<(usize, SocketAddr)>, datagram: &[u8]) {
+        let key = received.and_then(|(length, from)| Some((from, packet::acknowledged(datagram.get(..length)?)?)));
+        let Some((key, known)) = key.and_then(|key| self.unacknowledged.remove_entry(&key)) else { return };
+        self.count.acknowledged(known.sent.elapsed());
+        self.unanswered.remove(&key.0.ip());
+        if let Some(service) = known.holds_back {
+            self.pace.ask(service, Instant::now());
         }
     }
 
     /// The message for subscribers with a connection and these clusters.
-    fn message(&mut self, id: &ServiceId, clusters: &str, to: &dyn Connection, cache_millis: i64) -> ListMessage {
-        let mut list = JsonBuffer::new();
-        service_info::write(&mut list, &self.registry, id, &InfoQuery { clusters, healthy_only: false, cache_millis });
+    fn message(
+        &mut self,
+        id: &ServiceId,
+        clusters: &str,
+        to: &dyn Connection,
+        cache_millis: i64,
+    ) -> (ListMessage, Fingerprint) {
+        let (list, fingerprint) = Fingerprint::of(|| {
+            let (mut list, query) = (JsonBuffer::new(), InfoQuery { clusters, healthy_only: false, cache_millis });
+            service_info::write(&mut list, &self.registry, id, &query);
+            list.into_bytes()
+        });
         self.sequence += 1;
-        let bytes = to.message(&list.into_bytes(), self.sequence);
+        let bytes = to.message(&list, self.sequence);
         let room = u32::try_from(bytes.len()).ok();
         let room = room.and_then(|room| Arc::clone(&self.room).try_acquire_many_owned(room).ok());
-        ListMessage::new(bytes, self.sequence, room)
+        (ListMessage::new(bytes, self.sequence, room), fingerprint)
     }
 
     /// Whether a host may be sent further packets. Without this check, anybody could flood other hosts.
@@ -301,6 +331,7 @@ impl Push {
             self.count.failed();
             return;
         };
+        self.count.left(packet.bytes.len());
         sockets.send(&packet.bytes, to).await;
         if packet.room.is_none() || self.timeouts.len() >= self.unacknowledged_max {
             return;
@@ -308,7 +339,7 @@ impl Push {
         // An address may have subscribed with several user agents.
         if let Entry::Vacant(new) = self.unacknowledged.entry((to, packet.sequence)) {
             self.timeouts.push_back((Instant::now() + ACK_TIMEOUT, *new.key()));
-            new.insert(Unacknowledged { packet, sent: Instant::now(), retried: false });
+            new.insert(Unacknowledged { packet, sent: Instant::now(), retried: false, holds_back: None });
         }
     }
 

@@ -2,6 +2,7 @@ use tandem_test_support::wait::{eventually, on_paused_clock};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
+use super::pace::SPACING;
 use super::*;
 use crate::model::{Instance, ServiceState};
 
@@ -21,6 +22,14 @@ impl Drop for Fixture {
 
 fn id() -> ServiceId {
     ServiceId::new("public", "DEFAULT_GROUP@@h")
+}
+
+/// A whole round that knows nothing of earlier ones.
+async fn push_anew(push: &mut Push, sockets: &Sockets) {
+    let mut round = push.begin_round(id());
+    while !round.is_over() {
+        push.push_slice(sockets, &mut round).await;
+    }
 }
 
 async fn fixture() -> Fixture {
@@ -69,6 +78,11 @@ impl Fixture {
         );
     }
 
+    async fn acknowledge(&self, packet: &serde_json::Value, to: SocketAddr) {
+        let ack = format!(r#"{{"type":"push-ack","lastRefTime":"{}","data":""}}"#, packet["lastRefTime"]);
+        self.consumer.send_to(ack.as_bytes(), to).await.unwrap();
+    }
+
     /// Returns the outer packet, the ports of the pushed instances, and the sender.
     async fn receive(&self) -> Option<(serde_json::Value, Vec<i64>, SocketAddr)> {
         let mut bytes = [0; 4096];
@@ -101,8 +115,7 @@ async fn a_change_is_pushed_at_once_and_acknowledged() {
         assert!(took < Duration::from_millis(20), "{took:?}");
         let (packet, ports, from) = received.unwrap();
         assert_eq!((packet["type"].as_str(), ports), (Some("dom"), vec![80]));
-        let ack = format!(r#"{{"type":"push-ack","lastRefTime":"{}","data":""}}"#, packet["lastRefTime"]);
-        fixture.consumer.send_to(ack.as_bytes(), from).await.unwrap();
+        fixture.acknowledge(&packet, from).await;
         eventually("the push is acknowledged", async || fixture.count.costs().is_some()).await;
         assert_eq!(fixture.count.get(), (1, 0));
     }
@@ -119,12 +132,80 @@ async fn a_burst_is_merged_and_ends_with_the_last_state() {
     }
     let most = started.elapsed().as_millis() / SPACING.as_millis() + 2;
     let (mut packets, mut hosts) = (0, 0);
-    while let Some((_, ports, _)) = fixture.receive().await {
+    while let Some((packet, ports, from)) = fixture.receive().await {
+        fixture.acknowledge(&packet, from).await;
         packets += 1;
         hosts = ports.len();
     }
     assert!((2..=most).contains(&packets), "{packets} of at most {most}");
     assert_eq!(hosts, 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_waits_for_the_acknowledgement_of_the_last_one_until_the_longest_pause_is_over() {
+    let fixture = fixture().await;
+    let after = async |millis| {
+        tokio::time::sleep(Duration::from_millis(millis)).await;
+        fixture.count.get().0
+    };
+    fixture.subscribe("", 0);
+    fixture.register(1, "DEFAULT");
+    assert_eq!(after(100).await, 1);
+    fixture.register(2, "DEFAULT");
+    assert_eq!([after(850).await, after(100).await], [1, 2]);
+    assert_eq!(fixture.receive().await.unwrap().1, [1]);
+    let (packet, ports, from) = fixture.receive().await.unwrap();
+    assert_eq!(ports.len(), 2);
+
+    fixture.register(3, "DEFAULT");
+    assert_eq!(after(100).await, 2);
+    fixture.acknowledge(&packet, from).await;
+    let (received, took) = on_paused_clock(fixture.receive()).await;
+    assert!(received.unwrap().1.len() == 3 && took <= SPACING, "{took:?}");
+}
+
+#[tokio::test]
+async fn an_equal_list_is_not_pushed_unless_the_subscriber_has_asked_since() {
+    let fixture = fixture().await;
+    fixture.subscribe("", 0);
+    fixture.register(1, "DEFAULT");
+    let (packet, _, from) = fixture.receive().await.unwrap();
+    fixture.acknowledge(&packet, from).await;
+    fixture.register(1, "DEFAULT");
+    assert!(fixture.receive().await.is_none());
+    fixture.subscribe("", 0);
+    fixture.register(1, "DEFAULT");
+    assert_eq!(fixture.receive().await.unwrap().1, [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_round_of_many_subscribers_lets_another_service_pass() {
+    let (subscribers, count) = (Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
+    let mut push = Push::new(Arc::default(), subscribers.clone(), count.clone(), Arc::default(), &Limits::default());
+    let (sockets, quiet) = (Sockets::open().await.unwrap(), ServiceId::new("public", "g@@quiet"));
+    let [many, one] = [(); 2].map(|()| std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
+    for (service, socket, agents) in [(id(), &many, 1000), (quiet.clone(), &one, 1)] {
+        for agent in 0..agents {
+            let address = socket.local_addr().unwrap();
+            assert!(subscribers.subscribe(Subscriber {
+                service: service.clone(),
+                clusters: String::new(),
+                address,
+                connection: None,
+                by_name: false,
+                asked_from: address.ip(),
+                agent: agent.to_string(),
+                app: String::new(),
+                last_asked: now_ms(),
+            }));
+        }
+    }
+    for service in [id(), quiet] {
+        push.pace.ask(service, Instant::now());
+        push.take_turn(&sockets).await;
+    }
+    one.set_nonblocking(true).unwrap();
+    assert!(one.recv(&mut [0; 1000]).is_ok() && count.get().0 < 100, "{:?}", count.get());
 }
 
 #[tokio::test]
@@ -193,7 +274,7 @@ async fn unacknowledged_pushes_take_bounded_memory() {
         }
     }
     for round in 1..=20 {
-        push.push_service(&sockets, &id()).await;
+        push_anew(&mut push, &sockets).await;
         assert_eq!(count.get(), (250 * round, 100 * round), "of five lists three are sent");
         let kept: usize = push.unacknowledged.values().map(|waiting| waiting.packet.bytes.len()).sum();
         assert!(kept > 0 && kept <= 1000 && push.timeouts.len() <= 60, "{kept}, {}", push.timeouts.len());
@@ -228,7 +309,7 @@ async fn a_host_that_did_not_ask_is_not_flooded() {
         assert!(subscribers.subscribe(subscriber));
     }
     for _ in 0..20 {
-        push.push_service(&sockets, &id()).await;
+        push_anew(&mut push, &sockets).await;
     }
     let received = hosts.map(|host| {
         host.set_nonblocking(true).unwrap();

@@ -29,7 +29,7 @@ const WATCHES_MAX: usize = 100;
 const BATCH: usize = 100;
 /// Messages that may be under way to the client. Further ones wait.
 const UNDER_WAY_MAX: usize = 32;
-/// Time between two searches while names change. Watchers keep the same pace, so one search serves all.
+/// Time between two searches while names keep changing. Watchers keep the same pace, so one search serves all.
 const PACE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Default)]
@@ -131,13 +131,13 @@ impl Watcher {
         self.synchronise(asked, &keys).await?;
         loop {
             self.revision.changed().await.ok()?;
-            clock::next_tick(PACE).await;
             let now = self.matches.now(&self.client.upgrade()?.node, &mut self.revision);
             for key in now.difference(&keys) {
                 self.change(key, self.words.added).await?;
             }
             self.removals(&keys, &now).await?;
             keys = now;
+            clock::next_tick(PACE).await;
         }
     }
 

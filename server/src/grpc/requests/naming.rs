@@ -25,6 +25,10 @@ const REGISTER_ALL: &str = "batchRegisterInstance";
 /// this push restores it. It must therefore come after they have handled the response.
 const FOLLOWING_PUSH: Duration = Duration::from_millis(500);
 
+/// The version of the Rust SDK begins so. Its blocking binding for Python keeps the interpreter's lock during a call, and a
+/// listener waits for that lock on the only thread that could end the call. So it must not hear of its own change at once.
+const RUST_SDK: &str = "Nacos-Rust-Client";
+
 /// The fields of all requests about services and instances.
 #[derive(Debug, Default)]
 pub(super) struct Asked {
@@ -56,6 +60,9 @@ impl Asked {
     async fn service(&self, request: &Request<'_>, action: Action) -> Result<ServiceId, Refusal> {
         let (namespace, group) = (rules::namespace(&self.namespace), rules::group(&self.group_name));
         let user = request.user().await?;
+        if action == Action::Write && request.about.version.starts_with(RUST_SDK) {
+            request.client.outbox.hold_lists();
+        }
         Ok(permitted::checked(
             user.as_ref(),
             request.client.node.naming.service(namespace, group, &self.service_name)?,
@@ -138,7 +145,7 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
 
 fn with_list(mut json: JsonBuffer, client: &Client, id: &ServiceId, clusters: &str, healthy_only: bool) -> JsonBuffer {
     json.raw(",\"serviceInfo\":");
-    write_list(&mut json, client, id, clusters, healthy_only);
+    client.outbox.respond_with_list(id, || write_list(&mut json, client, id, clusters, healthy_only));
     json
 }
 

@@ -46,6 +46,7 @@ fn prometheus<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             return Ok(error_page::spring(404, "No message available", &request.raw_path, Accept(&accept)));
         }
         node.measure_health();
+        node.pushes.measure(node.connections.get().map(|all| all.longest_wait()).unwrap_or_default());
         let text = metrics::render(&figures(node))
             .ok_or_else(|| ApiError::internal("metrics are not started in this process"))?;
         let text = metrics::of_members(&text, |peer| node.members.is_member(peer));

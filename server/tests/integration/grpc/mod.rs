@@ -6,6 +6,7 @@ mod fuzzy_watch;
 mod life;
 mod limits;
 mod operators;
+mod pacing;
 mod recorded;
 mod slow_clients;
 mod tls;

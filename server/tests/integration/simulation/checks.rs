@@ -185,7 +185,8 @@ impl Checks {
                 let sees_all = node.members.ring().addresses().len() == self.stream.len();
                 let all_see_it =
                     others.iter().all(|other| other.node.members.ring().contains(node.members.self_address()));
-                client.untold |= self.stream.contains(&false) && (!sees_all || !all_see_it || others.iter().any(is_pending));
+                client.untold |=
+                    self.stream.contains(&false) && (!sees_all || !all_see_it || others.iter().any(is_pending));
             }
         }
         for client in &open.clients {

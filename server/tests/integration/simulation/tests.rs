@@ -101,9 +101,10 @@ fn troubled_ports_take_no_setting_of_an_operator_away() {
 /// Worlds with rare combinations of faults, which a sample would miss.
 #[test]
 fn rare_worlds_keep_every_promise() {
-    for seed in
-        [355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264, 2_001_524]
-    {
+    for seed in [
+        355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264,
+        2_001_524,
+    ] {
         run(seed, None, false).0.unwrap_or_else(|violation| panic!("{}\n{}", violation.0, replay(seed)));
     }
 }
