@@ -36,7 +36,7 @@ pub(crate) const STALENESS: About = About {
     method: "Applications with two gRPC connections each, an instance, subscriptions and a listener. All subscribe to one \
         shared service. After a warm-up with a small fleet they start, rest, see that service replaced and their shared \
         configuration changed, and lose a node. Staleness is the time from when a change is due until a subscriber has it. \
-        A phase ends 1.5 s after the last subscriber has the right lists. CPU time and memory are those of all nodes together.",
+        A phase ends when all have the right lists, and nothing was pushed for 1.5 s. CPU time and memory are those of all nodes together.",
     ..About::TIME
 };
 const COST: About = About { smaller: "less", larger: "more", shape: Shape::Bars, stat: "p50", ..STALENESS };

@@ -29,7 +29,7 @@ use crate::{Access, Connection, Exchange};
 const CONNECTING_MAX: usize = 50;
 /// Time between two looks at whether all applications have a change.
 const LOOK: Duration = Duration::from_millis(100);
-/// Time after that in which pushes still count for the phase. Real Nacos pushes 500 ms after a subscription.
+/// Time without a push that then ends the phase. Real Nacos pushes 500 ms after a subscription, and may have a backlog.
 pub const AFTERMATH: Duration = Duration::from_millis(1500);
 
 /// The applications of one process. Their connections end with this value.
@@ -58,12 +58,13 @@ struct Fleet {
 struct Present {
     phase: Phase,
     began: Instant,
+    last_push: Instant,
     tally: Tally,
 }
 
 impl Present {
     fn begin(phase: Phase) -> Self {
-        Self { phase, began: Instant::now(), tally: Tally::default() }
+        Self { phase, began: Instant::now(), last_push: Instant::now(), tally: Tally::default() }
     }
 
     fn step(&mut self, plan: &FleetPlan) -> &mut Step {
@@ -74,6 +75,7 @@ impl Present {
 impl Fleet {
     fn pushed(&self, bytes: usize) {
         let mut present = self.present.lock();
+        present.last_push = Instant::now();
         let step = present.step(&self.plan);
         step.pushes += 1;
         step.bytes += bytes as u64;
@@ -114,10 +116,9 @@ impl Applications {
             sleep_until(last_change).await;
             let lists = fleet.plan.lists(phase);
             let lacks = || self.applications.iter().filter_map(|it| it.lack(phase, &lists));
-            let mut is_settled = phase == Phase::Rest;
-            while last_change.elapsed() < fleet.plan.patience && (!is_settled || lacks().next().is_some()) {
-                is_settled = lacks().next().is_none();
-                sleep(if is_settled { AFTERMATH } else { LOOK }).await;
+            let is_pushed = || fleet.present.lock().last_push.elapsed() < AFTERMATH;
+            while last_change.elapsed() < fleet.plan.patience && (is_pushed() || lacks().next().is_some()) {
+                sleep(LOOK).await;
             }
             let mut behind = Cases::default();
             lacks().for_each(|lack| behind.add(lack));

@@ -1,6 +1,7 @@
 //! Decides when a service is pushed: at once after a rest, and then not again before a pause has passed.
 //!
 //! Every round of pushes lengthens the pause by its cost, and the time without changes after a pause shortens the next one.
+//! Services that pause at the same time share the node, so each of their rounds costs that many times as much.
 //!
 //! | a round of | first pause | one second after |
 //! |---|---|---|
@@ -8,7 +9,8 @@
 //! | 100 lists of 100 instances | 190 ms | 6 rounds |
 //! | 2,000 lists of 100 instances | 1 s | 1 round |
 
-use std::collections::{BTreeSet, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, BinaryHeap, HashMap};
 use std::time::Duration;
 
 use tandem_common::settings::push::LongestPause;
@@ -62,6 +64,8 @@ pub(super) struct Pace {
     due: BTreeSet<(Instant, ServiceId)>,
     /// Services with changes that are in no round yet, by the time of the first one.
     changed: BTreeSet<(Instant, ServiceId)>,
+    /// The ends of the pauses that last, the first one on top.
+    pauses: BinaryHeap<Reverse<Instant>>,
 }
 
 #[derive(Debug)]
@@ -75,7 +79,8 @@ struct Paced {
 
 impl Pace {
     pub(super) fn new(longest: LongestPause) -> Self {
-        Pace { longest, services: HashMap::new(), due: BTreeSet::new(), changed: BTreeSet::new() }
+        let (due, changed, pauses) = Default::default();
+        Pace { longest, services: HashMap::new(), due, changed, pauses }
     }
 
     /// Asks for a round. Returns false if one was asked for already.
@@ -113,7 +118,11 @@ impl Pace {
     /// Notes the end of a round that sent so many bytes.
     pub(super) fn end(&mut self, service: ServiceId, began: Instant, bytes: usize) {
         let Some(paced) = self.services.get_mut(&service) else { return };
-        let free = *paced.free.insert(paced.pause.after_round(began, bytes));
+        while self.pauses.peek().is_some_and(|Reverse(end)| *end <= began) {
+            self.pauses.pop();
+        }
+        let free = *paced.free.insert(paced.pause.after_round(began, bytes.saturating_mul(self.pauses.len() + 1)));
+        self.pauses.extend((bytes > 0).then_some(Reverse(free)));
         self.due.extend(paced.changed.map(|_| (free, service)));
     }
 
@@ -155,6 +164,20 @@ mod tests {
     fn rest_shortens_the_pause() {
         assert_eq!(pauses(5_000_000, millis(125), LongestPause::default())[..3], [250, 375, 500]);
         assert_eq!(pauses(5_000_000, millis(250), LongestPause::default()), [250; 7]);
+    }
+
+    #[test]
+    fn services_that_pause_together_share_the_node() {
+        let (mut pace, start) = (Pace::new(LongestPause::default()), Instant::now());
+        let pause = |(name, at, bytes): (&str, u64, usize)| {
+            let (service, now) = (ServiceId::new("public", name), start + millis(at));
+            pace.ask(service.clone(), now);
+            pace.begin(now);
+            pace.end(service.clone(), now, bytes);
+            (pace.services[&service].free.unwrap() - now).as_millis()
+        };
+        let rounds = [("a", 0, 5_000_000), ("b", 1, 5_000_000), ("small", 2, 5000), ("c", 501, 5_000_000)];
+        assert_eq!(rounds.map(pause), [250, 500, 20, 250]);
     }
 
     #[test]
