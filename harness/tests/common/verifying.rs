@@ -73,12 +73,17 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
     let is_3 = kind.contains("@3.");
     let [users, roles, permissions] = [("users", "user"), ("roles", "role"), ("permissions", "permission")]
         .map(|(v1, v3)| if is_3 { format!("POST /v3/auth/{v3}") } else { format!("POST /v1/auth/{v1}") });
+    let (namespaces, id) = match is_3 {
+        true => ("POST /v3/admin/core/namespace", "namespaceId"),
+        false => ("POST /v1/console/namespaces", "customNamespaceId"),
+    };
+    let namespace = |name: &str| format!("{id}={name}&namespaceName={name}&namespaceDesc=d");
     let config = |name: &str, content: &str| format!("tenant=dev&group=G&dataId={name}&content={content}");
     let instance = |service: &str, port: u16| format!("namespaceId=dev&serviceName={service}&ip=127.0.0.9&port={port}");
     let unchecked =
         "namespaceId=dev&serviceName=db&clusterName=DEFAULT&checkPort=9&useInstancePort4Check=true&healthChecker=";
     let fill = async |node| {
-        write(node, "POST /v1/console/namespaces", "customNamespaceId=dev&namespaceName=dev&namespaceDesc=d").await;
+        write(node, namespaces, &namespace("dev")).await;
         write(node, &users, "username=app&password=hunter2").await;
         write(node, &roles, "username=app&role=apps").await;
         for number in 0..520 {
@@ -104,11 +109,7 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
 
     let persistent = |port, change: &str| format!("{}&ephemeral=false&{change}", instance("db", port));
     let planted = [
-        (
-            "POST /v1/console/namespaces",
-            "customNamespaceId=more&namespaceName=m&namespaceDesc=d".to_owned(),
-            "namespace more",
-        ),
+        (namespaces, namespace("more"), "namespace more"),
         ("POST /v1/cs/configs", config("c0", "other"), "configuration dev/G/c0"),
         ("POST /v1/cs/configs", config("c209", "other"), "configuration dev/G/c209"),
         ("DELETE /v1/cs/configs", config("c100", ""), "configuration dev/G/c100"),
@@ -145,8 +146,8 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
             "persistent instance 127.0.0.9:3@DEFAULT of dev/DEFAULT_GROUP/db",
         ),
         (
-            "PUT /v1/ns/health/instance test-identity:of-a-test-cluster",
-            persistent(4, "healthy=false&clusterName=DEFAULT"),
+            "POST /v1/ns/instance",
+            persistent(4, "healthy=false"),
             "persistent instance 127.0.0.9:4@DEFAULT of dev/DEFAULT_GROUP/db",
         ),
         (
@@ -158,6 +159,8 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
         (&roles, "username=app&role=more".to_owned(), "role more of app"),
         (&permissions, "role=apps&resource=zzz:*:*&action=w".to_owned(), "permission w on zzz:*:* of apps"),
     ];
+    // Only a new instance takes the health that it is registered with.
+    write(nodes[1], "DELETE /v1/ns/instance", &persistent(4, "")).await;
     for (line, form, _) in &planted {
         write(nodes[1], line, form).await;
     }

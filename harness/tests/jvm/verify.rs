@@ -8,7 +8,7 @@ use crate::verifying::{self, urls, verify, write};
 #[tokio::test]
 #[ignore = "starts two servers of each version"]
 async fn every_kind_of_difference_is_found() {
-    for version in ["2.3.2", "1.4.1", "3.1.0"] {
+    for version in ["3.1.0", "2.3.2", "1.4.1"] {
         verifying::every_kind_of_difference_is_found(&format!("nacos@{version}")).await;
     }
 }
