@@ -56,7 +56,13 @@ impl Writer {
             };
             Ok(addresses.iter().map(value).collect())
         };
-        self.until_done(|| self.attempt_records(&keys, values)).await
+        let length = || self.registry.overrides(id).map_or(0, |all| all.len());
+        let room = || if keys.len() == 1 { ADDRESSES_MAX.saturating_sub(length()) } else { 0 };
+        self.until_done(|| async {
+            let _room = self.locks.for_adding(id, room).await;
+            self.attempt_records(&keys, values).await
+        })
+        .await
     }
 
     /// Removes the overrides that are over. `is_over` may run several times, each time on the latest state.

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use futures::future::Either;
 use parking_lot::Mutex;
 use tandem_naming::datum::health;
 use tandem_naming::datum::keys::Key;
@@ -20,6 +21,8 @@ pub(super) enum Record {
     Switches,
     /// A service.
     Service(ServiceId),
+    /// The number of instances of a service, and that of its overrides. Taken before any other lock.
+    Counts(ServiceId),
     /// The other records whose keys have this hash.
     Other(u8),
 }
@@ -54,6 +57,22 @@ impl ServiceLocks {
     /// Waits for a lock that changes of single instances share, because none depends on another.
     pub(super) async fn shared(&self, what: Record) -> OwnedRwLockReadGuard<()> {
         self.find(what).read_owned().await
+    }
+
+    /// Waits until a write may check a limit on a count in a service. Writes that add at most one go side by side while there is
+    /// `room` for all of them.
+    pub(super) async fn for_adding(
+        &self,
+        id: &ServiceId,
+        room: impl FnOnce() -> usize,
+    ) -> Either<OwnedRwLockReadGuard<()>, Guard> {
+        let shared = self.shared(Record::Counts(id.clone())).await;
+        // Counted before the room, so that a write that ends in between is not missed by both.
+        if Arc::strong_count(OwnedRwLockReadGuard::rwlock(&shared)) <= room() {
+            return Either::Left(shared);
+        }
+        drop(shared);
+        Either::Right(self.of(Record::Counts(id.clone())).await)
     }
 
     fn find(&self, what: Record) -> Arc<RwLock<()>> {

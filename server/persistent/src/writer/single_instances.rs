@@ -31,7 +31,9 @@ impl Writer {
         write: &Write<'_>,
     ) -> Result<(), NamingError> {
         let unconfirmed = Mutex::new(Unconfirmed::default());
+        let length = || self.registry.get(id).map_or(0, |service| service.read().persistent.len());
         self.until_done(|| async {
+            let _room = self.locks.for_adding(id, || INSTANCES_MAX.saturating_sub(length())).await;
             match self.plan_single(id, key, write)? {
                 // The entry sets a state, so repeating it is harmless.
                 Some(request) => self.commit_single(id, request).await,
