@@ -73,6 +73,15 @@ pub(super) fn table(results: &Results) -> Table {
     }
 }
 
+/// As [`table`], with the differences of `tandem verify` apart and line by line. They are too long for a cell.
+pub(super) fn table_and_findings(results: &Results) -> (Table, Vec<Vec<String>>) {
+    let mut table = table(results);
+    let rows = table.rows.iter_mut().filter(|_| is_verification(results));
+    let findings = rows.flat_map(|row| std::mem::take(&mut row.wrong));
+    let findings = findings.map(|it| it.split(" – ").map(str::to_owned).collect()).collect();
+    (table, findings)
+}
+
 fn cells(it: &Agreement) -> [String; 6] {
     let mut operations = format::count(it.acknowledged);
     let unclear = [(it.indefinite, "without a clear response"), (it.refused, "refused"), (it.left_out, "left out")];

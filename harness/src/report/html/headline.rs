@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::figure;
 use crate::cluster::spec::TUNED;
 use crate::conformance::difference::is_known;
+use crate::report::agreement;
 use crate::report::compatibility::unexplained;
 use crate::report::coverage::{self, coverage};
 use crate::report::figures::{self, Group};
@@ -15,7 +16,7 @@ use crate::report::levels;
 use crate::report::precision;
 use crate::report::score::{self, Score};
 use crate::report::upgrade::upgrades;
-use crate::results::{CaseResult, Fault, Level, Outcome, Results, TimelineSample};
+use crate::results::{Agreement, CaseResult, Fault, Level, Outcome, Results, TimelineSample};
 
 /// Maximum number of additional figures below the main one.
 const MORE_MAX: usize = 3;
@@ -37,11 +38,24 @@ pub(super) struct Tile {
 /// The main results of a run. Each figure is the first in the fixed order of the catalogue, not the most favourable
 /// one.
 pub(super) fn tiles(results: &Results, groups: &[Group], score: Option<&Score<'_>>) -> Vec<Tile> {
+    if agreement::is_verification(results) {
+        return results.agreements.iter().map(verified).collect();
+    }
     // Runs of faults alone have only start-up times, which say nothing about the speed of a running server.
     let is_measured = results.faults.is_empty() || !results.measurements.is_empty();
     let fast = if is_measured { fast(results, groups) } else { noticed(results) };
     let tiles = [score.and_then(|it| compatible(results, it)), fast, again(results), Some(breaks(results, score))];
     tiles.into_iter().flatten().collect()
+}
+
+fn verified(it: &Agreement) -> Tile {
+    let (kind, words) = match it.outcome {
+        Outcome::Pass => ("better", "all nodes serve the same"),
+        Outcome::Fail => ("worse", "not all nodes serve the same"),
+        _ => ("even", "not everything could be read"),
+    };
+    let figure = format::count(it.differing);
+    Tile { label: "Items that differ", figure, kind, words: words.to_owned(), link: "#agreement", ..Tile::default() }
 }
 
 /// The judged targets with their columns. Other versions of Nacos are excluded, and so is the reference if there are

@@ -60,6 +60,8 @@ struct Page {
     directions: Vec<figure::Plot>,
     agreements: Table,
     agreement_method: &'static str,
+    /// The differences that `tandem verify` has found, line by line.
+    findings: Vec<Vec<String>>,
     random: Table,
     upgrades: Vec<Upgrade>,
     hostile: Table,
@@ -120,6 +122,7 @@ fn page(results: &Results, comparison: Option<&Comparison>, site: Option<templat
     let is_scaled = |group: &&&Group| is_in(&scaled, group);
     let verdicts = verdict::verdicts(results, &groups, score.as_ref());
     let levels: Vec<_> = results.conformance.iter().flat_map(levels::levels).collect();
+    let (agreements, findings) = agreement::table_and_findings(results);
     Ok(Page {
         frame: template::Frame::new(verdicts.first().map(|it| it.sentence()).unwrap_or_default(), site),
         tiles: headline::tiles(results, &groups, score.as_ref()),
@@ -154,7 +157,8 @@ fn page(results: &Results, comparison: Option<&Comparison>, site: Option<templat
         timelines: fleet::timelines(results, &colours)?,
         bars: bars.iter().filter(|it| !is_scaled(it)).map(|group| figure::bars(results, group, &colours)).collect(),
         directions: figure::directions(&groups)?,
-        agreements: agreement::table(results),
+        agreements,
+        findings,
         agreement_method: agreement::method(results),
         random: random::table(results),
         upgrades: results.conformance.iter().flat_map(upgrades).collect(),
