@@ -19,6 +19,8 @@ const SLICE: usize = 32;
 /// Bytes that cost as much as a push and its acknowledgement without any.
 const BYTES_PER_PUSH: usize = 2048;
 
+type PackedList = (Arc<Packet>, Fingerprint);
+
 /// A round that has begun.
 #[derive(Debug)]
 pub(super) struct Round {
@@ -35,7 +37,7 @@ pub(super) struct Round {
     /// By clusters.
     messages: HashMap<String, (ListMessage, Fingerprint)>,
     /// By clusters, for subscribers without and with groups in names. `None` for a list that is too large.
-    packets: [HashMap<String, Option<(Arc<Packet>, Fingerprint)>>; 2],
+    packets: [HashMap<String, Option<PackedList>>; 2],
     /// The last agent, and whether it gets groups in names. Most subscribers in a row have the same.
     agent: (String, bool),
 }
@@ -138,7 +140,7 @@ impl Push {
         self.push_one(sockets, to.address, packet.map(|(packet, _)| packet)).await;
     }
 
-    fn packet_for(&mut self, round: &mut Round, to: &Subscriber) -> Option<(Arc<Packet>, Fingerprint)> {
+    fn packet_for(&mut self, round: &mut Round, to: &Subscriber) -> Option<PackedList> {
         if to.agent != round.agent.0 {
             round.agent = (to.agent.clone(), Agent::parse(&to.agent).shows_groups().unwrap_or(false));
         }
