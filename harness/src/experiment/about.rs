@@ -49,7 +49,7 @@ impl About {
 }
 
 /// All experiments in the order of reports.
-pub(crate) const ALL: [About; 32] = [
+pub(crate) const ALL: [About; 33] = [
     latency::SYNC,
     latency::PUSH,
     latency::PUSH_GRPC,
@@ -66,6 +66,7 @@ pub(crate) const ALL: [About; 32] = [
     load::PUBLISH,
     load::READ,
     fleet::STALENESS,
+    fleet::QUIET,
     fleet::CPU,
     fleet::BYTES,
     fleet::PUSHES,

@@ -39,6 +39,13 @@ pub(crate) const STALENESS: About = About {
         A phase ends when all have the right lists, and nothing was pushed for 1.5 s. CPU time and memory are those of all nodes together.",
     ..About::TIME
 };
+pub(crate) const QUIET: About = About {
+    name: "fleet-quiet",
+    title: "Staleness of a quiet service in a fleet",
+    does: "brings a change of a quiet service to its one subscriber in",
+    stat: "p50",
+    ..STALENESS
+};
 const COST: About = About { smaller: "less", larger: "more", shape: Shape::Bars, stat: "p50", ..STALENESS };
 pub(crate) const CPU: About =
     About { name: "fleet-cpu", title: "CPU time for a fleet", does: "takes for a fleet", ..COST };
@@ -166,7 +173,9 @@ async fn measure(
         let cost = |(about, unit, value): (About, _, Option<f64>)| {
             Some(Observation::new(about.name, unit, Round::of([value?])))
         };
-        let of_phase = verdict(phase, &tally).into_iter().chain(costs.into_iter().filter_map(cost));
+        let quiet =
+            Some(Observation::new(QUIET.name, "ms", staleness([&tally.quiet]))).filter(|it| !it.values.is_empty());
+        let of_phase = verdict(phase, &tally).into_iter().chain(quiet).chain(costs.into_iter().filter_map(cost));
         rows.extend(of_phase.chain(timeline(plan, phase, &tally)).map(|it| it.with(PHASE, phase.name())));
     }
     Ok(rows)

@@ -26,6 +26,7 @@ fn every_change_reaches_every_subscriber_once_in_each_phase() {
     };
     let arrivals = ["deployment", "shared configuration", "loss of a node"].map(|phase| row("fleet", phase).samples);
     assert_eq!(arrivals, [24 * 5 * 2, 24, 24]);
+    assert_eq!(row("fleet-quiet", "deployment").samples, 10);
     assert_eq!([row("fleet-pushes", "rest").max, row("fleet-pushes", "shared configuration").max], [0.0, 24.0]);
     assert!(["fleet-cpu", "fleet-memory", "fleet-bytes"].iter().all(|name| row(name, "start").max > 0.0));
     let page = std::fs::read_to_string(out.path().join("report.html")).unwrap();

@@ -65,7 +65,8 @@ impl Application {
             let added = ports.iter().filter(|it| before.binary_search(it).is_err());
             let removed = before.iter().filter(|it| ports.binary_search(it).is_err());
             let registrations = added.map(|port| fleet.plan.registration(*port));
-            fleet.arrived(registrations.chain(removed.filter_map(|port| fleet.plan.end(*port))));
+            let ends = removed.filter_map(|port| fleet.plan.end(*port));
+            fleet.arrived(Some(subscription.service), registrations.chain(ends));
         }
         *known = Some((list.last_ref_time, ports));
     }
@@ -74,7 +75,7 @@ impl Application {
     pub(super) fn take_content(&self, fleet: &Fleet, content: &str) {
         let has_change = content == FleetPlan::content(Phase::Configuration);
         if self.has_change.lock().replace(has_change) != Some(true) && has_change {
-            fleet.arrived(std::iter::once((Phase::Configuration, LEAD)));
+            fleet.arrived(None, std::iter::once((Phase::Configuration, LEAD)));
         }
     }
 

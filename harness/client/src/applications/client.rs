@@ -26,7 +26,7 @@ pub(super) enum Role {
     Naming(Arc<Application>),
     /// Its listener.
     Config(Arc<Application>),
-    /// The instance of the shared service with this port, which registers no sooner than at this time.
+    /// The instance of the shared or the quiet service with this port, which registers no sooner than at this time.
     Provider(u16, Instant),
 }
 

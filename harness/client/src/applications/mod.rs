@@ -81,11 +81,11 @@ impl Fleet {
         step.bytes += bytes as u64;
     }
 
-    /// Counts the arrival of changes that were due at these times.
-    fn arrived(&self, changes: impl Iterator<Item = (Phase, Duration)>) {
+    /// Counts the arrival of changes of a service, or else of the configuration, that were due at these times.
+    fn arrived(&self, service: Option<u16>, changes: impl Iterator<Item = (Phase, Duration)>) {
         let mut present = self.present.lock();
         let (phase, now) = (present.phase, present.began.elapsed());
-        let step = present.step(&self.plan);
+        let step = if service == Some(self.plan.quiet()) { &mut present.tally.quiet } else { present.step(&self.plan) };
         changes.filter(|(of, _)| *of == phase).for_each(|(_, due)| step.arrived(now.saturating_sub(due)));
     }
 }
@@ -144,7 +144,7 @@ impl Applications {
             }
             Phase::Rest => {}
             Phase::Deployment => {
-                for port in plan.deployed_ports().filter(is_own) {
+                for port in plan.deployed_ports().chain(plan.quiet_ports()).filter(is_own) {
                     self.connect((port, false), due(port) - LEAD, Role::Provider(port, due(port)));
                 }
                 for port in plan.former_ports().filter(is_own) {

@@ -2,7 +2,7 @@
 //! common clock.
 //!
 //! Instances are numbered by their ports: those of the applications, then those of the shared service before its deployment,
-//! those after it, and one that joins when a node is lost.
+//! those after it, one that joins when a node is lost, and those of the quiet service.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,6 +13,9 @@ use crate::Instance;
 
 /// Time from the beginning of a phase to its first change, in which new clients connect.
 pub const LEAD: Duration = Duration::from_millis(500);
+
+/// Instances that join a quiet service during the deployment. Only the first application subscribes to it.
+const QUIET_INSTANCES: u16 = 10;
 
 /// Most applications. The limits leave a port for every instance.
 pub const APPLICATIONS_MAX: u16 = 50_000;
@@ -31,7 +34,7 @@ pub enum Phase {
     Start,
     /// Nothing changes.
     Rest,
-    /// Every instance of the shared service is replaced.
+    /// Every instance of the shared service is replaced, and a quiet service gets a few.
     Deployment,
     /// The shared configuration changes.
     Configuration,
@@ -123,7 +126,7 @@ impl FleetPlan {
     /// The most connections at a time.
     #[must_use]
     pub fn connections(&self) -> usize {
-        2 * usize::from(self.applications + self.instances + 1)
+        2 * usize::from(self.applications + self.instances + 1) + usize::from(QUIET_INSTANCES)
     }
 
     /// The id of the shared configuration.
@@ -143,6 +146,11 @@ impl FleetPlan {
         self.applications.div_ceil(self.service_size)
     }
 
+    /// The number of the quiet service.
+    pub(super) fn quiet(&self) -> u16 {
+        self.shared() + 1
+    }
+
     pub(super) fn service_name(&self, service: u16) -> String {
         format!("{}-service{service}", self.tag)
     }
@@ -150,7 +158,7 @@ impl FleetPlan {
     /// The services that the application with this port subscribes to.
     pub(super) fn subscribed_by(&self, port: u16) -> impl Iterator<Item = u16> {
         let others = (1..self.subscriptions.min(self.shared() + 1)).map(move |it| (port + it) % self.shared());
-        std::iter::once(self.shared()).chain(others)
+        std::iter::once(self.shared()).chain(others).chain((port == 1).then_some(self.quiet()))
     }
 
     pub(super) fn application_ports(&self) -> Range<u16> {
@@ -169,9 +177,17 @@ impl FleetPlan {
         self.deployed_ports().end
     }
 
+    pub(super) fn quiet_ports(&self) -> Range<u16> {
+        self.last_port() + 1..self.last_port() + 1 + QUIET_INSTANCES
+    }
+
     /// The instance with this port, with the metadata of Spring Cloud.
     pub(super) fn instance(&self, port: u16) -> Instance {
-        let service = if port <= self.applications { port % self.shared() } else { self.shared() };
+        let service = match port {
+            _ if port <= self.applications => port % self.shared(),
+            _ if port <= self.last_port() => self.shared(),
+            _ => self.quiet(),
+        };
         let [high, low] = port.to_be_bytes();
         let metadata = r#"{"preserved.register.source":"SPRING_CLOUD","version":"1"}"#.to_owned();
         Instance { service: self.service_name(service), ip: format!("127.96.{high}.{low}"), port, metadata }
@@ -183,6 +199,7 @@ impl FleetPlan {
         self.application_ports().for_each(|port| lists[usize::from(port % self.shared())].push(port));
         let shared = if phase < Phase::Deployment { self.former_ports() } else { self.deployed_ports() };
         lists.push(shared.chain((phase == Phase::Loss).then_some(self.last_port())).collect());
+        lists.push(self.quiet_ports().filter(|_| phase >= Phase::Deployment).collect());
         lists
     }
 
@@ -193,7 +210,11 @@ impl FleetPlan {
             _ if port < former.start => (Phase::Start, self.start_of(port)),
             _ if port < former.end => (Phase::Start, self.start_pace * u32::from(port - former.start)),
             _ if port < deployed.end => (Phase::Deployment, LEAD + self.pace * u32::from(port - deployed.start)),
-            _ => (Phase::Loss, LEAD),
+            _ if port == self.last_port() => (Phase::Loss, LEAD),
+            _ => {
+                let spacing = (self.length(Phase::Deployment) - LEAD) / u32::from(QUIET_INSTANCES);
+                (Phase::Deployment, LEAD + spacing * u32::from(port - self.last_port()))
+            }
         }
     }
 
@@ -221,10 +242,11 @@ mod tests {
                 let is_live = |port: &u16| is_over(plan.registration(*port)) && !plan.end(*port).is_some_and(is_over);
                 let mut listed = plan.lists(phase).concat();
                 listed.sort_unstable();
-                assert_eq!(listed, Vec::from_iter((1..=plan.last_port()).filter(is_live)));
+                assert_eq!(listed, Vec::from_iter((1..plan.quiet_ports().end).filter(is_live)));
             }
             let subscribed = std::collections::BTreeSet::from_iter(plan.subscribed_by(plan.applications));
-            assert_eq!(subscribed.len(), usize::from(plan.subscriptions.min(plan.shared() + 1)));
+            let quiet = u16::from(plan.applications == 1);
+            assert_eq!(subscribed.len(), usize::from(plan.subscriptions.min(plan.shared() + 1) + quiet));
         }
     }
 }

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 pub struct Tally {
     /// By the number of the step since the beginning of the phase.
     pub steps: BTreeMap<u32, Step>,
+    /// The changes of the quiet service, which are in no step.
+    pub quiet: Step,
     /// Connections that ended or could not be opened, and the reason of the first one.
     pub reconnects: Cases,
     /// Applications that did not end with the right lists and configuration, and what the first one lacked.
@@ -56,17 +58,21 @@ impl Step {
         let unit = 1 << micros.checked_ilog2().unwrap_or(0).saturating_sub(10);
         *self.staleness.entry(micros.next_multiple_of(unit)).or_default() += 1;
     }
+
+    fn merge(&mut self, other: Self) {
+        self.pushes += other.pushes;
+        self.bytes += other.bytes;
+        other.staleness.into_iter().for_each(|(micros, count)| *self.staleness.entry(micros).or_default() += count);
+    }
 }
 
 impl Tally {
     /// Adds the observations of other applications.
     pub fn merge(&mut self, other: Self) {
         for (number, more) in other.steps {
-            let step = self.steps.entry(number).or_default();
-            step.pushes += more.pushes;
-            step.bytes += more.bytes;
-            more.staleness.into_iter().for_each(|(micros, count)| *step.staleness.entry(micros).or_default() += count);
+            self.steps.entry(number).or_default().merge(more);
         }
+        self.quiet.merge(other.quiet);
         self.reconnects.merge(other.reconnects);
         self.behind.merge(other.behind);
     }
