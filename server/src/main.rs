@@ -222,10 +222,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     node.stop().await;
     tracing::info!("stopped");
     served.context("serving ended early")?.context("serving stopped")?;
-    let has_found_nacos_2 = node.tasks.has_failed() && node.members.later_nacos().is_some();
-    if (has_found_nacos_2 || node.persistent.get().is_some_and(|member| member.wants_restart()))
-        && tokio::time::timeout(RESTART_PAUSE, signalled).await.is_err()
-    {
+    if node.wants_restart() && tokio::time::timeout(RESTART_PAUSE, signalled).await.is_err() {
         tracing::error!(error = %execute_again(Vec::new()), "this node cannot start again by itself");
     }
     // The log contains the reason.

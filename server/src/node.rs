@@ -1,19 +1,19 @@
 //! Connects the parts of a node. Only this module knows all of them.
 //!
 //! # Layout
+//! - `replication`: all that depends on the kind of cluster; [`nacos2`]: finds out whether that is one of Nacos 2.x or 3.x
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
-//! - `health`: alarms, and when the node sends its clients away; `isolation`: whether the others work without it
+//! - `health`: alarms, and when the node sends its clients away
 //! - `upkeep`: the background work of naming
 //! - `compat`: whether the node responds as the right version of Nacos
-//! - [`nacos2`]: the node in a cluster of Nacos 2.x or 3.x
-//! - `access`: logouts, the reset of a password, and the audit of the member list
+//! - `access`: the reset of a password, and the audit of the member list
 
 pub(crate) mod access;
 pub(crate) mod compat;
 mod health;
-mod isolation;
 mod life;
 pub mod nacos2;
+pub(crate) mod replication;
 mod upkeep;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -35,7 +35,7 @@ use tandem_cluster::reporter::Reporter;
 use tandem_cluster::secret::PROOF;
 use tandem_common::budget::Asker;
 use tandem_common::clock;
-use tandem_common::compat::Compat;
+use tandem_common::compat::{Compat, Version};
 use tandem_common::limits::Budgets;
 use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
@@ -58,10 +58,11 @@ use tandem_naming_service::sessions::Sessions;
 use tandem_naming_service::{NamingService, Parts};
 use tandem_persistent::before_jraft::BeforeJraft;
 use tandem_persistent::disk::folder::Folder;
-use tandem_persistent::member::{Dependencies, GroupMember, Stored, formats, identity};
+use tandem_persistent::member::{GroupMember, formats, identity};
 use tokio::sync::Semaphore;
 
 use self::health::Health;
+use self::replication::{ReplicaState, Replication};
 use crate::connections::Connections;
 use crate::console::files::ConsoleFiles;
 use crate::large_requests::LargeRequests;
@@ -122,12 +123,9 @@ pub struct Node {
     pub distro: Arc<Distro>,
     /// Official members that still use the protocol before JRaft.
     before_jraft: Arc<BeforeJraft>,
-    /// This node as a member of the consensus group, once the group has started.
+    /// This node as a member of the consensus group, once the group has started. A cluster of Nacos 2.x or 3.x has none.
     pub persistent: OnceLock<Arc<GroupMember>>,
-    /// In its place: this node as a member of a Nacos 2.x or 3.x cluster.
-    membership: OnceLock<Arc<tandem_nacos2::Membership>>,
-    /// What it knows about the settings of the other members there.
-    watch: OnceLock<Arc<tandem_nacos2::watch::Watch>>,
+    pub(crate) replication: Box<dyn Replication>,
     /// Configurations, namespaces, users and permissions, once it is open.
     database: OnceLock<Arc<Database>>,
     /// Users and permissions, once they are read.
@@ -192,6 +190,7 @@ impl Node {
             open_side: safeguards.open_side.into(),
             changed_access: Mutex::default(),
             safeguards,
+            replication: replication::of(&compat),
             compat,
             health: Health::new(&members),
             sessions: Sessions::new(Arc::clone(&naming)),
@@ -212,8 +211,6 @@ impl Node {
             distro,
             before_jraft,
             persistent: OnceLock::new(),
-            membership: OnceLock::new(),
-            watch: OnceLock::new(),
             database: OnceLock::new(),
             auth: Arc::default(),
             console: OnceLock::new(),
@@ -246,34 +243,16 @@ impl Node {
         if let Some(files) = ConsoleFiles::named_in(&self.settings) {
             self.console.get_or_init(|| files);
         }
-        match self.compat.member_of() {
-            Some(version) => self.start_as_member(version).await?,
-            None => self.start_replication().await?,
-        }
+        self.replication.start(self).await?;
         self.status.started();
         Ok(())
     }
 
-    async fn start_replication(&self) -> anyhow::Result<()> {
-        self.reporter.survey().await;
-        if let Some(why) = self.members.later_nacos() {
-            anyhow::bail!(why);
-        }
-        let stored = Stored::open_among(&self.settings, &self.members).await?;
-        if !self.settings.standalone {
-            self.start_reporter();
-        }
-        let database = Database::open_beside(&self.settings, &self.tasks, self.compat.stated()).await?;
-        if self.database.set(Arc::clone(&database)).is_err() {
-            anyhow::bail!("this node was started twice");
-        }
-        if let Some(version) = self.version_of_tables() {
-            tracing::warn!("{}", version.advice("tables"));
-        }
-        self.start_persistent(stored, &database).await?;
-        self.start_services(database).await?;
-        self.distro.start(&self.tasks, Arc::clone(&self.status)).await;
-        Ok(())
+    /// Opens the database, as a node of this version of Nacos would.
+    async fn open_database(&self, version: Option<Version>) -> anyhow::Result<Arc<Database>> {
+        let database = Database::open_beside(&self.settings, &self.tasks, version).await?;
+        anyhow::ensure!(self.database.set(Arc::clone(&database)).is_ok(), "this node was started twice");
+        Ok(database)
     }
 
     /// Starts what every kind of cluster has.
@@ -282,7 +261,6 @@ impl Node {
         self.tasks.keep("metrics upkeep", metrics::upkeep());
         self.tasks.keep("clock", clock::watch());
         self.start_health();
-        self.start_isolation_watch();
         self.start_access();
         if database.is_shared() {
             self.start_auth(Arc::clone(&database)).await?;
@@ -294,13 +272,13 @@ impl Node {
     /// Reads users and permissions.
     fn start_auth(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
-        let logouts = Arc::new(access::SharedLogouts(self.this.clone()));
+        let logouts = self.replication.logouts(self);
         let (directory, allowed) = (self.safeguards.ldap.clone(), self.safeguards.allowed.clone());
         async move {
             let opened = Auth::open_allowing(database, &settings, &allowed, &tasks)
                 .await
                 .context("users and permissions cannot be read")?;
-            opened.share_logouts(logouts);
+            logouts.into_iter().for_each(|logouts| opened.share_logouts(logouts));
             directory.into_iter().for_each(|directory| opened.use_directory(directory));
             // The place is still empty, because a node starts once.
             let _ = place.set(opened);
@@ -313,7 +291,7 @@ impl Node {
         let (place, members, client) =
             (Arc::clone(&self.configs), Arc::clone(&self.members), Arc::clone(self.distro.client()));
         let (settings, tasks, versions) = (self.settings.clone(), self.tasks.clone(), self.safeguards.history_versions);
-        let (compat, messenger) = (self.compat.clone(), self.membership.get().map(|it| it.messenger()));
+        let (compat, messenger) = (self.compat.clone(), self.replication.messenger());
         async move {
             if settings.function_mode.is_none() {
                 let started = Configs::start_as(compat, database, &members, client, &settings, &tasks).await;
@@ -410,7 +388,7 @@ impl Node {
             (None, _) => {}
         }
         self.distro.client().set_identities(&identities(&self.members, || access.identities()));
-        self.membership.get().inspect(|membership| membership.set_identity(access.identity.clone()));
+        self.replication.reconfigure(access);
         self.callers.set_key_public(access.auth.key.is_public());
         self.callers.set_identities(access.identities());
         self.audit()
@@ -448,7 +426,17 @@ impl Node {
 
     /// Whether this node has stopped applying the changes of persistent data.
     pub fn is_behind(&self) -> bool {
-        self.storage_trouble().is_some()
+        self.replica().trouble.is_some()
+    }
+
+    /// The state of this node's copy of the persistent data.
+    pub(crate) fn replica(&self) -> ReplicaState {
+        self.replication.replica(self).unwrap_or_default()
+    }
+
+    /// Whether the node has stopped in order to start again: to mend its data, or as another kind of member.
+    pub fn wants_restart(&self) -> bool {
+        self.tasks.has_failed() && self.members.later_nacos().is_some() || self.replica().wants_restart
     }
 
     /// Whether a quorum of other members may have newer configurations than this node can get.
@@ -468,43 +456,6 @@ impl Node {
                 }
             });
         }
-    }
-
-    async fn start_persistent(&self, stored: Stored, database: &Arc<Database>) -> anyhow::Result<()> {
-        let dependencies = Dependencies {
-            settings: &self.settings,
-            members: &self.members,
-            callers: &self.callers,
-            registry: &self.registry,
-            switches: &self.switches,
-            before_jraft: &self.before_jraft,
-            database,
-        };
-        let member = GroupMember::start(stored, dependencies, &self.tasks).await?;
-        self.naming.join(Arc::clone(&member));
-        let catch_up = Arc::clone(&member).catch_up(Arc::clone(&self.members), Arc::clone(&self.status));
-        // The log fills an embedded database.
-        let waiting = (!database.is_shared())
-            .then(|| (self.start_auth(Arc::clone(database)), self.start_configs(Arc::clone(database))));
-        let tasks = self.tasks.clone();
-        self.tasks.spawn("raft catching up", async move {
-            let is_complete = catch_up.await;
-            let Some((start_auth, start_configs)) = waiting else { return };
-            let started = async {
-                start_auth.await?;
-                if is_complete {
-                    start_configs.await?;
-                }
-                anyhow::Ok(())
-            };
-            if let Err(error) = started.await {
-                tasks.fail(format!("{error:#}"));
-            }
-        });
-        if self.persistent.set(member).is_err() {
-            anyhow::bail!("this node was started twice");
-        }
-        Ok(())
     }
 
     /// Stops the background work. Call it after the last request was served.

@@ -4,21 +4,16 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use http::StatusCode;
-use tandem_common::settings::Settings;
-use tandem_database::tables::Tables;
-use tandem_nacos2::{Stored, survey};
-use tandem_persistent::backup::{self, Source};
-use tandem_persistent::disk::folder::Folder;
-use tandem_persistent::disk::salvage::Salvage;
+use tandem_persistent::backup;
 use tandem_raft::paced;
 use tokio::runtime::Handle;
 
 use super::progress::{BUFFER_BYTES, Progress, reading};
 use super::remote::{self, Call, Login, Remote};
-use super::{Environment, Place, inspect, local_url};
+use super::{Environment, Place, inspect, local_url, stored};
 use crate::http::operators::backup::PATH;
 
 #[derive(Debug, Args)]
@@ -58,23 +53,18 @@ impl Backup {
             Progress::new(paced::Writer::new(unfinished.as_file()), "writing", None),
         );
 
-        let (folder, groups) = (Folder::of_home(&settings.home), survey::folder(&settings.home));
-        let running = match from {
-            Some(url) => Some(url),
-            None if groups.exists() => Stored::is_in_use(&groups).then(|| local_url(&settings)),
-            None if !folder.exists() => bail!(
-                "{} has no data of Tandem: name a node's folder with --home DIR, or a running node with --from URL",
-                settings.home.display()
-            ),
-            None => folder.is_in_use().then(|| local_url(&settings)),
+        let fetch = |url: &str, out| {
+            let node = Remote::new(url, &settings.context_path, login, cacert.as_deref())?;
+            Handle::current().block_on(download(&node, out)).with_context(|| format!("no backup from {}", node.base))
         };
-        match running {
-            Some(url) => {
-                let node = Remote::new(&url, &settings.context_path, login, cacert.as_deref())?;
-                let fetched = Handle::current().block_on(download(&node, &mut out));
-                fetched.with_context(|| format!("no backup from {}", node.base))?;
-            }
-            None => of_folder(&folder, &settings, beside)?.write(&mut out).context("no backup")?,
+        match from {
+            Some(url) => fetch(&url, &mut out)?,
+            None => match stored::of_home(&settings.home)
+                .map_err(|why| anyhow!("{why:#}, or a running node with --from URL"))?
+            {
+                data if data.is_in_use() => fetch(&local_url(&settings), &mut out)?,
+                data => data.backup(&settings.storage, beside)?.write(&mut out).context("no backup")?,
+            },
         }
         drop(out);
 
@@ -87,27 +77,6 @@ impl Backup {
         print!("{}{contents}", inspect::of_header(&file, &header));
         Ok(())
     }
-}
-
-fn of_folder(folder: &Folder, settings: &Settings, scratch: &Path) -> anyhow::Result<Source> {
-    let groups = survey::folder(&settings.home);
-    if let Some(stored) = Stored::read(&groups)? {
-        stored.groups().try_for_each(|(_, salvage, _)| ensure_whole(salvage))?;
-        let ((registry, switches), tables) = (stored.shown(), Tables::of_servers(&settings.storage)?);
-        return Source::of_registry(registry, &switches, tables, groups.display().to_string());
-    }
-    let salvage = Salvage::of(folder)?;
-    ensure_whole(&salvage)?;
-    Source::of_folder(&salvage, &settings.storage, scratch)
-}
-
-fn ensure_whole(salvage: &Salvage) -> anyhow::Result<()> {
-    if let Some(loss) = salvage.loss() {
-        let damage = salvage.damage.join("; ");
-        bail!("{damage}; {loss}: back up another member, or accept that with `tandem-server recover --force` first");
-    }
-    salvage.damage.iter().for_each(|what| eprintln!("damaged, without a loss: {what}"));
-    Ok(())
 }
 
 async fn download(node: &Remote, out: &mut dyn Write) -> anyhow::Result<()> {

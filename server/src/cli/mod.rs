@@ -3,6 +3,7 @@
 //!
 //! # Layout
 //! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`: a command each
+//! - `stored`: the data of a stopped node
 //! - `remote`: requests to a running node
 //! - `progress`: tells how far a long read or write is
 
@@ -15,6 +16,7 @@ mod recover;
 mod remote;
 mod reset_password;
 mod restore;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -30,7 +32,6 @@ use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
 use tandem_database::servers::{offset_of_host, offset_text};
 use tandem_nacos2::{survey, watch};
-use tandem_persistent::disk::folder::Folder;
 
 use crate::{cli_probe, home};
 
@@ -175,8 +176,7 @@ fn start_log(settings: &Settings) {
 
 /// The URL of the node that runs in the home of these settings.
 fn local_url(settings: &Settings) -> String {
-    let folders = [Folder::at(survey::folder(&settings.home)), Folder::of_home(&settings.home)];
-    let port = folders.iter().find_map(Folder::port).unwrap_or(settings.port);
+    let port = stored::of_home(&settings.home).ok().and_then(|data| data.folder().port()).unwrap_or(settings.port);
     format!("http://{}{}", SocketAddr::new(cli_probe::host(settings.listen), port), settings.context_path)
 }
 

@@ -8,10 +8,8 @@ use clap::Args;
 use rand::distr::{Alphanumeric, SampleString as _};
 use tandem_auth::{DEFAULT_USER, passwords};
 use tandem_common::clock::now_ms;
-use tandem_nacos2::survey;
-use tandem_persistent::disk::folder::Folder;
 
-use super::{Environment, Place};
+use super::{Environment, Place, stored};
 use crate::node::access::PasswordReset;
 
 /// BCrypt ignores the rest of a longer password.
@@ -33,9 +31,7 @@ impl ResetPassword {
         ensure!((1..=PASSWORD_BYTES_MAX).contains(&password.len()), "NACOS_PASSWORD must have 1 to 72 bytes");
         ensure!(password != DEFAULT_USER, "everybody knows this password: choose another one");
         let home = self.place.settings(environment)?.home;
-        let folder = Folder::of_home(&home);
-        let owned = if folder.exists() { folder.path().to_owned() } else { survey::folder(&home) };
-        ensure!(owned.exists(), "{} has no data of Tandem: name a node's folder with --home DIR", home.display());
+        let data = stored::of_home(&home)?;
         let reset = PasswordReset { hash: passwords::hash_at(&password, now_ms() / 1000)?, user: self.user };
         let path = PasswordReset::path(&home);
         let write = || {
@@ -43,18 +39,14 @@ impl ResetPassword {
             file.write_all(&serde_json::to_vec(&reset)?)?;
             file.as_file().sync_all()?;
             // Root may run this for a node of another user.
-            chown(file.path(), Some(owned.metadata()?.uid()), None)?;
+            chown(file.path(), Some(data.folder().path().metadata()?.uid()), None)?;
             anyhow::Ok(file.persist(&path)?)
         };
         write().with_context(|| format!("cannot write {}: run this as the node's user", path.display()))?;
         if given.is_none() {
             println!("New password of {}: {password}", reset.user.escape_debug());
         }
-        let when = match (folder.exists(), folder.is_in_use()) {
-            (true, true) => "within seconds",
-            (true, false) => "when it has started",
-            (false, _) => "as soon as it runs",
-        };
+        let when = if data.is_in_use() { "within seconds" } else { "when it has started" };
         println!("The node sets the password for all members {when}. Its log says so, or names an unknown user.");
         Ok(())
     }

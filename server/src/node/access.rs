@@ -2,24 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tandem_auth::manage::ManageError;
-use tandem_auth::sessions::{LOGOUTS_MAX, Logouts};
-use tandem_common::clock::{self, now_ms};
+use tandem_common::clock;
 use tandem_common::telemetry::audit;
 use tracing::{debug, error, warn};
 
 use super::Node;
 
 const PERIOD: Duration = Duration::from_secs(1);
-/// The beginning of the names of the Raft group's notes about logouts. A note's value is the expiry of its token.
-const LOGOUT: &str = "logout.";
-/// Expired notes that one logout removes.
-const REMOVED_MAX: usize = 4;
 
 /// What `tandem-server reset-password` leaves in the data folder. The node writes it like any other change, so it
 /// reaches every member and every kind of storage.
@@ -32,33 +25,6 @@ pub(crate) struct PasswordReset {
 impl PasswordReset {
     pub(crate) fn path(home: &Path) -> PathBuf {
         home.join("data/reset-password.json")
-    }
-}
-
-#[derive(Debug)]
-pub(super) struct SharedLogouts(pub(super) Weak<Node>);
-
-impl Logouts for SharedLogouts {
-    fn contains(&self, login: &str) -> bool {
-        self.0.upgrade().and_then(|node| node.persistent.get()?.writer.note(&[LOGOUT, login].concat())).is_some()
-    }
-
-    fn add<'a>(&'a self, login: &'a str, expires_s: i64) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let writer = self.0.upgrade().and_then(|node| Some(Arc::clone(&node.persistent.get()?.writer)));
-            let (writer, name) = (writer.ok_or("the node does not run")?, [LOGOUT, login].concat());
-            let (expired, valid): (Vec<_>, Vec<_>) = writer.notes(LOGOUT).into_iter().partition(|(_, expiry)| {
-                str::from_utf8(expiry).ok().and_then(|it| it.parse().ok()).is_none_or(|it: i64| it < now_ms() / 1000)
-            });
-            if valid.len() >= LOGOUTS_MAX {
-                return Err(format!("there are {LOGOUTS_MAX} logouts already"));
-            }
-            writer.change_note(&name, Some(&expires_s.to_string())).await.map_err(|error| error.to_string())?;
-            for (name, _) in expired.iter().take(REMOVED_MAX) {
-                let _ = writer.change_note(name, None).await;
-            }
-            Ok(())
-        })
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tandem_cluster::member::{ALARMS, Member, MemberState};
 use tandem_cluster::members::Members;
+use tandem_cluster::reach::Reach;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics;
 use tandem_common::{certificates, clock};
@@ -25,9 +26,7 @@ const SETTLING: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(15)
 /// How long a node that was isolated needs to get the instances of the others.
 const CATCHING_UP: Duration = Duration::from_secs(5);
 /// Time between two log lines about an alarm that lasts.
-const REMINDER: Duration = Duration::from_secs(300);
-/// Time between two questions to members that have not reported, and between two reads of the certificates.
-const SURVEY_PERIOD: Duration = Duration::from_secs(5);
+pub(super) const REMINDER: Duration = Duration::from_secs(300);
 /// A disk is nearly full below both this share of its size and these bytes.
 const LOW_SHARE: u64 = 5;
 const LOW_BYTES: u64 = 10 << 30;
@@ -111,8 +110,8 @@ pub(super) struct Health {
     /// Why the node sheds its clients. Every request looks at the flag.
     shedding: Mutex<Option<String>>,
     is_shedding: AtomicBool,
-    /// As [`super::isolation`] has last found it.
-    pub(super) has_majority_elsewhere: AtomicBool,
+    /// As the replication has last found it.
+    has_majority_elsewhere: AtomicBool,
 }
 
 impl Health {
@@ -199,22 +198,20 @@ impl Node {
                 this.upgrade().into_iter().for_each(|node| node.look(&mut watch, reminder.is_due()));
             }
         });
-        if self.settings.standalone || self.members.is_of_nacos_2() {
-            return;
-        }
-        let (reporter, tls) = (self.reporter.clone(), self.members.tls().cloned());
-        self.tasks.keep("unknown members and certificates", async move {
-            let warning = Seldom::every(REMINDER);
+        let this = self.this.clone();
+        self.tasks.keep("isolation", async move {
             loop {
-                tokio::time::sleep(SURVEY_PERIOD).await;
-                reporter.survey().await;
-                if let Some(Err(error)) = tls.as_ref().map(|tls| tandem_common::tasks::wait(|| tls.reload()))
-                    && warning.is_due()
-                {
-                    warn!("the former certificates stay in use, and the next start would fail: {error}");
-                }
+                clock::next_tick(PERIOD).await;
+                let Some(node) = this.upgrade() else { continue };
+                let is_own_fault = node.replication.has_majority_elsewhere(&node).await;
+                node.health.has_majority_elsewhere.store(is_own_fault, Ordering::Relaxed);
             }
         });
+    }
+
+    /// Whether this node has served, and now knows the clients of a minority at most.
+    pub(super) fn lacks_majority(&self) -> bool {
+        self.has_joined.load(Ordering::Relaxed) && !self.is_leaving() && self.members.reach() == Reach::Minority
     }
 
     fn look(&self, watch: &mut Watch, reminds: bool) {
@@ -247,8 +244,8 @@ impl Node {
     }
 
     fn find_alarms(&self, peers: &[Member], settling: Duration, watch: &mut Watch) -> BTreeMap<Alarm, String> {
-        let group = self.persistent.get();
-        let has_leader = group.is_none_or(|it| it.has_leader()) && self.groups().is_none_or(|it| it.have_leaders());
+        let replica = self.replica();
+        let has_leader = !replica.lacks_leader;
         let is_leaderless = !has_leader && !self.is_leaving();
         let witness = peers.iter().find(|peer| peer.state == MemberState::Up && leader_of(peer).is_some());
         let has_lasted = watch.leaderless.has_lasted(is_leaderless, settling);
@@ -275,12 +272,12 @@ impl Node {
         let is_isolated = watch.isolated.has_lasted(has_leader && self.lacks_majority(), settling);
         let is_catching_up = !watch.rejoined.has_lasted(!is_isolated, CATCHING_UP) && self.has_isolation_alarm();
         let isolated = || {
-            let port = if self.members.is_of_nacos_2() { "port for members" } else { "HTTP port" };
+            let port = self.replication.port_for_clients();
             format!(
                 "this node lacks the clients of most members, although Raft works: check their {port}, and their certificates"
             )
         };
-        let unreadable = self.configs.get().and_then(|it| it.unreadable()).or_else(|| group?.writer.unreadable());
+        let unreadable = self.configs.get().and_then(|it| it.unreadable()).or(replica.unreadable);
         let stale_rights = self.auth.get().and_then(|auth| auth.stale_rights());
         let stale_rights = stale_rights.map(|why| format!("users and permissions cannot be refreshed: {why}"));
         let alarms = [
@@ -290,12 +287,12 @@ impl Node {
             (Certificate, certificates::warnings().into_iter().next()),
             (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
             (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
-            (Storage, self.storage_trouble().map(|why| format!("this node applies no changes: {why}"))),
+            (Storage, replica.trouble.map(|why| format!("this node applies no changes: {why}"))),
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
-            (ForeignMember, self.members.later_nacos().or_else(|| group?.foreign_member())),
+            (ForeignMember, self.members.later_nacos().or(replica.foreign_member)),
             (OtherVersion, self.other_version(peers)),
-            (OtherSettings, self.watch.get().and_then(|watch| watch.difference())),
+            (OtherSettings, replica.other_settings),
         ];
         alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()
     }

@@ -32,26 +32,13 @@ impl Node {
         Box::pin(async {
             let end = Instant::now() + self.settings.shutdown_delay;
             self.reporter.enter(Phase::Leaving).await;
-            if let Some(group) = self.persistent.get() {
-                group.hand_over(&self.members).await;
-            }
-            if self.membership.get().is_none() {
-                self.distro.flush().await;
-            }
+            self.replication.hand_over(self).await;
             sleep_until(end).await;
         })
     }
 
     /// Sends the last changes, and leaves the voters. Call it after the last request was served.
     pub fn resign(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {
-            if let Some(membership) = self.membership.get() {
-                return membership.hand_over().await;
-            }
-            self.distro.flush().await;
-            if let Some(group) = self.persistent.get() {
-                group.resign(&self.members).await;
-            }
-        })
+        self.replication.resign(self)
     }
 }

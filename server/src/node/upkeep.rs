@@ -3,10 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tandem_cluster::phase::Phase;
-use tandem_cluster::reach::Reach;
 use tandem_common::clock;
-use tandem_naming::expiry::Expiry;
 use tandem_naming::health_check::HealthCheck;
 use tandem_naming::push::Push;
 use tandem_naming::read::service_checksum;
@@ -33,11 +30,7 @@ impl Node {
         let distro = Arc::clone(&self.distro);
         let responsible = Box::new(move |service: &str| distro.responsible(service));
         let checks = HealthCheck::new(Arc::clone(&self.registry), responsible, Arc::clone(&self.switches));
-        let checks = match self.groups() {
-            Some(groups) => checks.by_address(Arc::clone(groups) as _),
-            None => checks,
-        };
-        self.tasks.keep("health check", checks.run());
+        self.tasks.keep("health check", self.replication.share_checks(checks).run());
         let push = Push::new(
             Arc::clone(&self.registry),
             Arc::clone(&self.subscribers),
@@ -68,22 +61,6 @@ impl Node {
         let (naming, file) = (Arc::clone(&self.naming), self.settings.home.join(CLEANER_FILE));
         let file = self.database.get().and(Some(file));
         self.tasks.keep("cleaner", self.audit().scope("cleaner", None, "", async move { naming.clean(file).await }));
-        if self.members.is_of_nacos_2() {
-            // There the owner of an address judges heartbeats.
-            return;
-        }
-        let naming = &self.settings.naming;
-        let (distro, members) = (Arc::clone(&self.distro), Arc::clone(&self.members));
-        // A node that joins may be in its own ring without being in those of the others, and then gets no heartbeats.
-        let responsible = move |service: &str| members.phase() == Phase::Serving && distro.responsible(service);
-        let switches = Arc::clone(&self.switches);
-        let members = Arc::clone(&self.members);
-        let health_is_replicated = Box::new(move || members.all_stream());
-        let registry = Arc::clone(&self.registry);
-        let members = Arc::clone(&self.members);
-        let expiry =
-            Expiry::new(registry, Box::new(responsible), health_is_replicated, switches, naming.expire_instance)
-                .local_while(move || members.reach() == Reach::Minority);
-        self.tasks.keep("expiry", expiry.run(self.members.subscribe()));
+        self.replication.start_expiry(self);
     }
 }

@@ -97,15 +97,20 @@ impl Stored {
         NAMES.iter().any(|name| Folder::at(folder.join(name)).is_in_use())
     }
 
+    /// The Nacos version of the groups in a folder. `None` for any other folder.
+    ///
+    /// # Errors
+    /// If its file is damaged.
+    pub fn version_in(folder: &Path) -> Result<Option<Version>> {
+        if NAMES.iter().any(|name| folder.join(name).is_dir()) { survey::version_in(folder) } else { Ok(None) }
+    }
+
     /// Verifies and replays the groups in a folder, and changes nothing. `None` for any other folder.
     ///
     /// # Errors
     /// If a node runs in it, the disk fails, or the data is of a newer release.
     pub fn read(folder: &Path) -> Result<Option<Self>> {
-        if !NAMES.iter().any(|name| folder.join(name).is_dir()) {
-            return Ok(None);
-        }
-        let Some(version) = survey::version_in(folder)? else { return Ok(None) };
+        let Some(version) = Self::version_in(folder)? else { return Ok(None) };
         ensure!(!Self::is_in_use(folder), "a node runs in {}: stop it first", folder.display());
         let shown = Shown::default();
         let groups = [

@@ -102,7 +102,7 @@ async fn own(call: Call<'_>) -> Outcome {
 /// The members that respond, the one with the fewest connections first, and their average.
 async fn loads(node: &Node) -> (Vec<Load>, usize) {
     let ask = async |address: String| {
-        if let Some(membership) = node.membership().filter(|_| !node.members.is_tandem(&address)) {
+        if let Some(membership) = node.replication.balancing().filter(|_| !node.members.is_tandem(&address)) {
             let LoadMetrics { sdk_con_count, con_count, load, cpu, .. } = membership.load_of(&address).await?;
             return Some(Load {
                 address,
@@ -155,7 +155,7 @@ async fn balance(call: Call<'_>) -> Outcome {
         }
         let failed =
             |error: String| SERVER_ERROR.with_status(500, format!("the member {} failed: {error}", from.address));
-        if let Some(membership) = node.membership().filter(|_| !node.members.is_tandem(&from.address)) {
+        if let Some(membership) = node.replication.balancing().filter(|_| !node.members.is_tandem(&from.address)) {
             membership.shed_at(&from.address, most, &to.address).await.map_err(|error| failed(error.to_string()))?;
             continue;
         }

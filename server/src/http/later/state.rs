@@ -97,11 +97,8 @@ pub(super) fn state_of(node: &Node) -> Value {
         "maxContent": CONTENT_BYTES_MAX.to_string(),
         "config_retention_days": (settings.history_retention.as_secs() / 86_400).to_string(),
     });
-    if let Some(version) = node.compat().member_of() {
-        state[tandem_nacos2::survey::MEMBER_OF] = version.to_string().into();
-    }
-    if let Some(offset_s) = node.zone_of_members() {
-        state[tandem_nacos2::survey::ZONE] = offset_s.to_string().into();
+    for (name, value) in node.replication.state_fields() {
+        state[name] = value.into();
     }
     state
 }

@@ -67,9 +67,8 @@ pub(crate) fn figures(node: &Node) -> Figures {
         pushed,
         unanswered,
         push_costs: node.pushes.costs(),
-        leads: node.is_leader(),
-        is_storage_healthy: (node.persistent.get().is_some() || node.groups().is_some())
-            && !node.is_behind()
+        leads: node.replica().is_leader,
+        is_storage_healthy: node.replication.replica(node).is_some_and(|replica| replica.trouble.is_none())
             && node.database().is_ok_and(|database| database.trouble().is_none()),
         configs: configs.map_or(0, |configs| configs.cache.len()),
         polls: configs.map_or(0, |configs| configs.polls.len()),

@@ -29,7 +29,7 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
         }
         let unavailable = |why: String| ApiError { status: 503, causes: vec![why] };
         let turn = node.large_transfer()?;
-        let source = node.backup_source().await.map_err(|error| unavailable(format!("{error:#}")))?;
+        let source = node.replication.backup(node).await.map_err(|error| unavailable(format!("{error:#}")))?;
         tracing::info!(to = %request.peer, user = request.user.as_ref().map(|it| &it.name), "a backup is sent");
         audit::done("backup", node.settings.address());
         let download = Download::of(None, move |out| {

@@ -8,7 +8,6 @@ use tandem_cluster::conf_syntax;
 use tandem_cluster::leave;
 use tandem_cluster::member::{Member, MemberState};
 use tandem_common::java;
-use tandem_persistent::entries::GROUP;
 use tracing::info;
 
 use crate::http::request::Request;
@@ -16,6 +15,7 @@ use crate::http::response::ApiError;
 use crate::http::rest_result::{body, done, failed, success};
 use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
+use crate::node::replication::RaftCommand;
 
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
@@ -101,21 +101,12 @@ fn raft_ops<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async { maintain(node, request).await?.map_or_else(|why| failed(500, why), |()| done()) })
 }
 
-/// Runs the command for the consensus group in the body of a request. A standalone node makes snapshots, and otherwise
-/// answers as if it had no group.
+/// Runs the command for the consensus group in the body of a request.
 pub(in crate::http) async fn maintain(node: &Node, request: &Request) -> Result<Result<(), String>, ApiError> {
     let commands: IndexMap<String, String> = body(request, SIGNATURES.raft_ops)?;
     let text = |key| commands.get(key).map_or("null", String::as_str);
-    if let Some(groups) = node.groups() {
-        return Ok(groups.maintain(commands.get("groupId").map(String::as_str), text("command"), text("value")).await);
-    }
-    let is_ours = commands.get("groupId").is_none_or(|group| group == GROUP);
-    let is_possible = !node.settings.standalone || text("command") == "doSnapshot";
-    Ok(match node.persistent.get().filter(|_| is_ours && is_possible) {
-        Some(raft) => raft.maintain(text("command"), text("value")).await.map_err(|why| why.to_string()),
-        None if commands.contains_key("groupId") => Err(format!("not this raft group : {}", text("groupId"))),
-        None => Err(format!("Not support command : {}", text("command"))),
-    })
+    let group = commands.get("groupId").map(String::as_str);
+    Ok(node.replication.maintain(node, RaftCommand { group, name: text("command"), value: text("value") }).await)
 }
 
 /// Only the configuration service issues ids.
