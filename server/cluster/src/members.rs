@@ -82,12 +82,12 @@ impl Members {
         Members { tls, ..self }
     }
 
-    /// The same, for a cluster of this version of Nacos from 2.0 on. Its members have no peer stream and no phases.
+    /// The same, for a cluster of this version of Nacos from 2.0 on. Its members have no peer stream.
     pub fn of_nacos(mut self, version: Option<Version>) -> Self {
         let (Some(version), Some(own)) = (version, self.list.get_mut().get_mut(&self.self_address)) else {
             return self;
         };
-        own.extend_info.retain(|key, _| key == TANDEM || !key.starts_with(TANDEM));
+        own.extend_info.retain(|key, _| [TANDEM, PHASE, REVISION].contains(&key.as_str()) || !key.starts_with(TANDEM));
         own.extend_info.insert(VERSION.to_owned(), version.to_string().into());
         own.extend_info.insert("readyToUpgrade".to_owned(), true.into());
         own.extend_info.insert("supportGrayModel".to_owned(), version.has(Behaviour::GrayNames).into());

@@ -108,7 +108,7 @@ impl NamingService {
         }
         let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
         let send = |owner| self.send_patch(owner, id, key, &edit);
-        if self.send_to_owner(id, effect, send).await?.is_some() {
+        if self.send_to_owner(|| self.other_owner(id), effect, send).await?.is_some() {
             audit::done(INSTANCE_UPDATE, audited::instance(id, key));
             return Ok(());
         }

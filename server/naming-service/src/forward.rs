@@ -114,6 +114,8 @@ impl NamingService {
         let members = &self.parts.members;
         let has_missed = match response {
             Ok((MISDIRECTED_STATUS, _)) => true,
+            // The refusal of a member that does not own an address.
+            Ok((400, body)) if String::from_utf8_lossy(body).contains(MISDIRECTED) => true,
             // An earlier release has no status of its own for it. Repeating an invalid write only delays its error.
             Ok((400 | 503, _)) => members.can(owner, Ability::Stream) && !members.can(owner, Ability::Misdirection),
             Err(PeerError::Refused | PeerError::NoMember | PeerError::Transport(_)) => true,

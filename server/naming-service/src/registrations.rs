@@ -7,7 +7,7 @@ use bytes::Bytes;
 use smol_str::SmolStr;
 use tandem_common::peers::PeerError;
 use tandem_common::telemetry::audit;
-use tandem_distro::forward_writes::{Action, Typed, Write};
+use tandem_distro::forward_writes::{Action, Kind, Typed, Write};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::registry::Registry;
@@ -47,8 +47,10 @@ impl NamingService {
                 Ok(())
             }
             Some(_) => self.act(id, Action::Register(given.to_vec())).await,
-            None if self.other_owner_of_address(&last.ip, last.port).is_some() => self.register(id, last.clone()).await,
-            None => self.register_ephemeral_here(id, given),
+            None => match self.at_owner_of_address(Kind::Register, id, last).await? {
+                Some(_) => Ok(()),
+                None => self.register_ephemeral_here(id, given),
+            },
         }
     }
 
@@ -150,7 +152,7 @@ impl NamingService {
             let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
             Effect { service: Some(id.clone()), is_persistent: false, removed }
         };
-        match self.send_to_owner(id, effect, |owner| self.send_typed(owner, id, &action)).await? {
+        match self.send_to_owner(|| self.other_owner(id), effect, |owner| self.send_typed(owner, id, &action)).await? {
             Some(_) => Ok(()),
             None => self.act_here(id, action),
         }

@@ -108,25 +108,40 @@ impl NamingService {
     /// node must apply the write.
     async fn at_owner(&self, kind: Kind, id: &ServiceId, instance: &Instance) -> Result<Option<Bytes>, NamingError> {
         self.started().await?;
-        if let Some(owner) = self.other_owner_of_address(&instance.ip, instance.port).filter(|_| instance.ephemeral) {
-            return match Box::pin(self.send(&owner, kind, id, instance)).await {
-                Ok((200, body)) => Ok(Some(body)),
-                Ok((status, body)) => Err(NamingError::Nacos(status, String::from_utf8_lossy(&body).into())),
-                Err(error) => Err(NamingError::Nacos(500, v1::exception(&error, &owner))),
-            };
+        if instance.ephemeral
+            && let Some(body) = self.at_owner_of_address(kind, id, instance).await?
+        {
+            return Ok(Some(body));
         }
         let effect = || Effect {
             service: (kind != Kind::Beat).then(|| id.clone()),
             is_persistent: !instance.ephemeral,
             removed: (kind == Kind::Deregister && instance.ephemeral).then(|| instance.key()),
         };
-        let body =
-            self.send_to_owner(id, effect, |owner| async move { self.send(&owner, kind, id, instance).await }).await?;
+        let body = self
+            .send_to_owner(
+                || self.other_owner(id),
+                effect,
+                |owner| async move { self.send(&owner, kind, id, instance).await },
+            )
+            .await?;
         if body.is_some() && !instance.ephemeral && kind != Kind::Beat {
             let action = if kind == Kind::Deregister { INSTANCE_DEREGISTER } else { INSTANCE_REGISTER };
             audit::done(action, audited::instance(id, &instance.key()));
         }
         Ok(body)
+    }
+
+    /// As [`Self::at_owner`], for the owner of the address of an ephemeral instance.
+    pub(crate) async fn at_owner_of_address(
+        &self,
+        kind: Kind,
+        id: &ServiceId,
+        instance: &Instance,
+    ) -> Result<Option<Bytes>, NamingError> {
+        let owner = || self.other_owner_of_address(&instance.ip, instance.port);
+        self.send_to_owner(owner, Effect::default, |owner| async move { self.send(&owner, kind, id, instance).await })
+            .await
     }
 
     /// Waits a moment for the start of this node.
@@ -141,12 +156,12 @@ impl NamingService {
     /// the write.
     pub(crate) async fn send_to_owner<F: Future<Output = Result<(u16, Bytes), PeerError>>>(
         &self,
-        id: &ServiceId,
+        other_owner: impl Fn() -> Option<SmolStr>,
         effect: impl Fn() -> Effect,
         send: impl Fn(SmolStr) -> F,
     ) -> Result<Option<Bytes>, NamingError> {
         let mut search = Search::default();
-        while let Some(owner) = self.other_owner(id) {
+        while let Some(owner) = other_owner() {
             // Boxed, because this future is large and many clients wait for one.
             match Box::pin(self.forward(&owner, effect(), &mut search, send(owner.clone()))).await {
                 Forwarded::Again => {}

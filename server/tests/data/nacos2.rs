@@ -1,7 +1,12 @@
 //! A cluster of Nacos 2.x after its last official node has left. The harness has the tests beside real nodes.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
+use rustix::process::{Signal, kill_process};
 use serde_json::Value;
 use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::wait::until;
 
 use super::moving::on_mysql;
 use super::node::{Node, PROGRAM, list_members, standalone, start_cluster, text};
@@ -11,7 +16,12 @@ const INSTANCE: &str = "/v1/ns/instance";
 const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
 
 fn cluster(server: &MariaDb) -> [Node; 3] {
-    let flags = [on_mysql(server, "nacos2"), vec![STATED.to_owned()]].concat();
+    cluster_of(server, "2.3.2")
+}
+
+fn cluster_of(server: &MariaDb, version: &str) -> [Node; 3] {
+    let database = format!("nacos{}", &version[..1]);
+    let flags = [on_mysql(server, &database), vec![format!("-Dtandem.cluster.nacos={version}")]].concat();
     let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes.iter_mut().for_each(|node| drop(node.flags.pop()));
@@ -195,6 +205,34 @@ fn the_owner_of_an_address_judges_its_heartbeats_also_after_the_former_owner_die
     }
     nodes[2].start().until_ready();
     until_listed(&nodes, "web", "7*1.0 8*1.0 9*1.0");
+}
+
+#[test]
+fn no_registration_fails_while_members_restart() {
+    let Some(server) = MariaDb::start() else { return };
+    for version in ["2.3.2", "3.1.0"] {
+        let mut nodes = cluster_of(&server, version);
+        let [restarted, staying @ ..] = &mut nodes;
+        let is_done = AtomicBool::new(false);
+        let failures = std::thread::scope(|scope| {
+            let writer = scope.spawn(|| {
+                let writes = (1..30).cycle().zip(staying.iter().cycle()).take_while(|_| !is_done.load(Relaxed));
+                let register = |(port, node): (u16, &Node)| {
+                    node.send(&format!("POST {INSTANCE}"), &format!("serviceName=web&ip=127.0.0.1&port={port}"))
+                };
+                writes.map(register).filter(|(status, _)| *status != 200).collect::<Vec<_>>()
+            });
+            let restart = scope.spawn(|| {
+                kill_process(restarted.pid(), Signal::TERM).unwrap();
+                until("it has stopped", || restarted.exit_code().is_some());
+                restarted.start().until_ready();
+            });
+            let restart = restart.join();
+            is_done.store(true, Relaxed);
+            restart.and(writer.join()).unwrap()
+        });
+        assert_eq!(failures, [], "{version}");
+    }
 }
 
 #[test]
