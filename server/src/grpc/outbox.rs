@@ -6,7 +6,8 @@
 //!
 //! A list for which there is no memory is postponed. Its service stays due, and the client gets the latest list later.
 //!
-//! A list waits for the acknowledgement of the last one of its service, at most for the longest pause of pushes.
+//! A list waits for the acknowledgement of the last one of its service: a slow client would only find it outdated in its
+//! socket. It waits at most for [`ACK_TIMEOUT`], or for the longest pause of pushes if the client acknowledges no lists.
 
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -69,6 +70,7 @@ struct Messages {
     /// The last list of each subscription.
     lists: HashMap<ServiceId, LastList>,
     held_until: Option<Instant>,
+    acknowledges_lists: bool,
     /// Services whose list is postponed, each with its last known size.
     postponed: IndexMap<ServiceId, usize>,
     /// Since when the client has not read the last message.
@@ -139,7 +141,8 @@ impl Messages {
             return None;
         }
         let held = self.held_until.map(|until| until.min(message.since + 2 * HOLD));
-        held.max(self.unacknowledged.get(subject).map(|sent| sent.at + longest_pause))
+        let patience = if self.acknowledges_lists { ACK_TIMEOUT } else { longest_pause };
+        held.max(self.unacknowledged.get(subject).map(|sent| sent.at + patience))
     }
 
     fn postpone(&mut self, service: &ServiceId, bytes: usize) {
@@ -271,6 +274,7 @@ impl Outbox {
             && matches!(subject, Subject::Service(_))
         {
             self.count.acknowledged(sent.at.elapsed());
+            messages.acknowledges_lists = true;
         }
         if messages.waiting.contains_key(&subject) {
             messages.wake();

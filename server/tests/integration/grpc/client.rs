@@ -171,6 +171,12 @@ impl Client {
         tokio::time::timeout(PATIENCE, next).await.unwrap_or_else(|_| panic!("no {kind} in time"))
     }
 
+    /// Acknowledges a pushed list, for a client that does not by itself.
+    pub(crate) fn acknowledge(&self, push: &Value) {
+        let answer = json!({"resultCode": 200, "errorCode": 0, "requestId": push["requestId"]});
+        self.to_stream.as_ref().unwrap().send(payload("NotifySubscriberResponse", &answer, &HashMap::new())).unwrap();
+    }
+
     /// Whether the server has sent a message of this type since the last look.
     pub(crate) fn was_told(&mut self, kind: &str) -> bool {
         std::iter::from_fn(|| self.from_stream.try_recv().ok()).any(|(found, _)| found == kind)

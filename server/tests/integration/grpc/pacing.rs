@@ -64,6 +64,24 @@ async fn a_list_waits_for_the_acknowledgement_of_the_last_one_and_holds_up_no_ot
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_client_gets_the_next_list_when_it_has_acknowledged() {
+    let server = server(|_| {}).await;
+    let (provider, mut slow) = (Client::start(port(&server)).await, Client::connect(port(&server)).await);
+    slow.set_up(json!({"clientVersion": "Java"}), false).await;
+    slow.done("SubscribeServiceRequest", subscription("shop")).await;
+    let first = slow.told(PUSH).await;
+    slow.acknowledge(&first);
+    provider.done("InstanceRequest", registration("shop", 1)).await;
+    let unread = slow.told(PUSH).await;
+    provider.done("InstanceRequest", registration("shop", 2)).await;
+    // Longer than the longest pause.
+    tokio::time::sleep(Duration::from_millis(1500)).await;
+    assert!(!slow.was_told(PUSH));
+    slow.acknowledge(&unread);
+    slow.told_ports(&[2]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_rust_sdk_hears_of_its_own_registration_only_after_its_call() {
     let server = server(|_| {}).await;
     let mut client = subscriber(port(&server), "Nacos-Rust-Client:0.8.0", true, subscription("shop")).await;
