@@ -36,8 +36,8 @@ impl Drop for Process {
     }
 }
 
-/// A free HTTP port of a node. The port 1000 below, where members speak JRaft, and that 1000 above, for clients
-/// from 2.0 on, are free as well.
+/// A free HTTP port of a node. The port 1000 below, where members speak JRaft, and those 1000 and 1001 above, for
+/// clients and members from 2.0 on, are free as well.
 ///
 /// No port is given twice: that of a node that starts or restarts is free meanwhile.
 fn port() -> u16 {
@@ -45,9 +45,10 @@ fn port() -> u16 {
     let mut unused = UNUSED.lock().unwrap();
     loop {
         match unused.pop() {
-            Some(port) if [port - 1000, port, port + 1000].into_iter().all(is_free) => return port,
+            Some(port) if [port - 1000, port, port + 1000, port + 1001].into_iter().all(is_free) => return port,
             Some(_) => {}
-            None => unused.extend(claim_block()),
+            // Every second one, because the port for members would be the next node's port for clients.
+            None => unused.extend(claim_block().skip(1).step_by(2)),
         }
     }
 }
