@@ -7,7 +7,7 @@
 //!    Open requests may finish within their `DRAIN_MAX`.
 //! 3. [`Node::resign`] sends the last changes, and [`Node::stop`] stops the background tasks within its `STOP_MAX`.
 //! 4. The process ends: with 0, or with 1 when a background task had failed. A node that stopped in order to mend its
-//!    persistent data, or because its members turned out to run Nacos 2.x, starts again in the same process.
+//!    persistent data, or to become another kind of member, starts again in the same process.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -28,7 +28,7 @@ use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
-use tandem_nacos2::comparison;
+use tandem_nacos2::{comparison, finish};
 use tandem_server::cli::CommandLine;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
@@ -96,11 +96,15 @@ fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::R
 fn start(flags: &Flags, mut environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
     apply_malloc_settings();
     let early = tokio::runtime::Builder::new_current_thread().enable_all().build().context("no runtime")?;
-    let cluster = early.block_on(nacos2::find(&Sources::read(flags, environment.clone())?, &mut environment))?;
-    let watch = Watch::begin(flags, environment)?;
+    let (first, mut flags) = (Sources::read(flags, environment.clone())?, flags.clone());
+    let settings = first.settings()?;
+    logs::start(&settings.log);
+    early.block_on(finish::before_start(&settings))?;
+    nacos2::after_finish(&first, &mut flags)?.inspect(|advice| tracing::warn!("{advice}"));
+    let cluster = early.block_on(nacos2::find(&first, &mut environment))?;
+    let watch = Watch::begin(&flags, environment)?;
     let mut settings = watch.sources().settings()?;
     let (safeguards, compat) = (watch.sources().safeguards()?, watch.sources().compat()?);
-    logs::start(&settings.log);
     lookup::take_listed_name(&mut settings);
     if let Some(cluster) = &cluster {
         early.block_on(cluster.admit(&settings, &safeguards))?;
@@ -166,6 +170,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     let istio_listener = istio.as_ref().map(|it| listen(settings.listen, it.port(), "nacos.istio.mcp.server.port"));
     let istio = istio.zip(istio_listener.transpose()?);
     let node = Node::with(settings, safeguards, compat);
+    node.carry_clients();
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
     let [stopping, closing_grpc, closing_http] = std::array::from_fn(|_| CancellationToken::new());

@@ -7,11 +7,13 @@
 //! - `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too
 //! - `reports`: the state of members; `notices`: changed configurations; [`balance`]: their gRPC clients
 //! - `distro`: ephemeral instances; `groups`: persistent data; `instances`: the names and fields that both have
+//! - [`finish`]: turns the cluster into an ordinary one
 //! - `hessian`: the encoding of the groups; [`fuzz`]: its fuzz target
 
 pub mod balance;
 pub mod comparison;
 mod distro;
+pub mod finish;
 pub mod fuzz;
 mod groups;
 mod hessian;
@@ -68,6 +70,7 @@ pub struct Membership {
     groups: Arc<Groups>,
     balancer: OnceLock<Box<dyn balance::Balancer>>,
     reporter: Reporter,
+    wants_restart: OnceLock<()>,
 }
 
 impl std::fmt::Debug for Membership {
@@ -92,6 +95,7 @@ impl Membership {
             groups,
             balancer: OnceLock::new(),
             reporter: Reporter::new(settings),
+            wants_restart: OnceLock::new(),
         }))
     }
 
@@ -121,6 +125,8 @@ impl Membership {
                 groups.rescue_overrides()
             );
         });
+        let (this, own, all) = (Arc::clone(self), settings.clone(), tasks.clone());
+        tasks.keep("finish", async move { this.finish(&own, &all).await });
         let (groups, ready) = (Arc::clone(&self.groups), Arc::clone(status));
         tasks.spawn("raft catching up", async move {
             while !groups.is_current().await {}

@@ -21,6 +21,7 @@ use tandem_persistent::disk::salvage::Salvage;
 use tandem_raft::transport::client::RaftClient;
 
 use crate::distro::data::{Operation, Request};
+use crate::finish::STAGE;
 use crate::link::{CALL_MAX, CallError, Links, port_of};
 use crate::questions::Asked;
 
@@ -36,6 +37,7 @@ pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this
                                          nacos.core.auth.server.identity.key and .value";
 const MIGRATE: &str = "Give Tandem a member list of its own, and move with `tandem-server migrate` \
                        (docs/move-from-nacos.md)";
+const FINISH: &str = "`tandem-server finish` makes it an ordinary cluster (docs/operate-a-cluster.md)";
 const TESTED: [Version; 3] = [Version::V2_2, Version::V2, Version::V3];
 /// How long a host may take to show whether it has a port for members.
 pub(crate) const REACH_MAX: Duration = Duration::from_millis(500);
@@ -65,6 +67,8 @@ pub struct Seen {
     pub(crate) is_ready: bool,
     /// [`ZONE`].
     pub(crate) zone_s: Option<i32>,
+    /// [`STAGE`].
+    pub(crate) finish: Option<String>,
 }
 
 /// The folder with the groups, and with the version of their cluster.
@@ -112,6 +116,7 @@ pub(crate) async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
             is_tandem,
             is_ready,
             zone_s: state[ZONE].as_str().and_then(|it| it.parse().ok()),
+            finish: state[STAGE].as_str().map(str::to_owned),
         })
     })
 }
@@ -182,10 +187,10 @@ impl Cluster {
             "a member of {cluster} needs the database server of that cluster: give it the db.* settings of the other \
              members. If they use Derby: {MIGRATE}"
         );
-        ensure!(safeguards.peer_tls.is_none(), "a member of {cluster} cannot have tandem.peer.tls.*");
+        ensure!(safeguards.peer_tls.is_none(), "a member of {cluster} cannot have tandem.peer.tls.*; {FINISH}");
         ensure!(
             settings.members.discovery.is_none(),
-            "a member of {cluster} needs a member list, and not tandem.cluster.dns"
+            "a member of {cluster} needs a member list, and not tandem.cluster.dns; {FINISH}"
         );
         let own = Folder::of_home(&settings.home);
         if own.exists() && Salvage::of(&own)?.outline()?.has_data {

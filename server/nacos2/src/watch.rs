@@ -18,6 +18,7 @@ use tandem_database::servers::offset_text;
 use tokio::time::Instant;
 
 use crate::comparison::{Effect, Own, clocks};
+use crate::finish::Progress;
 use crate::questions::Asked;
 use crate::survey::{self, Seen};
 
@@ -45,7 +46,8 @@ fn zone_file(home: &Path) -> PathBuf {
 
 /// The offset from UTC at which the members of this home's last run wrote times, seconds.
 pub fn remembered_zone(home: &Path) -> Option<i32> {
-    std::fs::read_to_string(zone_file(home)).ok()?.trim().parse().ok()
+    let of_member = std::fs::read_to_string(zone_file(home)).ok().and_then(|text| text.trim().parse().ok());
+    of_member.or_else(|| Progress::read(home).ok()??.zone_s)
 }
 
 impl Watch {

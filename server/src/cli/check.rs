@@ -34,10 +34,11 @@ pub struct Check {
 }
 
 impl Check {
-    pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<ExitCode> {
+    pub(super) fn run(mut self, mut environment: Environment) -> anyhow::Result<ExitCode> {
         let first = Sources::read(&self.flags, environment.clone())?;
         // Invalid settings are shown first.
         let cluster = Handle::current().block_on(nacos2::find(&first, &mut environment));
+        let advice = nacos2::after_finish(&first, &mut self.flags).unwrap_or_default();
         let sources = Sources::read(&self.flags, environment)?;
         println!("Settings (all others have their defaults):");
         for (key, found) in sources.effective() {
@@ -48,6 +49,7 @@ impl Check {
         lookup::take_listed_name(&mut settings);
         home::settle(&mut settings)?;
         println!();
+        advice.inspect(|advice| println!("warning: {advice}"));
         for note in &settings.notes {
             println!("{}: {note}", if matches!(note, Note::Ignored(..)) { "note" } else { "warning" });
         }

@@ -2,13 +2,14 @@
 //! (docs/move-from-nacos.md, docs/backup.md).
 //!
 //! # Layout
-//! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`: a command each
+//! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`, `finish`: a command each
 //! - `stored`: the data of a stopped node
 //! - `remote`: requests to a running node
 //! - `progress`: tells how far a long read or write is
 
 mod backup;
 mod check;
+mod finish;
 mod inspect;
 mod migrate;
 mod progress;
@@ -20,6 +21,7 @@ mod stored;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
@@ -31,6 +33,7 @@ use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
 use tandem_database::servers::{offset_of_host, offset_text};
+use tandem_nacos2::finish::Progress;
 use tandem_nacos2::{survey, watch};
 
 use crate::{cli_probe, home};
@@ -61,6 +64,8 @@ pub enum AnyCommand {
     Released(Command),
     /// Set a lost password, on the host of a running or stopped node
     ResetPassword(reset_password::ResetPassword),
+    /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good; run it on the host of every member
+    Finish(finish::Finish),
 }
 
 impl AnyCommand {
@@ -72,6 +77,7 @@ impl AnyCommand {
         match self {
             AnyCommand::Released(command) => command.run(environment),
             AnyCommand::ResetPassword(reset) => reset.run(environment).map(|()| ExitCode::SUCCESS),
+            AnyCommand::Finish(finish) => finish.run(environment).map(|()| ExitCode::SUCCESS),
         }
     }
 }
@@ -132,7 +138,7 @@ impl Place {
         let stated = Sources::read(&self.flags(), environment.clone())?.compat()?.stated();
         let mut settings = self.load(environment)?;
         home::settle(&mut settings)?;
-        let version = survey::remembered(&settings.home).ok().flatten().or(stated);
+        let version = remembered_version(&settings.home).or(stated);
         if let StorageSettings::MySql(servers) = &mut settings.storage
             && version.is_some_and(|it| it.has(Behaviour::ZoneOfJvm))
         {
@@ -160,7 +166,7 @@ impl Place {
         // A member responds as the version that it remembers.
         let sources = Sources::read(&self.flags(), environment.clone())?;
         if sources.compat()?.stated().is_none()
-            && let Ok(Some(version)) = survey::remembered(&sources.settings()?.home)
+            && let Some(version) = remembered_version(&sources.settings()?.home)
         {
             environment.insert("TANDEM_COMPAT".to_owned(), version.to_string());
         }
@@ -168,6 +174,11 @@ impl Place {
         start_log(&settings);
         Ok(settings)
     }
+}
+
+/// The version of the Nacos 2.x or 3.x cluster that a home belongs to, or did until it finished.
+fn remembered_version(home: &Path) -> Option<Version> {
+    survey::remembered(home).ok().flatten().or_else(|| Progress::former_version(home))
 }
 
 fn start_log(settings: &Settings) {

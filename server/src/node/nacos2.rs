@@ -1,10 +1,16 @@
 //! Finds out before the start whether the node is a member of a Nacos 2.x or 3.x cluster ([`tandem_nacos2`]).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tandem_cluster::lookup;
+use tandem_common::compat::{KEY, MEMBER_KEY};
+use tandem_common::settings::flags::Flags;
 use tandem_common::settings::sources::Sources;
+use tandem_nacos2::finish::{CarriedClients, Progress};
 use tandem_nacos2::survey::Cluster;
+
+use super::Node;
 
 /// The variable of `tandem.cluster.nacos`.
 const VARIABLE: &str = "TANDEM_CLUSTER_NACOS";
@@ -16,6 +22,9 @@ const VARIABLE: &str = "TANDEM_CLUSTER_NACOS";
 /// If the settings or the home cannot be read.
 pub async fn find(sources: &Sources, environment: &mut BTreeMap<String, String>) -> anyhow::Result<Option<Cluster>> {
     let (mut settings, stated) = (sources.settings()?, sources.compat()?.member_of());
+    if Progress::former_version(&settings.home).is_some() {
+        return Ok(None);
+    }
     lookup::take_listed_name(&mut settings);
     // The node reports a list that it cannot read.
     let listed = lookup::listed(&settings).unwrap_or_default();
@@ -24,4 +33,34 @@ pub async fn find(sources: &Sources, environment: &mut BTreeMap<String, String>)
         environment.insert(VARIABLE.to_owned(), version.to_string());
     }
     Ok(cluster)
+}
+
+/// Adds the flags with which a node goes on after `tandem-server finish`, and returns what the operator should change.
+///
+/// # Errors
+/// If the settings cannot be read.
+pub fn after_finish(sources: &Sources, flags: &mut Flags) -> anyhow::Result<Option<String>> {
+    let (version, compat) = (Progress::former_version(&sources.settings()?.home), sources.compat()?);
+    let Some(version) = version.filter(|_| compat.member_of().is_some() || compat.stated().is_none()) else {
+        return Ok(None);
+    };
+    let version = compat.stated().unwrap_or(version);
+    flags.define.extend([format!("{MEMBER_KEY}="), format!("{KEY}={version}")]);
+    let ignored =
+        if compat.member_of().is_some() { format!("{MEMBER_KEY} is ignored, so remove it. ") } else { String::new() };
+    Ok(Some(format!(
+        "this cluster has finished. {ignored}Set {KEY}={version} at all members, which a node without data needs"
+    )))
+}
+
+impl Node {
+    /// Lists the instances that the cluster had before it finished. Call it before the ports open. Blocks.
+    pub fn carry_clients(&self) {
+        let carried = CarriedClients::load(&self.settings.home, &self.registry, self.distro.shared_clients());
+        let status = Arc::clone(&self.status);
+        self.tasks.spawn("clients of the former cluster", async move {
+            status.wait_up().await;
+            carried.expire().await;
+        });
+    }
 }

@@ -15,6 +15,7 @@ mod compat;
 mod console;
 mod damage;
 mod databases;
+mod finish;
 mod gray;
 mod health;
 mod https;

@@ -9,19 +9,20 @@ use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::wait::until;
 
 use super::moving::on_mysql;
-use super::node::{Node, PROGRAM, list_members, standalone, start_cluster, text};
+use super::node::{KEY, Node, PROGRAM, list_members, standalone, start_cluster, text};
 use super::upgrade::{former_cluster, former_program, restart_with};
 
-const INSTANCE: &str = "/v1/ns/instance";
-const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
+pub(super) const INSTANCE: &str = "/v1/ns/instance";
+pub(super) const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
 
-fn cluster(server: &MariaDb) -> [Node; 3] {
+pub(super) fn cluster(server: &MariaDb) -> [Node; 3] {
     cluster_of(server, "2.3.2")
 }
 
 fn cluster_of(server: &MariaDb, version: &str) -> [Node; 3] {
+    let key = format!("-Dnacos.core.auth.plugin.nacos.token.secret.key={KEY}");
     let database = format!("nacos{}", &version[..1]);
-    let flags = [on_mysql(server, &database), vec![format!("-Dtandem.cluster.nacos={version}")]].concat();
+    let flags = [on_mysql(server, &database), vec![key, format!("-Dtandem.cluster.nacos={version}")]].concat();
     let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes.iter_mut().for_each(|node| drop(node.flags.pop()));
@@ -44,7 +45,7 @@ fn until_listed(nodes: &[Node], service: &str, wanted: &str) {
     }
 }
 
-fn fill(node: &Node, port: u16) {
+pub(super) fn fill(node: &Node, port: u16) {
     let at = format!("serviceName=a/b&ip=127.0.0.1&port={port}&ephemeral=false");
     node.write(&format!("POST {INSTANCE}"), &at);
     node.write(&format!("PUT {INSTANCE}"), &format!("{at}&weight=3"));
@@ -54,7 +55,7 @@ fn fill(node: &Node, port: u16) {
 }
 
 #[track_caller]
-fn until_filled(nodes: &[Node]) {
+pub(super) fn until_filled(nodes: &[Node]) {
     for node in nodes {
         node.until_serves("app", "2");
         node.until("it has the settings", |node| {

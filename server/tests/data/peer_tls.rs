@@ -8,7 +8,7 @@ use tandem_common::settings::auth::{AuthSettings, SigningKey};
 use super::clients::{Api, PASSWORD, closing};
 use super::node::{FORM, KEY, Node, cluster, list_members, start_cluster};
 
-fn tls(mode: &str, name: &str, authority: &str) -> Vec<String> {
+pub(super) fn tls(mode: &str, name: &str, authority: &str) -> Vec<String> {
     let keys = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/keys");
     let files = [("certificate", name, "pem"), ("private-key", name, "key"), ("ca", authority, "pem")];
     let files = files.map(|(key, name, ending)| format!("-Dtandem.peer.tls.{key}={keys}/{name}.{ending}"));

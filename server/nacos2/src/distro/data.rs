@@ -85,15 +85,15 @@ pub(super) struct Verification {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Snapshot<T> {
-    pub(super) client_sync_data_list: Vec<T>,
+pub(crate) struct Snapshot<T> {
+    pub(crate) client_sync_data_list: Vec<T>,
 }
 
 /// The official `ClientSyncData`: a client with all its instances. Lists run in parallel.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct ClientData {
-    pub(super) client_id: SmolStr,
+pub(crate) struct ClientData {
+    pub(crate) client_id: SmolStr,
     attributes: Attributes,
     #[serde(flatten)]
     services: Services,
@@ -183,7 +183,7 @@ impl ClientData {
     }
 
     /// The instances in each service. `connection` is empty for a client without one.
-    pub(super) fn services(self, connection: &str) -> Vec<(ServiceId, Vec<Instance>)> {
+    pub(crate) fn services(self, connection: &str) -> Vec<(ServiceId, Vec<Instance>)> {
         let single = self.services.ids().zip(self.instance_publish_infos.into_iter().map(|it| vec![it]));
         let Batches { services, batch_instance_publish_infos } = self.batch_instance_data;
         let batches = services.ids().zip(batch_instance_publish_infos.into_iter().map(|it| it.instance_publish_infos));

@@ -29,7 +29,7 @@ pub(super) struct Addressed {
 }
 
 /// `ip:port`, if the id is that of such a client.
-pub(super) fn address(id: &str) -> Option<&str> {
+pub(crate) fn address(id: &str) -> Option<&str> {
     id.strip_suffix("#true")
 }
 

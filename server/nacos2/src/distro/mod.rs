@@ -14,7 +14,7 @@
 //! - here: the table, and what peers send
 
 pub(crate) mod data;
-mod http;
+pub(crate) mod http;
 mod moves;
 mod send;
 
@@ -216,17 +216,23 @@ impl Distro {
             }
             // A peer takes the first snapshot, even an empty one.
             Operation::Snapshot if table.ended.is_some() => return Err(Rejection(500, "not loaded yet".to_owned())),
-            Operation::Snapshot => {
-                let clients = table.clients.values().filter(|client| !self.is_withheld(&table, client));
-                let client_sync_data_list = clients.map(|client| &client.data).collect();
-                Body::new(data_operation, "SNAPSHOT", &serde_json::to_vec(&Snapshot { client_sync_data_list })?)
-            }
+            Operation::Snapshot => Body::new(data_operation, "SNAPSHOT", &self.snapshot_of(&table)?),
             Operation::Query => {
                 let found = |client: &Client| Body::new(data_operation, body.client(), client.data.get().as_bytes());
                 table.clients.get(body.client()).map(found).unwrap_or_default()
             }
         };
         Ok(json!(response))
+    }
+
+    /// All clients, as a starting member gets them.
+    pub(crate) fn snapshot(&self) -> serde_json::Result<Vec<u8>> {
+        self.snapshot_of(&self.table.lock())
+    }
+
+    fn snapshot_of(&self, table: &Table) -> serde_json::Result<Vec<u8>> {
+        let clients = table.clients.values().filter(|client| !self.is_withheld(table, client));
+        serde_json::to_vec(&Snapshot { client_sync_data_list: clients.map(|client| &client.data).collect() })
     }
 
     /// Takes a client as a peer has sent it. Its text is kept for snapshots.

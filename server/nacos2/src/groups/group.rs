@@ -25,6 +25,7 @@ use tandem_raft::transport::cli_client::add_peer;
 use tandem_raft::transport::client::RaftClient;
 use tandem_raft::transport::peers::Peers;
 use tandem_raft::{Configuration, PeerId, private};
+use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::machine::{self, Machine, Records, Shown};
@@ -52,6 +53,8 @@ pub(super) struct Common {
     pub(super) readers: Arc<Readers>,
     pub(super) shown: Shown,
     pub(super) settings: Settings,
+    /// Whether this node takes no write as a leader. Each write holds the lock until its outcome.
+    pub(super) is_frozen: RwLock<bool>,
 }
 
 impl Common {
@@ -146,6 +149,10 @@ impl Group {
         let failed = |err_msg| Response { err_msg, ..Response::default() };
         if let Err(error) = (self.check)(&request) {
             return failed(format!("{error:#}"));
+        }
+        let is_frozen = self.common.is_frozen.read().await;
+        if *is_frozen {
+            return failed("`tandem-server finish` is under way".to_owned());
         }
         match self.raft.propose(machine::entry(&request)).await {
             Ok(_) => Response { success: true, ..Response::default() },

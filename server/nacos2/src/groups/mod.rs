@@ -47,7 +47,7 @@ use tandem_raft::transport::server::{Admission, Application, ApplicationCall, CO
 
 use self::group::{Common, Group, RAFT_META_DATA};
 use self::machine::{Records as _, Shown};
-use crate::Parts;
+use crate::{Parts, finish};
 
 const NAMES: [&str; 4] = [
     persistent::Persistent::GROUP,
@@ -110,7 +110,9 @@ impl Groups {
             rescue: Arc::default(),
         };
         let (members, settings) = (Arc::clone(&parts.members), settings.clone());
-        let common = Arc::new(Common { me, members, client: Arc::default(), readers: Arc::default(), shown, settings });
+        let is_frozen = finish::is_frozen(&settings.home)?.into();
+        let (client, readers) = (Arc::default(), Arc::default());
+        let common = Arc::new(Common { me, members, client, readers, shown, settings, is_frozen });
         let this = Arc::new(Groups {
             persistent: Group::start::<persistent::Persistent>(&common, folder)?,
             services: Group::start::<services::Services>(&common, folder)?,
@@ -167,6 +169,11 @@ impl Groups {
     /// Whether all that the groups have committed is applied here, after a wait of some seconds at most.
     pub async fn is_current(&self) -> bool {
         join_all(self.all().map(Group::read)).await.iter().all(Result::is_ok)
+    }
+
+    /// Waits for the writes that this node leads, and takes no further ones.
+    pub(crate) async fn freeze(&self) {
+        *self.common.is_frozen.write().await = true;
     }
 
     /// Whether this node knows a leader of each group.

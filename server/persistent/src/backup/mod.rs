@@ -100,20 +100,7 @@ impl Source {
         tables: Tables,
         source: String,
     ) -> anyhow::Result<Self> {
-        let mut naming = KeyValues::new();
-        let mut put = |key: String, value: &[u8]| naming.insert(key.clone().into(), record::wrap(&key, value).into());
-        put(SWITCH_KEY.to_owned(), &serde_json::to_vec(switches)?);
-        for service in registry.services() {
-            let (id, state) = (service.id(), service.read());
-            if state.declared || !state.persistent.is_empty() {
-                put(meta_key(id), &record::write_meta(id, &state, ""));
-                put(list_key(id), &record::write_instances(state.persistent.values()));
-            }
-        }
-        for (id, all) in registry.all_overrides() {
-            naming.insert(overrides::key(&id).into(), overrides::write(&all).into());
-        }
-        Ok(Source::new(source, naming, tables))
+        Ok(Source::new(source, naming_of(registry, switches)?, tables))
     }
 
     /// The data of a stopped node. An embedded database is put together below `scratch`.
@@ -173,6 +160,24 @@ impl Source {
         }
         Ok(())
     }
+}
+
+/// The records of what a node shows.
+fn naming_of(registry: &Registry, switches: &SwitchDomain) -> anyhow::Result<KeyValues> {
+    let mut naming = KeyValues::new();
+    let mut put = |key: String, value: &[u8]| naming.insert(key.clone().into(), record::wrap(&key, value).into());
+    put(SWITCH_KEY.to_owned(), &serde_json::to_vec(switches)?);
+    for service in registry.services() {
+        let (id, state) = (service.id(), service.read());
+        if state.declared || !state.persistent.is_empty() {
+            put(meta_key(id), &record::write_meta(id, &state, ""));
+            put(list_key(id), &record::write_instances(state.persistent.values()));
+        }
+    }
+    for (id, all) in registry.all_overrides() {
+        naming.insert(overrides::key(&id).into(), overrides::write(&all).into());
+    }
+    Ok(naming)
 }
 
 /// Verifies a backup, and counts what it holds.

@@ -7,6 +7,8 @@ use anyhow::{bail, ensure};
 use tandem_common::settings::storage::StorageSettings;
 use tandem_database::refill::Refill;
 use tandem_database::tables::Tables;
+use tandem_naming::registry::Registry;
+use tandem_naming::switches::SwitchDomain;
 use tandem_raft::format::FORMAT;
 
 use super::file::Piece;
@@ -48,6 +50,21 @@ pub fn restore(
         }
         false => error,
     })
+}
+
+/// Seeds a stopped node with the naming data that another kind of member shows. Its database server stays as it is. Returns
+/// where its former folder is now.
+///
+/// # Errors
+/// Those of the disk.
+pub fn seed_from_registry(
+    folder: &Folder,
+    reason: &str,
+    registry: &Registry,
+    switches: &SwitchDomain,
+) -> anyhow::Result<Option<PathBuf>> {
+    let naming = super::naming_of(registry, switches)?;
+    folder.seed(reason, |_| Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 }))
 }
 
 /// Replaces the rows of a database by those of a backup, in one transaction. Returns the naming data of the backup.

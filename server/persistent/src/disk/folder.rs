@@ -198,7 +198,11 @@ impl Folder {
         rename(&self.seeded(), &self.0).map(|()| former)
     }
 
-    fn set_aside(&self, reason: &str) -> io::Result<PathBuf> {
+    /// Moves the folder to a name with this reason, and returns that.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn set_aside(&self, reason: &str) -> io::Result<PathBuf> {
         let aside = self.0.with_extension(format!("before-{reason}-{}", now_ms()));
         rename(&self.0, &aside).map(|()| aside)
     }

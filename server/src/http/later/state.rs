@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 use tandem_cluster::member::{Member, MemberState, TANDEM};
 use tandem_common::limits::CONTENT_BYTES_MAX;
 use tandem_common::settings::storage::StorageSettings;
+use tandem_nacos2::finish;
 
 use super::ADMIN;
 use super::call::Call;
@@ -97,6 +98,9 @@ pub(super) fn state_of(node: &Node) -> Value {
         "maxContent": CONTENT_BYTES_MAX.to_string(),
         "config_retention_days": (settings.history_retention.as_secs() / 86_400).to_string(),
     });
+    if let Ok(Some(progress)) = finish::Progress::read(&settings.home) {
+        state[finish::STAGE] = progress.stage().into();
+    }
     for (name, value) in node.replication.state_fields() {
         state[name] = value.into();
     }

@@ -118,7 +118,7 @@ impl Replication for Nacos2Replication {
             unreadable: None,
             foreign_member: None,
             other_settings: self.watch.get().and_then(|watch| watch.difference()),
-            wants_restart: false,
+            wants_restart: membership.wants_restart(),
         })
     }
 

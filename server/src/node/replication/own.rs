@@ -16,6 +16,7 @@ use tandem_common::telemetry::logs::Seldom;
 use tandem_config::notices::Messenger;
 use tandem_database::Database;
 use tandem_nacos2::Membership;
+use tandem_nacos2::watch::remembered_zone;
 use tandem_naming::expiry::Expiry;
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
@@ -50,6 +51,8 @@ impl Replication for OwnReplication {
                 node.start_reporter();
             }
             let database = node.open_database(node.compat.stated()).await?;
+            // Old rows of a cluster that has finished are dated in this zone.
+            remembered_zone(&node.settings.home).inspect(|offset_s| database.follow_zone_of_members(*offset_s));
             if let Some(version) = node.version_of_tables() {
                 tracing::warn!("{}", version.advice("tables"));
             }

@@ -1,0 +1,98 @@
+//! Carries the ephemeral instances across the restart, so that no list lacks a client that is still reconnecting.
+//!
+//! The first member lists them in the new cluster. Those of HTTP clients live on by their heartbeats. Those of gRPC clients
+//! count as sent away: the next registration or deregistration at their address replaces them.
+
+use std::fs;
+use std::io::{ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use indexmap::IndexMap;
+use smol_str::SmolStr;
+use tandem_common::clock::now_ms;
+use tandem_naming::clients::{Clients, Registrations};
+use tandem_naming::model::{Instance, ServiceId};
+use tandem_naming::registry::Registry;
+use tandem_naming::write::instances::{new_service, written};
+
+use crate::distro::data::{ClientData, Snapshot};
+use crate::distro::http::address;
+
+/// How long a gRPC client may take to register again, as after the death of its node.
+const RETURN_MAX: Duration = Duration::from_secs(30);
+
+fn path(home: &Path) -> PathBuf {
+    home.join("data/protocol/finish-clients.json")
+}
+
+pub(super) fn save(home: &Path, snapshot: &[u8]) -> anyhow::Result<()> {
+    let written = tandem_raft::private::create(&path(home)).and_then(|mut file| file.write_all(snapshot));
+    written.with_context(|| format!("cannot write {}", path(home).display()))
+}
+
+/// The connections of the former cluster whose instances this node lists.
+#[derive(Debug)]
+pub struct CarriedClients {
+    table: Arc<Clients>,
+    connections: Vec<SmolStr>,
+}
+
+impl CarriedClients {
+    /// Lists the saved instances, once. Call it before the node opens its ports. Blocks.
+    pub fn load(home: &Path, registry: &Registry, table: Arc<Clients>) -> Self {
+        let mut carried = CarriedClients { table, connections: Vec::new() };
+        let read = || match fs::read(path(home)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+            json => {
+                fs::remove_file(path(home))?;
+                anyhow::Ok(serde_json::from_slice::<Snapshot<ClientData>>(&json?)?.client_sync_data_list)
+            }
+        };
+        let saved = super::Progress::former_version(home).map_or(Ok(Vec::new()), |_| read());
+        let saved =
+            saved.inspect_err(|error| tracing::warn!(%error, "instances are missing until they register again"));
+        for client in saved.unwrap_or_default() {
+            let id = client.client_id.clone();
+            if address(&id).is_some() {
+                client.services("").into_iter().for_each(|(service, instances)| list(registry, &service, instances));
+            } else {
+                client.services(&id).into_iter().for_each(|(service, instances)| carried.hold(&id, service, instances));
+                carried.table.leave(&id);
+                carried.connections.push(id);
+            }
+        }
+        carried
+    }
+
+    fn hold(&self, connection: &SmolStr, service: ServiceId, mut instances: Vec<Instance>) {
+        let service = self.table.share(service, &mut instances);
+        let mut addresses = IndexMap::<_, Vec<_>>::new();
+        instances.into_iter().for_each(|instance| addresses.entry(instance.key()).or_default().push(instance));
+        let held: Vec<Registrations> = addresses.into_values().map(Arc::from).collect();
+        self.table.publish(connection, &service, &held, None);
+    }
+
+    /// Ends those that have not returned in time. Call it when the node serves.
+    pub async fn expire(self) {
+        tokio::time::sleep(RETURN_MAX).await;
+        self.connections.iter().for_each(|connection| self.table.end(connection));
+    }
+}
+
+fn list(registry: &Registry, service: &ServiceId, instances: Vec<Instance>) {
+    registry.upsert(
+        service,
+        || new_service(service),
+        |state| {
+            for instance in instances {
+                state.ensure_cluster(&instance.cluster_name);
+                state.ephemeral.insert(Instance { last_beat: now_ms(), ..instance });
+            }
+            (state.had_later_client, state.has_datum) = (true, true);
+            ((), written(true))
+        },
+    );
+}

@@ -1,0 +1,117 @@
+//! The file that says how far a member is. It stays afterwards, with what the node still needs of its former cluster.
+
+use std::fs::{self, File};
+use std::io::{ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+use tandem_common::compat::Version;
+
+use crate::survey;
+
+/// The field in the state of a node with its stage.
+pub const STAGE: &str = "tandem_finish";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Stage {
+    Asked,
+    Frozen,
+    Decided,
+    Finished,
+}
+
+impl Stage {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Stage::Asked => "asked",
+            Stage::Frozen => "frozen",
+            Stage::Decided => "decided",
+            Stage::Finished => "finished",
+        }
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        serde_json::from_value(text.into()).ok()
+    }
+}
+
+/// How far the member in a home is.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Progress {
+    pub(super) stage: Stage,
+    version: String,
+    /// The offset from UTC at which the members wrote times, seconds.
+    pub(crate) zone_s: Option<i32>,
+    /// The other members. At its start, a node with an address server has no list yet.
+    pub(super) peers: Vec<String>,
+    /// Whether this member seeds the new cluster.
+    pub(super) is_first: bool,
+}
+
+impl Progress {
+    fn path(home: &Path) -> PathBuf {
+        home.join("data/protocol/finish.json")
+    }
+
+    /// `None` if nobody has asked, or if `restore` has made the home a member again.
+    ///
+    /// # Errors
+    /// If the file is damaged.
+    pub fn read(home: &Path) -> anyhow::Result<Option<Self>> {
+        let path = Self::path(home);
+        let read = || match fs::read(&path) {
+            Err(error) if [ErrorKind::NotFound, ErrorKind::NotADirectory].contains(&error.kind()) => Ok(None),
+            json => anyhow::Ok(Some(serde_json::from_slice::<Self>(&json?)?)),
+        };
+        let progress = read().with_context(|| format!("{} cannot be read: restore or delete it", path.display()))?;
+        Ok(progress.filter(|it| it.stage != Stage::Finished || !survey::folder(home).exists()))
+    }
+
+    /// Asks the member in a home to finish, unless it is further.
+    ///
+    /// # Errors
+    /// If it is no such member, or the disk fails.
+    pub fn ask(home: &Path) -> anyhow::Result<Self> {
+        if let Some(progress) = Self::read(home)? {
+            return Ok(progress);
+        }
+        let version = survey::remembered(home)?.map(|it| it.to_string()).unwrap_or_default();
+        ensure!(
+            !version.is_empty(),
+            "{} is no member of a cluster of Nacos 2.x or 3.x: name the folder of one with --home DIR",
+            home.display()
+        );
+        let progress = Progress { stage: Stage::Asked, version, zone_s: None, peers: Vec::new(), is_first: false };
+        progress.write(home).map(|()| progress)
+    }
+
+    /// The Nacos version of the former cluster of a home that has finished.
+    pub fn former_version(home: &Path) -> Option<Version> {
+        Version::parse(&Self::read(home).ok()?.filter(Self::has_finished)?.version)
+    }
+
+    /// The stage, in one word.
+    pub fn stage(&self) -> &'static str {
+        self.stage.as_str()
+    }
+
+    /// Whether the node is a member of an ordinary cluster now.
+    pub fn has_finished(&self) -> bool {
+        self.stage == Stage::Finished
+    }
+
+    pub(super) fn write(&self, home: &Path) -> anyhow::Result<()> {
+        let path = Self::path(home);
+        let write = || {
+            let unfinished = path.with_extension("unfinished");
+            let mut file = File::create(&unfinished)?;
+            file.write_all(&serde_json::to_vec(self)?)?;
+            file.sync_all()?;
+            fs::rename(unfinished, &path)?;
+            File::open(path.parent().unwrap_or(home))?.sync_all()
+        };
+        write().with_context(|| format!("cannot write {}: run this as the node's user", path.display()))
+    }
+}

@@ -1,0 +1,182 @@
+//! A cluster that came from Nacos 2.x becomes an ordinary one.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures::{StreamExt as _, stream};
+use serde_json::{Value, json};
+use tandem_test_support::mariadb::MariaDb;
+
+use super::clients::grpc::Client;
+use super::moving::on_mysql;
+use super::nacos2::{INSTANCE, STATED, cluster, fill, until_filled};
+use super::node::{Node, standalone, start_cluster, text};
+use super::peer_tls::tls;
+
+const CLIENTS: u16 = 1000;
+
+fn stage(node: &Node) -> Option<String> {
+    let state: Value = serde_json::from_str(&node.get("/v1/console/server/state").1).ok()?;
+    Some(state["tandem_finish"].as_str()?.to_owned())
+}
+
+#[track_caller]
+fn until_finished(nodes: &[Node]) {
+    for node in nodes {
+        node.until("it has finished", |node| stage(node).as_deref() == Some("finished") && node.is_ready());
+    }
+}
+
+/// The ports of the healthy instances. `None` while the node does not serve.
+fn listed(node: &Node, service: &str) -> Option<BTreeSet<u64>> {
+    let list: Value = serde_json::from_str(&node.get(&format!("{INSTANCE}/list?serviceName={service}")).1).ok()?;
+    Some(
+        list["hosts"]
+            .as_array()?
+            .iter()
+            .filter(|it| it["healthy"] == true)
+            .filter_map(|it| it["port"].as_u64())
+            .collect(),
+    )
+}
+
+/// Connects a client for each port, and registers it.
+async fn connect(nodes: &[Node], ports: std::ops::Range<u16>) -> Vec<Client> {
+    let connect = async |port: u16| {
+        let client = Client::start(nodes[usize::from(port) % nodes.len()].port + 1000).await;
+        let instance = json!({"ip": "127.0.0.1", "port": port});
+        let request = json!({"groupName": "DEFAULT_GROUP", "serviceName": "shop", "type": "registerInstance", "instance": instance});
+        client.done("InstanceRequest", request).await;
+        client
+    };
+    stream::iter(ports).map(connect).buffer_unordered(20).collect().await
+}
+
+#[test]
+fn under_load_no_write_is_lost_and_no_list_lacks_a_client() {
+    let Some(server) = MariaDb::start() else { return };
+    let flags = [on_mysql(&server, "nacos2"), [STATED, "-Dtandem.grpc=true"].map(str::to_owned).into()].concat();
+    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
+    start_cluster(&mut nodes);
+    [1, 2].into_iter().for_each(|port| fill(&nodes[0], port));
+    rustix::process::setrlimit(rustix::process::Resource::Nofile, {
+        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
+        rustix::process::Rlimit { current: limit.maximum, ..limit }
+    })
+    .unwrap();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _former = runtime.block_on(connect(&nodes, 1..CLIENTS + 1));
+    let at = |port| format!("serviceName=shop&ip=127.0.0.1&port={port}");
+    nodes[0].write(
+        &format!("POST {INSTANCE}"),
+        &format!("{}&metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000", at(2000)),
+    );
+    nodes[1].write(&format!("PUT {INSTANCE}"), &format!("{}&enabled=false", at(1)));
+    let all: BTreeSet<u64> = (2..=CLIENTS.into()).chain([2000]).collect();
+    nodes.iter().for_each(|node| node.until("it lists all", |node| listed(node, "shop").as_ref() == Some(&all)));
+
+    let is_done = AtomicBool::new(false);
+    let rounds =
+        || (0..).take_while(|_| !is_done.load(Relaxed)).inspect(|_| std::thread::sleep(Duration::from_millis(20)));
+    let (written, wrong) = std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            let register = |port: &u64| {
+                let form = format!("serviceName=db&ip=127.0.0.1&port={port}&ephemeral=false");
+                nodes[*port as usize % 3].send(&format!("POST {INSTANCE}"), &form).0 == 200
+            };
+            rounds().map(|round| round + 1).filter(register).collect::<Vec<_>>()
+        });
+        let reader = scope.spawn(|| {
+            let lists = rounds().filter_map(|round| listed(&nodes[round as usize % 3], "shop"));
+            lists.filter(|list| *list != all).map(|list| list.len()).collect::<Vec<_>>()
+        });
+        let operator = scope.spawn(|| {
+            nodes.iter().for_each(|node| drop(node.run(&["finish"])));
+            until_finished(&nodes);
+            nodes.iter().for_each(|node| assert_eq!(listed(node, "shop").as_ref(), Some(&all)));
+        });
+        let operated = operator.join();
+        is_done.store(true, Relaxed);
+        operated.unwrap();
+        (writer.join().unwrap(), reader.join().unwrap())
+    });
+    assert_eq!(wrong, [0; 0]);
+    assert!(!written.is_empty());
+    until_filled(&nodes);
+    for node in &nodes {
+        let has = |port: &u64| node.get(&format!("{INSTANCE}?serviceName=db&ip=127.0.0.1&port={port}")).0 == 200;
+        node.until("it has every acknowledged write", |_| written.iter().all(has));
+        assert!(node.get("/v1/console/server/state").1.contains(r#""version":"2.3.2""#));
+        assert!(node.log().contains("tandem.cluster.nacos is ignored"), "{}", node.log());
+    }
+
+    // One half returns, and the other half is gone.
+    let _returned = runtime.block_on(connect(&nodes, 1..CLIENTS / 2));
+    let left: BTreeSet<u64> = all.into_iter().filter(|port| *port < u64::from(CLIENTS / 2) || *port == 2000).collect();
+    nodes.iter().for_each(|node| node.until("the others end", |node| listed(node, "shop").as_ref() == Some(&left)));
+}
+
+#[test]
+fn a_skipped_or_repeated_step_only_delays_it_and_then_tls_and_the_embedded_database_work() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut nodes = cluster(&server);
+    fill(&nodes[0], 1);
+    let (code, said) = standalone().tool(&["finish"]);
+    assert!(code == 2 && said.contains("no member of a cluster"), "{said}");
+    for node in [&nodes[0], &nodes[1], &nodes[0]] {
+        assert!(node.run(&["finish"]).contains("is asked"));
+    }
+    let skipped = format!("waits for 127.0.0.1:{}", nodes[2].port);
+    nodes[0].start().until("it names the member", |node| node.is_ready() && node.log().contains(&skipped));
+    fill(&nodes[0], 2);
+
+    nodes[2].kill();
+    nodes[2].run(&["finish"]);
+    nodes[2].start();
+    until_finished(&nodes);
+    until_filled(&nodes);
+    assert!(nodes[1].run(&["finish"]).contains("has finished"));
+    for node in &nodes {
+        let beside = std::fs::read_dir(node.data().join("protocol")).unwrap().map(|it| it.unwrap().path());
+        let former = beside.into_iter().find(|it| text(it).contains("tandem.before-finish")).unwrap();
+        assert!(super::node::tool(&["inspect", text(&former)], &[]).1.contains("2 persistent instances"));
+    }
+
+    let file = nodes[0].home.path().join("backup");
+    nodes[0].run(&["backup", text(&file)]);
+    for node in &mut nodes {
+        node.kill();
+        node.flags = [tls("required", "member", "ca"), vec!["-Dtandem.compat=2.3".to_owned()]].concat();
+    }
+    nodes[0].run(&["restore", text(&file), "--force"]);
+    nodes[1..].iter().for_each(|node| std::fs::remove_dir_all(node.data()).unwrap());
+    drop(server);
+    start_cluster(&mut nodes);
+    until_filled(&nodes);
+}
+
+#[test]
+fn any_member_may_die_at_any_stage() {
+    let Some(server) = MariaDb::start() else { return };
+    let cases = [0, 2].into_iter().flat_map(|victim| ["frozen", "decided", "finished"].map(|stage| (victim, stage)));
+    let run = |victim: usize, fatal: &str| {
+        let flags = [on_mysql(&server, &format!("{fatal}{victim}")), vec![STATED.to_owned()]].concat();
+        let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
+        nodes.sort_by_key(|node| node.port.to_string());
+        start_cluster(&mut nodes);
+        [1, 2].into_iter().for_each(|port| fill(&nodes[1], port));
+        nodes.iter().for_each(|node| drop(node.run(&["finish"])));
+        let file = nodes[victim].data().join("protocol/finish.json");
+        let later = ["frozen", "decided", "finished"].into_iter().skip_while(|it| *it != fatal);
+        let has_reached = |text: String| later.clone().any(|stage| text.contains(stage));
+        nodes[victim].until(fatal, |_| has_reached(std::fs::read_to_string(&file).unwrap()));
+        nodes[victim].kill();
+        std::thread::sleep(Duration::from_secs(3));
+        nodes[victim].start();
+        until_finished(&nodes);
+        until_filled(&nodes);
+    };
+    std::thread::scope(|scope| cases.for_each(|(victim, stage)| drop(scope.spawn(move || run(victim, stage)))));
+}
