@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use crate::experiment::fleet;
 use crate::experiment::load::PROCESSOR_TIME_OF;
 use crate::report::headlines::{HEADLINES, Headline, group_of, headings};
 use crate::report::html::site::by_version;
@@ -41,6 +42,20 @@ const CPU_TIME: [Headline; 4] = [
     ("CPU time per 1,000 reads", "load-read", SERVERS),
 ];
 
+const DEPLOYMENT: Option<(&str, &str)> = Some((fleet::PHASE, "deployment"));
+
+/// The rows of a fleet. The READMEs have the first three, with their translations.
+const FLEET: [(Headline, &str); 8] = [
+    (("Deployment: CPU time", "fleet-cpu", DEPLOYMENT), "滚动发布：CPU 时间"),
+    (("Deployment: pushed", "fleet-bytes", DEPLOYMENT), "滚动发布：推送量"),
+    (("Deployment: staleness, p99", "fleet", DEPLOYMENT), "滚动发布：列表滞后时间，p99"),
+    (("Deployment: staleness of a quiet service", "fleet-quiet", DEPLOYMENT), ""),
+    (("Start: CPU time", "fleet-cpu", Some((fleet::PHASE, "start"))), ""),
+    (("Rest of 5 s: CPU time", "fleet-cpu", Some((fleet::PHASE, "rest"))), ""),
+    (("Shared configuration: CPU time", "fleet-cpu", Some((fleet::PHASE, "shared configuration"))), ""),
+    (("Loss of a node: CPU time", "fleet-cpu", Some((fleet::PHASE, "loss of a node"))), ""),
+];
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
@@ -63,25 +78,42 @@ fn markdown_table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) 
     format!("| median | {} |\n|---|{}\n{rows}", head.join(" | "), "--:|".repeat(head.len()))
 }
 
+fn stat_of(headline: &Headline) -> &'static str {
+    if headline.0.ends_with("p99") { "p99" } else { "p50" }
+}
+
 /// The figures of the experiments with one of these words in their name, and the ratio of the first target to the second.
 fn table(results: &Results, words: &[&str]) -> String {
     let (groups, mut head) = (figures::groups(results), headings(results));
     let targets: Vec<&str> = results.targets.iter().map(|it| it.target.as_str()).collect();
     let row = |headline: &Headline| {
         let group = group_of(&groups, headline).filter(|_| words.iter().any(|it| headline.1.contains(it)))?;
-        let ratio = group.standing(results, "p50", targets[0], targets[1]).map(|it| it.parts(group));
+        let stat = stat_of(headline);
+        let ratio = group.standing(results, stat, targets[0], targets[1]).map(|it| it.parts(group));
         let ratio = ratio.map_or(format::NONE.to_owned(), |(factor, range, word)| {
             format!("{factor}× {} ({range})", word.unwrap_or("as much"))
         });
-        let cells = targets.iter().map(|it| group.cell(it, "p50"));
+        let cells = targets.iter().map(|it| group.cell(it, stat));
         Some([headline.0.to_owned()].into_iter().chain(cells).chain([ratio]).collect())
     };
-    let mut rows: Vec<Vec<String>> = HEADLINES.iter().chain(&CPU_TIME).filter_map(row).collect();
+    let mut rows: Vec<Vec<String>> =
+        HEADLINES.iter().chain(&CPU_TIME).chain(FLEET.iter().map(|it| &it.0)).filter_map(row).collect();
     if rows.iter().any(|it| it.last().unwrap() != format::NONE) {
         head.push(format!("{} over {}", head[0], head[1]));
     }
     rows.iter_mut().for_each(|it| it.truncate(head.len() + 1));
     format!("{}\nRun: {}.\n", markdown_table(&head, rows), results.run.id)
+}
+
+fn deployment_table() -> String {
+    let results = published("fleet", "tandem");
+    let groups = figures::groups(results);
+    let row = |(headline, _): &(Headline, &str)| {
+        let cells =
+            results.targets.iter().map(|it| group_of(&groups, headline).unwrap().cell(&it.target, stat_of(headline)));
+        [headline.0.to_owned()].into_iter().chain(cells).collect()
+    };
+    markdown_table(&headings(results), FLEET[..3].iter().map(row))
 }
 
 fn other_latencies() -> String {
@@ -113,6 +145,8 @@ fn the_page_of_figures_is_that_of_the_published_runs() {
         other_latencies(),
         table(published("calls", "3xtandem"), &["load"]),
         table(published("calls", "rnacos"), &["load"]),
+        table(published("fleet", "tandem"), &["fleet"]),
+        table(published("fleet", "3xtandem"), &["fleet"]),
         table(overview, &["memory", "startup"]),
         commands(),
     ];
@@ -133,14 +167,19 @@ fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
         [label.to_owned()].into_iter().chain(runs[0].targets.iter().map(|it| group.cell(&it.target, "p50"))).collect()
     });
     let table = markdown_table(&headings(runs[0]), rows);
+    let deployment = deployment_table();
     compare_parts(
         "README.md",
-        &[format!("{table}\nAll figures are of commit {commit}, with {heap} MiB of heap for each Nacos node.\n")],
+        &[
+            format!("{table}\nAll figures are of commit {commit}, with {heap} MiB of heap for each Nacos node.\n"),
+            deployment.clone(),
+        ],
     );
-    let table = README.iter().chain(&TRANSLATIONS).fold(table, |text, it| text.replace(it.0, it.1));
+    let words = || README.into_iter().chain(TRANSLATIONS).chain(FLEET.map(|(headline, words)| (headline.0, words)));
+    let [table, deployment] = [table, deployment].map(|text| words().fold(text, |text, it| text.replace(it.0, it.1)));
     compare_parts(
         "README.zh-CN.md",
-        &[format!("{table}\n所有数据均来自提交 {commit}，每个 Nacos 节点的堆为 {heap} MiB。\n")],
+        &[format!("{table}\n所有数据均来自提交 {commit}，每个 Nacos 节点的堆为 {heap} MiB。\n"), deployment],
     );
 }
 
