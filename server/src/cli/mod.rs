@@ -64,7 +64,7 @@ pub enum AnyCommand {
     Released(Command),
     /// Set a lost password, on the host of a running or stopped node
     ResetPassword(reset_password::ResetPassword),
-    /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good; run it on the host of every member
+    /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good
     Finish(finish::Finish),
 }
 
