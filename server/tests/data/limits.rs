@@ -148,14 +148,21 @@ fn keeps_what_it_acknowledges(flags: Vec<String>, seed: u64) {
     let (is_embedded, mut random) = (flags.is_empty(), SmallRng::seed_from_u64(seed));
     let open = ["admin", "console"].map(|it| format!("-Dnacos.core.auth.{it}.enabled=false"));
     let mut node = standalone_with([flags, open.into()].concat());
-    node.write("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false");
+    node.write("PUT /v1/ns/operator/switches", "entry=check&value=false");
     node.write("POST /v1/auth/users", "username=owner&password=hunter2");
     node.write("POST /v1/auth/roles", "username=owner&role=owners");
     let mut writes = write_sizes(&node, is_embedded, &mut random);
     writes.extend(write_counts(&node, sweep::size(1, if is_embedded { COUNTS.len() } else { 3 }), &mut random));
     let check = |node: &Node, when: &str| {
         for (write, is_taken) in &writes {
-            assert_eq!(write.is_served(node), *is_taken, "{when}: {:.200}", write.request);
+            let (request, read) = (&write.request, &write.read);
+            assert_eq!(
+                write.is_served(node),
+                *is_taken,
+                "{when}: {request:.200}: {:.500}\n{}",
+                node.get(read).1,
+                node.log()
+            );
         }
     };
     check(&node, "at once");
