@@ -17,10 +17,11 @@
 //! - `check_rt`: adapts the interval to the response times
 //! - `status`: decides after how many equal results the health changes
 //! - `probe`: one check of any kind, with its limits
-//! - `tcp`, `http`, `mysql`: the three kinds of checks
+//! - `tcp`, `http`, `mysql`: the three kinds of checks; `lookup`: the addresses of a host name
 
 mod check_rt;
 mod http;
+mod lookup;
 mod mysql;
 mod probe;
 mod schedule;

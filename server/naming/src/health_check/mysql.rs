@@ -4,6 +4,7 @@
 //! Every error that the Java driver reports as an `SQLException` fails the check at once: no connection, no access, a
 //! refused command, and the timeouts of the driver.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use mysql_async::prelude::Queryable;
@@ -75,8 +76,10 @@ pub(super) async fn check(
 async fn connect(access: Access<'_>) -> Option<Connection> {
     let port = u16::try_from(access.port).ok()?;
     let host = access.address.trim_start_matches('[').trim_end_matches(']');
+    let addresses = timeout(HANDSHAKE_TIMEOUT, super::lookup::addresses(host, port)).await.ok()?.ok()?;
     let options = OptsBuilder::default()
         .ip_or_hostname(host)
+        .resolved_ips(Some(Vec::from_iter(addresses.iter().map(SocketAddr::ip))))
         .tcp_port(port)
         .user(access.user)
         .pass(access.password)

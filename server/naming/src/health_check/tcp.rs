@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::lookup;
 use super::probe::{Feedback, Outcome};
 use super::status::Verdict;
 
@@ -30,7 +31,8 @@ pub(super) enum NotConnected {
 pub(super) async fn connect(address: &str, port: i32) -> Result<TcpStream, NotConnected> {
     let port = u16::try_from(port).map_err(|_| NotConnected::Other)?;
     let host = address.trim_start_matches('[').trim_end_matches(']');
-    let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect((host, port)))
+    let connecting = async { TcpStream::connect(lookup::addresses(host, port).await?.as_slice()).await };
+    let stream = timeout(CONNECT_TIMEOUT, connecting)
         .await
         .map_err(|_| NotConnected::TimedOut)?
         .map_err(|error| not_connected(&error))?;
