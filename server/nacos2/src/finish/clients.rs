@@ -1,7 +1,7 @@
 //! Carries the ephemeral instances across the restart, so that no list lacks a client that is still reconnecting.
 //!
-//! The first member lists them in the new cluster. Those of HTTP clients live on by their heartbeats. Those of gRPC clients
-//! count as sent away: the next registration or deregistration at their address replaces them.
+//! The first member lists them in the new cluster. Heartbeats keep the instances of HTTP clients. A gRPC connection
+//! is marked as leaving: the next registration or deregistration at one of its addresses replaces its instance.
 
 use std::fs;
 use std::io::{ErrorKind, Write as _};
@@ -33,7 +33,7 @@ pub(super) fn save(home: &Path, snapshot: &[u8]) -> anyhow::Result<()> {
     written.with_context(|| format!("cannot write {}", path(home).display()))
 }
 
-/// The connections of the former cluster whose instances this node lists.
+/// The gRPC connections that were carried over from the former cluster.
 #[derive(Debug)]
 pub struct CarriedClients {
     table: Arc<Clients>,

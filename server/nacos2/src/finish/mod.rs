@@ -1,7 +1,8 @@
 //! Turns a cluster of Nacos 2.x or 3.x that has only Tandem nodes into an ordinary one (docs/operate-a-cluster.md).
 //!
-//! Each member keeps its stage in a file, and shows it in its state, where the others read it. A member moves on only by what
-//! they say, and never by time or by their silence, so any of them may stop at any moment.
+//! Each member keeps its stage in a file, and shows it in its state, where the others read it. A stage is entered only on
+//! the responses of members, and never after a timeout, so any member may stop at any moment. Only the restart of the first member
+//! takes a missing response for a stopped peer.
 //!
 //! | stage | a member enters it when | then |
 //! |---|---|---|
@@ -43,7 +44,7 @@ const REMINDER: Duration = Duration::from_secs(30);
 const REASON: &str = "finish";
 const CANCEL: &str = "cancel `tandem-server finish` at all members (docs/operate-a-cluster.md)";
 
-/// Another member, as it has just responded.
+/// The result of one request for the state of another member.
 struct Peer {
     address: String,
     responds: bool,

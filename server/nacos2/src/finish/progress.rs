@@ -1,10 +1,10 @@
-//! The file that says how far a member is. It stays afterwards, with what the node still needs of its former cluster.
+//! The file with the stage of a member. After the last stage, the file keeps the version and time zone of the former cluster.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use tandem_common::compat::Version;
 
@@ -55,7 +55,7 @@ impl Progress {
         home.join("data/protocol/finish.json")
     }
 
-    /// `None` if nobody has asked, or if `restore` has made the home a member again.
+    /// `None` before `tandem-server finish` has run, or if `restore` has made the home a member again.
     ///
     /// # Errors
     /// If the file is damaged.
@@ -77,12 +77,12 @@ impl Progress {
         if let Some(progress) = Self::read(home)? {
             return Ok(progress);
         }
-        let version = survey::remembered(home)?.map(|it| it.to_string()).unwrap_or_default();
-        ensure!(
-            !version.is_empty(),
-            "{} is no member of a cluster of Nacos 2.x or 3.x: name the folder of one with --home DIR",
-            home.display()
-        );
+        let Some(version) = survey::remembered(home)?.map(|it| it.to_string()) else {
+            bail!(
+                "{} is no member of a cluster of Nacos 2.x or 3.x: name the folder of one with --home DIR",
+                home.display()
+            );
+        };
         let progress = Progress { stage: Stage::Asked, version, zone_s: None, peers: Vec::new(), is_first: false };
         progress.write(home).map(|()| progress)
     }

@@ -21,7 +21,7 @@ use tandem_raft::{Configuration, PeerId};
 use self::nacos2::Nacos2Data;
 use self::own::OwnData;
 
-/// What the commands need from each kind of cluster.
+/// The operations of the commands on a stopped node, implemented for each kind of cluster.
 pub(super) trait StoredData {
     fn folder(&self) -> &Folder;
 
