@@ -84,7 +84,7 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     let launchers = find_launchers(spec, options, &guard).await?;
     let mut cluster = prepare(spec, options, guard)?;
     if is_nacos_2 {
-        Box::pin(nacos2::share(&mut cluster, &launchers, options)).await?;
+        Box::pin(nacos2::share(&mut cluster, spec, &launchers, options)).await?;
     }
     let options = &cluster.with_shared(options);
     let started = start(&mut cluster, spec, &launchers, options).await;
@@ -525,7 +525,8 @@ impl Launcher {
         let is_former = matches!(self, Self::Tandem(tandem) if tandem.is_former());
         let stated = options.properties_of(seat.index).filter(|(key, _)| *key == COMPAT).last();
         if let Some((_, version)) = stated.filter(|_| kind == NodeKind::Tandem && !is_former) {
-            launch = format!("{launch}, with {COMPAT}={version}");
+            let key = if options.properties.contains_key(nacos2::MEMBER_OF) { nacos2::MEMBER_OF } else { COMPAT };
+            launch = format!("{launch}, with {key}={version}");
         }
         if let Some(setup) = options.setup()?.filter(|_| !matches!(self, Self::Image { .. })) {
             launch = format!("{launch}, set-up {setup}");

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use anyhow::Result;
 
-use super::launch::Launcher;
+use super::launch::{Launcher, find_launchers};
 use super::mariadb::{MariaDb, PLATFORM};
 use super::network::Endpoint;
 use super::options::COMPAT;
 use super::spec::Kind;
 use super::{Cluster, LaunchOptions, NodeKind, TargetSpec};
 
-const MEMBER_OF: &str = "tandem.cluster.nacos";
+pub(super) const MEMBER_OF: &str = "tandem.cluster.nacos";
 
 /// The Raft group of persistent instances from Nacos 2.0 on.
 const GROUP: &str = "naming_persistent_service_v2";
@@ -24,12 +24,30 @@ pub(crate) fn is_cluster(spec: &TargetSpec) -> bool {
 
 /// Whether a target is such a cluster. Official nodes alone keep their embedded storage, unless a database is asked for.
 pub(super) fn is_meant(spec: &TargetSpec, options: &LaunchOptions) -> bool {
-    is_cluster(spec) && (options.with_mariadb || !spec.is_all_nacos())
+    is_cluster(spec) && (options.with_mariadb || !spec.is_all_nacos()) || former_version(spec, options).is_some()
+}
+
+/// The version of Nacos that a cluster of only Tandem nodes came from, if a property names one.
+fn former_version<'a>(spec: &TargetSpec, options: &'a LaunchOptions) -> Option<&'a String> {
+    options.properties.get(MEMBER_OF).filter(|it| spec.is_all_tandem() && spec.node_count() > 1 && !it.is_empty())
 }
 
 /// Starts the database, unless the options name one, and gives the cluster the properties of all its nodes.
-pub(super) async fn share(cluster: &mut Cluster, launchers: &[Arc<Launcher>], options: &LaunchOptions) -> Result<()> {
-    let official = launchers.iter().find_map(|it| if let Launcher::Nacos(nacos) = &**it { Some(nacos) } else { None });
+pub(super) async fn share(
+    cluster: &mut Cluster,
+    spec: &TargetSpec,
+    launchers: &[Arc<Launcher>],
+    options: &LaunchOptions,
+) -> Result<()> {
+    let mut former = Vec::new();
+    if let Some((version, guard)) = former_version(spec, options).zip(cluster.guard.as_ref()) {
+        // The tables are those that the official nodes have left behind.
+        former = find_launchers(&TargetSpec::of(1, Kind::Nacos(Some(version.clone()))), options, guard).await?;
+    }
+    let official = launchers
+        .iter()
+        .chain(&former)
+        .find_map(|it| if let Launcher::Nacos(nacos) = &**it { Some(nacos) } else { None });
     let Some(nacos) = official else { return Ok(()) };
     let mut shared = options.clone();
     shared.share_identity();
