@@ -6,12 +6,13 @@
 //! - `health`: alarms, and when the node sends its clients away
 //! - `upkeep`: the background work of naming
 //! - `compat`: whether the node responds as the right version of Nacos
-//! - `access`: the reset of a password, and the audit of the member list
+//! - `access`: the reset of a password, and the audit of the member list; `logouts`: lets them count at every member
 
 pub(crate) mod access;
 pub(crate) mod compat;
 mod health;
 mod life;
+pub(crate) mod logouts;
 pub mod nacos2;
 pub(crate) mod replication;
 mod upkeep;
@@ -58,11 +59,12 @@ use tandem_naming_service::sessions::Sessions;
 use tandem_naming_service::{NamingService, Parts};
 use tandem_persistent::before_jraft::BeforeJraft;
 use tandem_persistent::disk::folder::Folder;
-use tandem_persistent::member::{GroupMember, formats, identity};
+use tandem_persistent::member::{GroupMember, RaftHost, formats, identity};
 use tokio::sync::Semaphore;
 
 use self::health::Health;
-use self::replication::{ReplicaState, Replication};
+use self::logouts::SharedLogouts;
+use self::replication::Replication;
 use crate::connections::Connections;
 use crate::console::files::ConsoleFiles;
 use crate::large_requests::LargeRequests;
@@ -130,6 +132,7 @@ pub struct Node {
     database: OnceLock<Arc<Database>>,
     /// Users and permissions, once they are read.
     auth: Arc<OnceLock<Arc<Auth>>>,
+    pub(crate) logouts: Arc<SharedLogouts>,
     /// The official console, if the operator names one.
     pub console: OnceLock<ConsoleFiles>,
     /// The figures of the last minutes, for the built-in console.
@@ -213,6 +216,7 @@ impl Node {
             persistent: OnceLock::new(),
             database: OnceLock::new(),
             auth: Arc::default(),
+            logouts: SharedLogouts::new(this.clone(), &settings.home),
             console: OnceLock::new(),
             trends: Default::default(),
             configs: Arc::default(),
@@ -262,6 +266,7 @@ impl Node {
         self.tasks.keep("clock", clock::watch());
         self.start_health();
         self.start_access();
+        self.logouts.start(self);
         if database.is_shared() {
             self.start_auth(Arc::clone(&database)).await?;
             self.start_configs(database).await?;
@@ -272,13 +277,13 @@ impl Node {
     /// Reads users and permissions.
     fn start_auth(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
-        let logouts = self.replication.logouts(self);
+        let logouts = Arc::clone(&self.logouts);
         let (directory, allowed) = (self.safeguards.ldap.clone(), self.safeguards.allowed.clone());
         async move {
             let opened = Auth::open_allowing(database, &settings, &allowed, &tasks)
                 .await
                 .context("users and permissions cannot be read")?;
-            logouts.into_iter().for_each(|logouts| opened.share_logouts(logouts));
+            opened.share_logouts(logouts);
             directory.into_iter().for_each(|directory| opened.use_directory(directory));
             // The place is still empty, because a node starts once.
             let _ = place.set(opened);
@@ -426,17 +431,19 @@ impl Node {
 
     /// Whether this node has stopped applying the changes of persistent data.
     pub fn is_behind(&self) -> bool {
-        self.replica().trouble.is_some()
+        self.raft().and_then(RaftHost::trouble).is_some()
     }
 
-    /// The state of this node's copy of the persistent data.
-    pub(crate) fn replica(&self) -> ReplicaState {
-        self.replication.replica(self).unwrap_or_default()
+    /// The host of the Raft groups. `None` before they are open.
+    pub(crate) fn raft(&self) -> Option<&RaftHost> {
+        self.replication.raft(self)
     }
 
     /// Whether the node has stopped in order to start again: to mend its data, or as another kind of member.
     pub fn wants_restart(&self) -> bool {
-        self.tasks.has_failed() && self.members.later_nacos().is_some() || self.replica().wants_restart
+        self.tasks.has_failed() && self.members.later_nacos().is_some()
+            || self.replication.changes_kind()
+            || self.raft().is_some_and(RaftHost::wants_restart)
     }
 
     /// Whether a quorum of other members may have newer configurations than this node can get.
@@ -446,7 +453,8 @@ impl Node {
 
     /// Starts the reports to the other members, and learns their state from the answers.
     pub fn start_reporter(&self) {
-        self.tasks.keep("reporter", self.reporter.clone().run());
+        let (members, reporter) = (Arc::clone(&self.members), self.reporter.clone());
+        self.tasks.keep("reporter", async move { members.while_services_have_owners(|| reporter.clone().run()).await });
         if self.members.secret().is_some() {
             let (client, members) = (Arc::clone(self.distro.client()), Arc::clone(&self.members));
             self.tasks.keep("proofs of the secret", async move {

@@ -39,15 +39,14 @@ pub(crate) fn note(members: &Members, mut member: Member, version: String) {
     }
 }
 
-fn is_later(version: &str) -> bool {
+pub(crate) fn is_later(version: &str) -> bool {
     version.split('.').next().and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major >= 2)
 }
 
 impl Members {
     /// A sentence about a member that runs Nacos 2.x or later, with the way out.
     pub fn later_nacos(&self) -> Option<String> {
-        let mut peers = self.peers().into_iter().filter(|_| !self.is_of_nacos_2());
-        let peer = peers.find(|it| it.version().is_some_and(is_later))?;
+        let peer = self.peers().into_iter().find(Member::speaks_nacos_2).filter(|_| !self.is_of_nacos_2())?;
         Some(format!(
             "the member {} is of a cluster of Nacos {}, and this node is not: instances would not be replicated. To \
              join that cluster, start this node with an empty data folder and {MEMBER_KEY} set to that version \

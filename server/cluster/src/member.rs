@@ -40,13 +40,16 @@ pub const STREAM_VERSION: u32 = 6;
 pub const LATER_RULES_SINCE: u32 = 5;
 /// `extendInfo` key that orders the reports of one process: its start in ms since the epoch, and a counter.
 pub(crate) const REVISION: &str = "tandemRevision";
+/// `extendInfo` key of a Tandem member of a Nacos 2.x cluster, while it knows that all members speak the peer stream.
+pub(crate) const ALL_STREAM: &str = "tandemAllStream";
 const RAFT_PORT: &str = "raftPort";
 pub(crate) const VERSION: &str = "version";
 /// `extendInfo` key with the time of the last report. In the own entry of a node, the time of the last change of its
 /// properties.
 pub const LAST_REFRESH_TIME: &str = "lastRefreshTime";
 /// Keys whose change official nodes announce to their parts (compat/spec/membership.md §3).
-const BASIC_KEYS: [&str; 8] = ["site", "adWeight", RAFT_PORT, "weight", VERSION, TANDEM, TANDEM_STREAM, PHASE];
+const BASIC_KEYS: [&str; 9] =
+    ["site", "adWeight", RAFT_PORT, "weight", VERSION, TANDEM, TANDEM_STREAM, PHASE, ALL_STREAM];
 
 /// State of a member, as this node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,6 +172,11 @@ impl Member {
     /// The version that the member last reported.
     pub fn version(&self) -> Option<&str> {
         self.extend_text(VERSION)
+    }
+
+    /// Whether the member speaks the protocol of Nacos 2.x or 3.x with official members.
+    pub fn speaks_nacos_2(&self) -> bool {
+        self.version().is_some_and(crate::later_nacos::is_later)
     }
 
     /// Whether the member has reported its properties yet. The member list contains only its address.

@@ -5,8 +5,10 @@
 //!
 //! # Layout
 //! - `discovered`: members that come from DNS
+//! - `ownership`: whether the ring names the owners of services or of addresses
 
 mod discovered;
+mod ownership;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +26,7 @@ use tracing::{info, warn};
 use self::discovered::Discovered;
 use super::ability::Ability;
 use super::conf_syntax::Entry;
-use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION, TANDEM, VERSION};
+use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION, VERSION};
 use super::phase::{self, PHASE, Phase};
 use super::reach::{Contacts, Reach};
 use super::ring::Ring;
@@ -43,7 +45,7 @@ pub struct Members {
     contacts: Contacts,
     discovered: Option<Discovered>,
     tls: Option<Arc<PeerTls>>,
-    is_of_nacos_2: bool,
+    owns_by_address: watch::Sender<bool>,
 }
 
 impl Members {
@@ -73,7 +75,7 @@ impl Members {
             contacts: Contacts::default(),
             discovered: Discovered::of(settings),
             tls: None,
-            is_of_nacos_2: false,
+            owns_by_address: watch::Sender::new(false),
         }
     }
 
@@ -82,21 +84,21 @@ impl Members {
         Members { tls, ..self }
     }
 
-    /// The same, for a cluster of this version of Nacos from 2.0 on. Its members have no peer stream.
+    /// The same, for a cluster of this version of Nacos from 2.0 on.
     pub fn of_nacos(mut self, version: Option<Version>) -> Self {
         let (Some(version), Some(own)) = (version, self.list.get_mut().get_mut(&self.self_address)) else {
             return self;
         };
-        own.extend_info.retain(|key, _| [TANDEM, PHASE, REVISION].contains(&key.as_str()) || !key.starts_with(TANDEM));
         own.extend_info.insert(VERSION.to_owned(), version.to_string().into());
         own.extend_info.insert("readyToUpgrade".to_owned(), true.into());
         own.extend_info.insert("supportGrayModel".to_owned(), version.has(Behaviour::GrayNames).into());
-        Members { is_of_nacos_2: true, ..self }
+        self.owns_by_address.send_replace(true);
+        self
     }
 
-    /// Whether the members speak the protocol of Nacos 2.x.
+    /// Whether the members speak the protocol of Nacos 2.x with official members.
     pub fn is_of_nacos_2(&self) -> bool {
-        self.is_of_nacos_2
+        self.own().is_some_and(|own| own.speaks_nacos_2())
     }
 
     /// The certificates of this member.
@@ -142,7 +144,7 @@ impl Members {
         if self.own().is_some_and(|own| own.phase().is_some()) {
             self.say(PHASE, present.as_str().into());
         }
-        self.announce(&self.list.write());
+        self.announce(&mut self.list.write());
     }
 
     /// All members, this node included, sorted by address.
@@ -215,12 +217,10 @@ impl Members {
         [address, &self.self_address].iter().all(|address| list.get(*address).is_some_and(|it| it.can(ability)))
     }
 
-    /// A member that has reported without this ability.
+    /// A member that has reported without this ability. The protocol of Nacos 2.x has its rules and clients as well.
     pub fn lacking(&self, ability: Ability) -> Option<String> {
-        if self.is_of_nacos_2 && matches!(ability, Ability::LaterRules | Ability::Clients) {
-            return None;
-        }
-        let lacks = |it: &&Member| it.has_reported() && !it.can(ability);
+        let is_of_nacos_2 = matches!(ability, Ability::LaterRules | Ability::Clients);
+        let lacks = |it: &&Member| it.has_reported() && !it.can(ability) && !(is_of_nacos_2 && it.speaks_nacos_2());
         self.list.read().values().find(lacks).map(|member| member.address.clone())
     }
 
@@ -302,7 +302,7 @@ impl Members {
         }
         *list = next;
         info!(members = ?list.keys().collect::<Vec<_>>(), "members changed");
-        self.announce(&list);
+        self.announce(&mut list);
         true
     }
 
@@ -314,7 +314,7 @@ impl Members {
         let changed = list.len() != before;
         if changed {
             info!(members = ?list.keys().collect::<Vec<_>>(), "members left");
-            self.announce(&list);
+            self.announce(&mut list);
         }
         changed
     }
@@ -334,7 +334,7 @@ impl Members {
         let before = member.state;
         if member.accept(report, now_ms) {
             log_state(member, before);
-            self.announce(&list);
+            self.announce(&mut list);
         }
         true
     }
@@ -374,11 +374,12 @@ impl Members {
         let before = member.state;
         if member.judge(outcome, self.fail_access_max) {
             log_state(member, before);
-            self.announce(&list);
+            self.announce(&mut list);
         }
     }
 
-    fn announce(&self, list: &RwLockWriteGuard<'_, BTreeMap<String, Member>>) {
+    fn announce(&self, list: &mut RwLockWriteGuard<'_, BTreeMap<String, Member>>) {
+        self.decide_ownership(list);
         self.ring.send_replace(Arc::new(Ring::new(phase::owners(list.values()))));
     }
 }

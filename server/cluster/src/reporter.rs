@@ -116,6 +116,11 @@ impl Reporter {
         join_all(peers.map(async |peer| self.send(&peer.address, Some(TANDEM_PERIOD)).await)).await;
     }
 
+    /// Exchanges one report with a Tandem member.
+    pub async fn introduce(&self, address: &str) {
+        self.send(address, Some(TANDEM_PERIOD)).await;
+    }
+
     /// Learns what the members are that have not reported yet, within two seconds. It changes no state of a silent one.
     pub async fn survey(&self) {
         let peers = self.members.peers().into_iter().filter(|peer| !peer.has_reported());

@@ -181,8 +181,8 @@ impl Configs {
     /// Checks that this cluster can hold and serve releases by labels.
     pub(crate) fn check_labels(&self) -> Result<(), ConfigError> {
         self.store.check_labels()?;
-        let is_able = |it: &Member| match self.members.is_of_nacos_2() {
-            true => it.is_tandem() || !it.has_reported(),
+        let is_able = |it: &Member| match it.speaks_nacos_2() {
+            true => it.is_tandem(),
             false => it.data_format().is_none_or(|format| format >= SINCE_FORMAT),
         };
         match self.members.peers().into_iter().find(|it| !is_able(it)) {

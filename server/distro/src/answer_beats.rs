@@ -109,7 +109,7 @@ impl Distro {
         let named = (service.id().clone(), key);
         let mut owners = self.answers.owners.lock();
         match owners.get_mut(owner) {
-            Some(untold) if untold.failures > 0 => return None,
+            Some(untold) if untold.failures > 0 || self.members.owns_by_address() => return None,
             Some(untold) => drop(untold.beats.insert(named, now_ms())),
             None if !self.takes_batches(owner) => return None,
             None => {

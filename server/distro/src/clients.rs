@@ -111,7 +111,8 @@ pub(super) async fn tick(distro: Arc<Distro>) {
 pub(super) async fn load(distro: &Distro) {
     let (members, peers) = (&distro.members, distro.members.peers());
     let may_have_clients = |peer: &&str| {
-        distro.settings.peer_stream && (!members.has_reported(peer) || members.can(peer, Ability::Clients))
+        let may_be_able = !members.has_reported(peer) && !members.owns_by_address();
+        distro.settings.peer_stream && (may_be_able || members.can(peer, Ability::Clients))
     };
     let fetch = async |peer| {
         distro.client.reach(peer, ACCEPT_MAX).await?;

@@ -98,7 +98,7 @@ pub(super) struct Queues(Mutex<BTreeMap<SmolStr, Vec<Waiting>>>);
 impl Distro {
     /// Whether a node accepts batches of writes and of answered beats.
     pub fn takes_batches(&self, owner: &str) -> bool {
-        self.members.can(owner, Ability::Batches)
+        self.members.can(owner, Ability::Batches) && !self.members.owns_by_address()
     }
 
     /// Whether a node accepts [`Typed`] writes.

@@ -139,9 +139,18 @@ impl Distro {
         })
     }
 
-    /// Loads the lists and the clients of the peers, then starts replicating. Call it when the member list is known
-    /// and before clients are served.
+    /// As [`Self::replicate`], and exchanges the health of persistent instances as well.
     pub async fn start(self: &Arc<Self>, tasks: &Tasks, status: Arc<Status>) {
+        self.replicate(tasks, status).await;
+        if !self.members.is_standalone() {
+            tasks.keep("health reports", health_sync::run(Arc::clone(self)));
+            tasks.keep("persistent health", health_sync::persistent_health::run(Arc::clone(self)));
+        }
+    }
+
+    /// Loads the lists and the clients of the peers, then starts replicating. Call it when the member list is known
+    /// and before clients are served. While [addresses have owners](Members::owns_by_address), it replicates only the clients.
+    pub async fn replicate(self: &Arc<Self>, tasks: &Tasks, status: Arc<Status>) {
         tasks.keep("time of clients", clients::tick(Arc::clone(self)));
         if self.members.is_standalone() {
             return;
@@ -149,17 +158,17 @@ impl Distro {
         // Subscribes to changes before anything is loaded, so that none is missed.
         tasks.keep("distro sync", sync::run(Arc::clone(self)));
         self.first_load.send_replace(FirstLoad::Running);
-        let (is_loaded, ()) = futures::future::join(load::first_attempt(self), clients::load(self)).await;
+        let has_lists = !self.members.owns_by_address();
+        let lists = async { has_lists && load::first_attempt(self).await };
+        let (is_loaded, ()) = futures::future::join(lists, clients::load(self)).await;
         self.first_load.send_replace(FirstLoad::Over);
         if is_loaded {
             status.data_is_ready();
-        } else {
+        } else if has_lists {
             status.hold(true);
             tasks.spawn("distro load", load::again(Arc::clone(self), status));
         }
         tasks.keep("distro verify", verify::run(Arc::clone(self)));
-        tasks.keep("health reports", health_sync::run(Arc::clone(self)));
-        tasks.keep("persistent health", health_sync::persistent_health::run(Arc::clone(self)));
     }
 
     /// Waits until the lists of a peer are loaded, in limited time. Peers that see this node return offer it every list

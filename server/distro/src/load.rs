@@ -82,7 +82,8 @@ async fn retry(distro: &Arc<Distro>) -> bool {
     let mut pause = RETRY_MIN;
     for _ in 0..ATTEMPTS_MAX {
         tokio::time::sleep(pause).await;
-        if finish(distro, begin(distro, HEAD_MAX).await).await {
+        // Members of Nacos 2.x have no such lists, and send their clients by themselves.
+        if distro.members.owns_by_address() || finish(distro, begin(distro, HEAD_MAX).await).await {
             return true;
         }
         pause = (pause * 2).min(distro.settings.load_data_retry_delay);

@@ -235,6 +235,9 @@ impl Distro {
     /// Whether the new owner can receive an offer. A node that was just added to the list may still turn out to be a
     /// Tandem node, so its offers wait until it has reported its kind.
     fn understands(&self, new_owner: &str, offer: Offer) -> bool {
+        if self.members.owns_by_address() {
+            return false;
+        }
         !self.members.has_reported(new_owner)
             || if offer.is_digest && !offer.was_owner {
                 // Plain Distro has no way to say that a list is a mere copy.

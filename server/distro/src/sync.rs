@@ -51,16 +51,15 @@ pub(super) async fn run(distro: Arc<Distro>) {
             let stays = peers.iter().any(|peer| peer.address == *address);
             if !stays {
                 task.abort();
-                distro.behind.lock().remove(address);
                 distro.exchange.forget(address);
             }
             stays
         });
         for peer in peers {
             tasks.entry(peer.address).or_insert_with_key(|address| {
-                let peer = Peer::new(&distro, address.clone());
+                let lists = replicate_lists(&distro, address);
                 let clients = super::clients::exchange(Arc::clone(&distro), address.clone());
-                running.spawn(tandem_common::tasks::on_this_node(futures::future::join(peer.run(), clients)))
+                running.spawn(tandem_common::tasks::on_this_node(futures::future::join(lists, clients)))
             });
         }
         loop {
@@ -78,6 +77,16 @@ pub(super) async fn run(distro: Arc<Distro>) {
                 }
             }
         }
+    }
+}
+
+/// Sends the changes of lists to a peer, until dropped.
+fn replicate_lists(distro: &Arc<Distro>, address: &str) -> impl Future<Output = ()> + use<> {
+    let (distro, address) = (Arc::clone(distro), address.to_owned());
+    let mut first = (!distro.members.owns_by_address()).then(|| Peer::new(&distro, address.clone()));
+    async move {
+        let begin = || first.take().unwrap_or_else(|| Peer::new(&distro, address.clone())).run();
+        distro.members.while_services_have_owners(begin).await;
     }
 }
 
@@ -99,6 +108,12 @@ struct Peer {
     /// The offers in the current message.
     offers: Offers,
     reopened: u32,
+}
+
+impl Drop for Peer {
+    fn drop(&mut self) {
+        self.distro.behind.lock().remove(&self.address);
+    }
 }
 
 impl Peer {

@@ -52,7 +52,7 @@ pub(super) async fn run(distro: Arc<Distro>) {
 /// Begins one round. Tandem peers are asked in every state, so that a returning peer has its data before it is UP.
 fn send(distro: &Arc<Distro>, calls: &mut OneCallPerPeer) {
     let peers = distro.members.peers();
-    if peers.is_empty() || is_broken(Flaw::NeverVerifies) {
+    if peers.is_empty() || distro.members.owns_by_address() || is_broken(Flaw::NeverVerifies) {
         return;
     }
     let ring = distro.ring_text();

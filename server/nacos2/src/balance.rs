@@ -4,9 +4,9 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::Membership;
 use crate::link::CALL_MAX;
 use crate::port::Rejection;
+use crate::{MemberProtocol, Membership};
 
 pub(crate) const LOAD_REQUEST: &str = "ServerLoaderInfoRequest";
 pub(crate) const RELOAD_REQUEST: &str = "ServerReloadRequest";
@@ -50,12 +50,12 @@ pub trait Balancer: Send + Sync {
 impl Membership {
     /// Answers the calls of members from now on. Only the first call counts.
     pub fn balance_by(&self, balancer: Box<dyn Balancer>) {
-        self.balancer.get_or_init(|| balancer);
+        self.protocol.balancer.get_or_init(|| balancer);
     }
 
     /// The load of another member, if it responds.
     pub async fn load_of(&self, member: &str) -> Option<LoadMetrics> {
-        let response = self.links.call::<LoadResponse>(member, LOAD_REQUEST, &json!({}), CALL_MAX).await;
+        let response = self.protocol.links.call::<LoadResponse>(member, LOAD_REQUEST, &json!({}), CALL_MAX).await;
         response.ok().map(|it| it.loader_metrics)
     }
 
@@ -65,9 +65,11 @@ impl Membership {
     /// If it does not respond.
     pub async fn shed_at(&self, member: &str, count: usize, to: &str) -> anyhow::Result<()> {
         let reload = Reload { reload_count: count, reload_server: Some(to.to_owned()) };
-        Ok(self.links.call::<IgnoredAny>(member, RELOAD_REQUEST, &reload, CALL_MAX).await.map(drop)?)
+        Ok(self.protocol.links.call::<IgnoredAny>(member, RELOAD_REQUEST, &reload, CALL_MAX).await.map(drop)?)
     }
+}
 
+impl MemberProtocol {
     pub(crate) fn receive_balance(&self, kind: &str, json: &[u8]) -> Result<Value, Rejection> {
         let balancer =
             self.balancer.get().ok_or_else(|| Rejection(500, "this node serves no gRPC clients".to_owned()))?;

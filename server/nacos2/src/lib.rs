@@ -1,10 +1,16 @@
 //! A node as a member of a Nacos 2.x or 3.x cluster (compat/spec/members-2.md). This crate translates between that
-//! protocol and the parts of the node. All members speak it with each other, also after the last official one has left.
+//! protocol and the parts of the node. Tandem members speak their own protocols with each other where they can:
+//!
+//! | data | between Tandem members beside official ones | once no official member is left |
+//! |---|---|---|
+//! | gRPC clients | Tandem's logs of clients | the same |
+//! | instances with heartbeats, reports | this protocol | Tandem's ([`Members::owns_by_address`]) |
+//! | persistent data | the official Raft groups | the same, so that an official member can return |
 //!
 //! # Layout
 //! - [`survey`]: recognises such a cluster, and says why a node cannot join it; `questions`: its requests
 //! - [`comparison`]: the differences between this node and the members; [`watch`]: the same while it runs
-//! - `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too
+//! - `protocol`: all but the Raft groups; `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too
 //! - `reports`: the state of members; `notices`: changed configurations; [`balance`]: their gRPC clients
 //! - `distro`: ephemeral instances; `groups`: persistent data; `instances`: the names and fields that both have
 //! - [`finish`]: turns the cluster into an ordinary one
@@ -22,13 +28,14 @@ mod link;
 mod notices;
 pub mod payload;
 mod port;
+mod protocol;
 mod questions;
 mod reports;
 pub mod survey;
 pub mod watch;
 
-use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use tandem_cluster::callers::Callers;
@@ -37,18 +44,19 @@ use tandem_cluster::readiness::Status;
 use tandem_common::compat::Version;
 use tandem_common::listener;
 use tandem_common::settings::Settings;
-use tandem_common::tasks::{self, Tasks};
+use tandem_common::tasks::Tasks;
 use tandem_config::Configs;
 use tandem_naming::clients::Clients;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
-use tokio_util::task::AbortOnDropHandle;
 
-use self::distro::Distro;
 pub use self::groups::Groups;
 pub use self::groups::stored::Stored;
-use self::link::{Links, PORT_OFFSET};
-use self::reports::Reporter;
+use self::link::PORT_OFFSET;
+pub use self::protocol::MemberProtocol;
+
+/// Time between two questions whether this node has caught up with the groups.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
 /// The parts of a node that a member works with.
 #[derive(Debug, Clone)]
@@ -63,20 +71,11 @@ pub struct Parts {
 }
 
 /// This node as a member.
+#[derive(Debug)]
 pub struct Membership {
-    parts: Parts,
-    links: Arc<Links>,
-    distro: Distro,
+    protocol: Arc<MemberProtocol>,
     groups: Arc<Groups>,
-    balancer: OnceLock<Box<dyn balance::Balancer>>,
-    reporter: Reporter,
     wants_restart: OnceLock<()>,
-}
-
-impl std::fmt::Debug for Membership {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("Membership").field("version", &self.links.version).finish_non_exhaustive()
-    }
 }
 
 impl Membership {
@@ -86,17 +85,8 @@ impl Membership {
     /// One sentence about the Raft port or the disk.
     pub async fn open(version: Version, settings: &Settings, parts: Parts, tasks: &Tasks) -> anyhow::Result<Arc<Self>> {
         let groups = Groups::open(settings, &parts, &survey::folder(&settings.home), tasks).await?;
-        let links = Arc::new(Links::new(version, settings.identity.clone()));
-        let distro = Distro::new(parts.clone(), Arc::clone(&links), settings.naming.expire_instance);
-        Ok(Arc::new(Membership {
-            parts,
-            links,
-            distro,
-            groups,
-            balancer: OnceLock::new(),
-            reporter: Reporter::new(settings),
-            wants_restart: OnceLock::new(),
-        }))
+        let protocol = MemberProtocol::new(version, settings, parts);
+        Ok(Arc::new(Membership { protocol, groups, wants_restart: OnceLock::new() }))
     }
 
     /// Opens the port for members, reports to them, and loads their clients. `status` learns when the groups have
@@ -114,52 +104,25 @@ impl Membership {
         let listener = listener::listen(settings.listen, port).with_context(|| {
             format!("cannot listen on port {port}, where members call each other (server.port + 1001)")
         })?;
-        tasks.keep("port for members", port::serve(Arc::clone(self), listener));
-        let this = Arc::clone(self);
-        tasks.keep("calls to members", async move {
-            let Membership { distro, groups, .. } = &*this;
-            tokio::join!(
-                this.call_members(),
-                distro.run(),
-                groups.remind_returning_members(&this.reporter.member_starts),
-                groups.rescue_overrides()
-            );
+        tasks.keep("port for members", port::serve(Arc::clone(&self.protocol), listener));
+        tasks.keep("calls to members", Arc::clone(&self.protocol).run());
+        let (groups, protocol) = (Arc::clone(&self.groups), Arc::clone(&self.protocol));
+        tasks.keep("upkeep of overrides", async move {
+            tokio::join!(groups.remind_returning_members(&protocol.reporter.member_starts), groups.rescue_overrides());
         });
         let (this, own, all) = (Arc::clone(self), settings.clone(), tasks.clone());
         tasks.keep("finish", async move { this.finish(&own, &all).await });
         let (groups, ready) = (Arc::clone(&self.groups), Arc::clone(status));
         tasks.spawn("raft catching up", async move {
-            while !groups.is_current().await {}
+            while !(groups.host().is_current().await && groups.host().begin_serving()) {
+                tokio::time::sleep(CATCH_UP_PAUSE).await;
+            }
             tracing::info!("persistent data is here");
             ready.consensus_is_ready();
         });
-        self.distro.load().await;
+        self.protocol.load().await;
         status.data_is_ready();
         Ok(())
-    }
-
-    /// Keeps a task for each other member.
-    async fn call_members(self: &Arc<Self>) {
-        let (members, mut running) = (&self.parts.members, HashMap::new());
-        let mut changes = members.subscribe();
-        loop {
-            for (address, task) in running.extract_if(|address: &String, _| !members.is_member(address)) {
-                drop(task);
-                self.distro.forget(&address);
-                self.links.forget(&address);
-            }
-            for peer in members.peers() {
-                let this = Arc::clone(self);
-                running.entry(peer.address.clone()).or_insert_with(|| {
-                    AbortOnDropHandle::new(tasks::spawn(async move {
-                        let reporting = this.reporter.send(&this.parts.members, &this.links, &peer.address);
-                        tokio::join!(this.distro.serve(&peer.address), reporting)
-                    }))
-                });
-            }
-            // The sender lives as long as the members.
-            let _ = changes.changed().await;
-        }
     }
 
     /// Takes the writes to persistent data.
@@ -169,17 +132,24 @@ impl Membership {
 
     /// Tells members about changed configurations.
     pub fn messenger(&self) -> Arc<dyn tandem_config::notices::Messenger> {
-        Arc::clone(&self.links) as _
+        Arc::clone(&self.protocol.links) as _
     }
 
     /// Replaces the header by which members know each other.
     pub fn set_identity(&self, identity: Option<(String, String)>) {
-        *self.links.identity.write() = identity;
+        *self.protocol.links.identity.write() = identity;
+    }
+
+    /// How many other members respond at their port for members without this alarm.
+    pub async fn members_without(&self, alarm: &str) -> usize {
+        let MemberProtocol { parts, links, .. } = &*self.protocol;
+        reports::ask_all(&parts.members, links).await.iter().filter(|it| !it.has_alarm(alarm)).count()
     }
 
     /// Sends the last changes and the last report. Call it after the last client was served.
     pub async fn hand_over(&self) {
-        tokio::join!(self.distro.hand_over(), self.groups.remind_successor());
-        reports::send_last(&self.parts.members, &self.links).await;
+        let MemberProtocol { parts, links, distro, .. } = &*self.protocol;
+        tokio::join!(distro.hand_over(), self.groups.remind_successor());
+        reports::send_last(&parts.members, links).await;
     }
 }

@@ -89,6 +89,11 @@ impl Links {
         request: &impl Serialize,
         limit: Duration,
     ) -> Result<A, CallError> {
+        #[cfg(feature = "simulation")]
+        if let Some(process) = tandem_common::simulation::current() {
+            let called = timeout(limit, simulated(&process, member, kind, request)).await;
+            return Ok(serde_json::from_slice(&called.context("no response in time")??).context("an invalid response")?);
+        }
         let place = Arc::clone(self.connections.lock().entry(member.to_owned()).or_default());
         let connected = timeout(CALL_MAX, async {
             let mut place = place.lock().await;
@@ -198,12 +203,36 @@ async fn unary(
     let exchange = async {
         let message = payload::write_with(kind, headers, serde_json::to_vec(request)?);
         let (response, _stream) = calls.begin(REQUEST, message, true).await?;
-        let json = Messages::new(response.await?.into_body()).only().await?.json;
-        anyhow::Ok((serde_json::from_slice(&json)?, json))
+        anyhow::Ok(Messages::new(response.await?.into_body()).only().await?.json)
     };
-    match exchange.await? {
-        (Codes { result_code: 200, error_code: 0, .. }, json) => Ok(json),
-        (Codes { error_code, message, .. }, _) => Err(CallError::Rejected(error_code, message.unwrap_or_default())),
+    successful(exchange.await?)
+}
+
+fn successful(json: Bytes) -> Result<Bytes, CallError> {
+    match serde_json::from_slice(&json).map_err(anyhow::Error::new)? {
+        Codes { result_code: 200, error_code: 0, .. } => Ok(json),
+        Codes { error_code, message, .. } => Err(CallError::Rejected(error_code, message.unwrap_or_default())),
+    }
+}
+
+/// The simulated network carries a call as a request to `/members/KIND`.
+#[cfg(feature = "simulation")]
+async fn simulated(
+    process: &tandem_common::simulation::Process,
+    member: &str,
+    kind: &str,
+    request: &impl Serialize,
+) -> Result<Bytes, CallError> {
+    use tandem_common::peers::transport::{Call, PeerError, read};
+
+    let (url, body) = (format!("http://{member}/members/{kind}"), json!(request).to_string().into());
+    let call = Call { method: http::Method::POST, url, headers: http::HeaderMap::new(), body };
+    match process.call(call, CALL_MAX).await {
+        Ok(response) if response.status().is_success() => {
+            successful(read(response.into_body()).await.map_err(anyhow::Error::new)?)
+        }
+        Ok(_) | Err(PeerError::Refused) => Err(CallError::Refused),
+        Err(error) => Err(CallError::Failed(error.into())),
     }
 }
 

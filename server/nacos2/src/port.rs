@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
@@ -21,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::link::{CALL_MAX, Messages, STREAM, WINDOW_BYTES};
 use crate::payload::{self, Received};
-use crate::{Membership, balance, notices, reports};
+use crate::protocol::{MemberProtocol, with_codes};
 
 /// A member has one connection, and another for a moment when it replaces that.
 const CONNECTIONS_MAX: usize = 256;
@@ -39,11 +38,11 @@ impl<E: std::error::Error> From<E> for Rejection {
 }
 
 /// Serves until dropped.
-pub(crate) async fn serve(membership: Arc<Membership>, listener: TcpListener) {
+pub(crate) async fn serve(protocol: Arc<MemberProtocol>, listener: TcpListener) {
     let connection = |stream, peer, stop: CancellationToken| {
-        let membership = Arc::clone(&membership);
+        let protocol = Arc::clone(&protocol);
         async move {
-            if let Some(Err(error)) = stop.run_until_cancelled(connection(&membership, stream, peer)).await {
+            if let Some(Err(error)) = stop.run_until_cancelled(connection(&protocol, stream, peer)).await {
                 tracing::debug!(%peer, "a connection of a member ended: {error:#}");
             }
         }
@@ -51,8 +50,8 @@ pub(crate) async fn serve(membership: Arc<Membership>, listener: TcpListener) {
     listener::serve(listener, CONNECTIONS_MAX, Duration::ZERO, std::future::pending(), connection).await;
 }
 
-async fn connection(membership: &Arc<Membership>, stream: TcpStream, peer: SocketAddr) -> anyhow::Result<()> {
-    let callers = &membership.parts.callers;
+async fn connection(protocol: &Arc<MemberProtocol>, stream: TcpStream, peer: SocketAddr) -> anyhow::Result<()> {
+    let callers = &protocol.parts.callers;
     let is_admitted = || callers.is_known(peer.ip()) || callers.is_translated(peer.ip());
     if !is_admitted() {
         callers.log_stranger(peer.ip(), "a call to the port for members");
@@ -65,14 +64,14 @@ async fn connection(membership: &Arc<Membership>, stream: TcpStream, peer: Socke
     let mut calls = JoinSet::new();
     while let Some(call) = timeout(SILENCE_MAX, connection.accept()).await?.filter(|_| is_admitted()) {
         let (request, respond) = call?;
-        calls.spawn(self::call(Arc::clone(membership), request, respond, peer));
+        calls.spawn(self::call(Arc::clone(protocol), request, respond, peer));
         while calls.try_join_next().is_some() {}
     }
     Ok(())
 }
 
 async fn call(
-    membership: Arc<Membership>,
+    protocol: Arc<MemberProtocol>,
     request: http::Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
     peer: SocketAddr,
@@ -86,13 +85,9 @@ async fn call(
         return Ok(());
     }
     let received = timeout(SILENCE_MAX, messages.only()).await??;
-    let (mut json, result_code, error_code) = match answer(&membership, &received, peer) {
-        Ok(json) => (json, 200, 0),
-        Err(Rejection(code, message)) => (json!({"message": message}), 500, code),
-    };
-    let kind = response_type(&received.kind, error_code);
-    let fields = json.as_object_mut().context("a response is an object")?;
-    fields.extend([("resultCode".to_owned(), result_code.into()), ("errorCode".to_owned(), error_code.into())]);
+    let answer = answer(&protocol, &received, peer);
+    let kind = response_type(&received.kind, answer.as_ref().err().map_or(0, |rejection| rejection.0));
+    let json = with_codes(answer);
     let mut response = respond.send_response(frame::head(), false)?;
     response.send_data(payload::write(&kind, serde_json::to_vec(&json)?), false)?;
     Ok(response.send_trailers(frame::success())?)
@@ -106,14 +101,14 @@ fn response_type(request: &str, error_code: i32) -> String {
     }
 }
 
-fn answer(membership: &Membership, received: &Received, peer: SocketAddr) -> Result<Value, Rejection> {
+fn answer(protocol: &MemberProtocol, received: &Received, peer: SocketAddr) -> Result<Value, Rejection> {
     let Received { kind, headers, json, .. } = received;
     let lacks_identity = || {
         let is_sent = |(name, value): &(String, String)| {
             headers.iter().any(|sent| sent.0.eq_ignore_ascii_case(name) && *sent.1 == *value)
         };
-        let is_needed = membership.links.version.has(Behaviour::MembersSendIdentity);
-        is_needed && !membership.links.identity.read().as_ref().is_none_or(is_sent)
+        let is_needed = protocol.links.version.has(Behaviour::MembersSendIdentity);
+        is_needed && !protocol.links.identity.read().as_ref().is_none_or(is_sent)
     };
     match kind.as_str() {
         "ServerCheckRequest" => {
@@ -122,11 +117,7 @@ fn answer(membership: &Membership, received: &Received, peer: SocketAddr) -> Res
         }
         "HealthCheckRequest" => Ok(json!({})),
         _ if lacks_identity() => Err(Rejection(403, "Invalid server identity key or value".to_owned())),
-        reports::REQUEST => reports::receive(&membership.parts.members, json),
-        crate::distro::REQUEST => membership.distro.receive(json),
-        notices::REQUEST => notices::receive(&membership.parts.configs, json),
-        balance::LOAD_REQUEST | balance::RELOAD_REQUEST => membership.receive_balance(kind, json),
-        _ => Err(Rejection(501, "this request of members is not supported".to_owned())),
+        _ => protocol.answer(kind, json),
     }
 }
 

@@ -1,4 +1,5 @@
-//! Reports by which members know each other's state (compat/spec/members-2.md §2).
+//! Reports by which members know each other's state (compat/spec/members-2.md §2). While services have owners, Tandem's own
+//! reports say that, and these only look for an official member that returns.
 
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use tandem_cluster::ability::Ability;
 use tandem_cluster::member::{Member, Outcome};
 use tandem_cluster::members::Members;
 use tandem_common::clock::now_ms;
@@ -64,9 +66,23 @@ pub(crate) async fn send_last(members: &Members, links: &Links) {
 pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection> {
     let member = serde_json::from_slice::<Report>(json)?.member();
     let member = member.ok_or_else(|| Rejection(400, "Node information is illegal".to_owned()))?;
-    members.note_call(&member.address);
-    members.accept_report(member, now_ms());
+    if counts(members, &member) {
+        members.note_call(&member.address);
+        members.accept_report(member, now_ms());
+    }
     Ok(own(members))
+}
+
+/// Whether the report of this member says that it is up. Otherwise only its HTTP port does.
+fn counts(members: &Members, member: &Member) -> bool {
+    members.owns_by_address() || !member.can(Ability::Stream)
+}
+
+/// The other members that respond, as they describe themselves.
+pub(crate) async fn ask_all(members: &Members, links: &Links) -> Vec<Member> {
+    let (own, peers) = (own(members), members.peers());
+    let responses = join_all(peers.iter().map(|peer| links.call::<Report>(&peer.address, REQUEST, &own, LAST_MAX)));
+    responses.await.into_iter().filter_map(|response| response.ok()?.member()).collect()
 }
 
 /// Sends the reports of this node.
@@ -86,7 +102,12 @@ impl Reporter {
     /// Reports to a member until dropped.
     pub(crate) async fn send(&self, members: &Members, links: &Links, address: &str) {
         let (warning, mut is_starting) = (Seldom::every(WARNING_PERIOD), false);
+        let mut changes = members.subscribe();
         loop {
+            while !members.owns_by_address() && members.can(address, Ability::Stream) && members.is_up(address) {
+                // The sender lives as long as the members.
+                let _ = changes.changed().await;
+            }
             let call = async || match links.version.has(Behaviour::ReportsByGrpc) || members.is_tandem(address) {
                 true => links.call::<Report>(address, REQUEST, &own(members), CALL_MAX).await.map(|it| it.member()),
                 false => self.by_http(members, links, address).await,
@@ -102,12 +123,17 @@ impl Reporter {
             if is_starting && !was_starting {
                 self.member_starts.notify_one();
             }
+            // A Tandem node never says that it starts.
+            if is_starting && !members.owns_by_address() {
+                members.note_official(address);
+            }
             match called.map(|member| member.filter(|member| member.address == address)) {
-                Ok(Some(member)) => {
+                Ok(Some(member)) if counts(members, &member) => {
                     members.accept_report(member, now_ms());
                     members.note_contact(address, Outcome::Accepted);
                 }
-                Ok(None) => members.judge(address, Outcome::Accepted),
+                _ if !members.owns_by_address() => {}
+                Ok(_) => members.judge(address, Outcome::Accepted),
                 Err(CallError::Refused) => members.judge(address, Outcome::Refused),
                 Err(error) => {
                     if matches!(error, CallError::Rejected(403, _)) && warning.is_due() {

@@ -93,10 +93,7 @@ pub(crate) fn version_in(folder: &Path) -> anyhow::Result<Option<Version>> {
 
 pub(crate) fn note_version(folder: &Path, version: Version) -> std::io::Result<()> {
     tandem_raft::private::folder(folder)?;
-    let unfinished = folder.join("version.unfinished");
-    std::fs::write(&unfinished, format!("{version}\n"))?;
-    std::fs::File::open(&unfinished)?.sync_all()?;
-    std::fs::rename(unfinished, folder.join("version"))
+    tandem_raft::private::replace(&folder.join("version"), format!("{version}\n").as_bytes())
 }
 
 pub(crate) async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
@@ -125,12 +122,13 @@ impl Cluster {
     /// Asks the members with these addresses. `None` for any other kind of cluster.
     ///
     /// # Errors
-    /// As [`remembered`].
+    /// As [`remembered`], if nothing else names the version.
     pub async fn find(settings: &Settings, stated: Option<Version>, listed: &[String]) -> anyhow::Result<Option<Self>> {
-        let former = remembered(&settings.home)?;
+        let former = remembered(&settings.home);
+        let is_known = stated.is_some() || !matches!(former, Ok(None));
         let asked = listed.iter().filter(|address| **address != settings.address()).map(async |address| {
             // Members of other clusters lack this port, and are not asked further.
-            if stated.or(former).is_none() {
+            if !is_known {
                 PeerHttp::new(REACH_MAX).reach(&port_of(address)?, REACH_MAX).await.ok()?;
             }
             ask(settings, address).await
@@ -140,7 +138,7 @@ impl Cluster {
             let versions = members.iter().filter(|it| it.is_tandem == is_tandem).filter_map(|it| it.version);
             versions.filter(|version| version.has(Behaviour::LaterV1)).min()
         };
-        let version = stated.or(oldest(false)).or(oldest(true)).or(former);
+        let version = stated.or(oldest(false)).or(oldest(true)).map_or(former, |version| Ok(Some(version)))?;
         Ok(version.map(|version| Cluster { version, members, is_stated: stated.is_some() }))
     }
 

@@ -36,6 +36,8 @@ pub struct Watch {
     /// Keeps the zone for the time when no official member is left.
     zone_file: PathBuf,
     zone_s: Mutex<Option<i32>>,
+    /// The Tandem members that responded when the node started.
+    tandem_members: Vec<String>,
     /// By the address of the member.
     differences: Mutex<BTreeMap<String, String>>,
 }
@@ -60,14 +62,20 @@ impl Watch {
     ) -> Self {
         let (zone_file, remembered) = (zone_file(&settings.home), remembered_zone(&settings.home));
         remembered.inspect(|offset_s| database.follow_zone_of_members(*offset_s));
-        let watch =
-            Watch { version, members, database, zone_file, zone_s: remembered.into(), differences: Mutex::default() };
-        let peers = watch.members.peers();
+        let peers = members.peers();
         let seen = futures::future::join_all(peers.iter().map(|peer| survey::ask(settings, &peer.address))).await;
+        let tandem_members = seen.iter().flatten().filter(|it| it.is_tandem).map(|it| it.address.clone()).collect();
+        let (zone_s, differences) = (remembered.into(), Mutex::default());
+        let watch = Watch { version, members, database, zone_file, zone_s, tandem_members, differences };
         for member in seen.iter().flatten() {
             watch.learn_zone(watch.own(settings, safeguards, &[]), member).await;
         }
         watch
+    }
+
+    /// The addresses of the Tandem members that responded when the node started.
+    pub fn tandem_members(&self) -> &[String] {
+        &self.tandem_members
     }
 
     /// A sentence about a member that differs in a way that opens or splits the cluster.

@@ -2,7 +2,6 @@
 //! address and port, so its heartbeats and its deregistration count whatever cluster they name, and a registration in
 //! another cluster moves its instance there.
 
-use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
 use tandem_naming::changes::Change;
@@ -16,18 +15,12 @@ impl NamingService {
         self.compat.has(Behaviour::InstancePerAddress) && self.has_later_rules()
     }
 
-    /// In a cluster of Nacos 2.x, the other member that takes the ephemeral writes of the HTTP client at this address.
-    pub fn other_owner_of_address(&self, ip: &str, port: i32) -> Option<SmolStr> {
-        let members = Some(&self.parts.members).filter(|members| members.is_of_nacos_2())?;
-        members.owner(&format!("{ip}:{port}")).filter(|owner| owner != members.self_address()).map(SmolStr::from)
-    }
-
     /// Notes a heartbeat that did not reach the owner of its address. Official members take seconds to agree on a new
     /// owner, and this node tells them meanwhile that the client is alive.
     pub fn note_undelivered_beat(&self, id: &ServiceId, key: &InstanceKey) {
         let registry = &self.parts.registry;
         if let (true, Some(service), Some(key)) =
-            (self.parts.members.is_of_nacos_2(), registry.get(id), self.beating(id, key))
+            (self.parts.members.owns_by_address(), registry.get(id), self.beating(id, key))
         {
             registry.update(&service, |state| (state.ephemeral.beat(&key, now_ms()).is_some(), Change::default()));
         }

@@ -16,6 +16,7 @@ use crate::audited::{self, INSTANCE_UPDATE};
 use crate::forward::Effect;
 use crate::overrides::Patch;
 use crate::permitted::resource_of;
+use crate::route::accepted;
 use crate::rules::Rejection;
 use crate::{NamingService, Parts};
 
@@ -108,7 +109,7 @@ impl NamingService {
         }
         let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
         let send = |owner| self.send_patch(owner, id, key, &edit);
-        if self.send_to_owner(|| self.other_owner(id), effect, send).await?.is_some() {
+        if accepted(self.search_owner(|| self.other_owner(&id.name), effect, send).await)?.is_some() {
             audit::done(INSTANCE_UPDATE, audited::instance(id, key));
             return Ok(());
         }

@@ -98,7 +98,7 @@ impl NamingService {
         });
         if let (200, Some(id)) = (status, effect.service) {
             let group = self.group.get().filter(|group| effect.is_persistent || group.holds(&id));
-            if let Some(key) = effect.removed {
+            if let Some(key) = effect.removed.filter(|_| !self.parts.members.owns_by_address()) {
                 self.remember_removal(owner, id, key, began);
             }
             if let Some(group) = group {

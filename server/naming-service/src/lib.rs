@@ -3,7 +3,7 @@
 //! Every service has one owner among the members, which takes the writes to its instances (compat/spec/distro.md §5).
 //!
 //! # Layout
-//! - [`write`](mod@write): writes that find their owner, for adapters that have parsed their request
+//! - `route`: where a write is applied; [`write`](mod@write): writes that go there, for adapters that have parsed their request
 //! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
 //! - `addresses`: which instance an HTTP client means
 //! - [`sessions`]: connections of clients, with their instances
@@ -25,6 +25,7 @@ mod here;
 pub mod overrides;
 pub mod permitted;
 mod registrations;
+mod route;
 pub mod rules;
 pub mod services;
 pub mod sessions;
@@ -34,7 +35,6 @@ pub mod write;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use smol_str::SmolStr;
 use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
 use tandem_common::compat::Compat;
@@ -131,16 +131,5 @@ impl NamingService {
     /// Waits a moment until this node has the lists of its peers. Returns false if it still loads them.
     pub async fn wait_started(&self) -> bool {
         self.parts.status.wait_started(LOADING_MAX).await
-    }
-
-    /// Whether this node owns the service with this grouped name. In a cluster of Nacos 2.x, every node takes the writes to
-    /// every service, except [those for an address](Self::other_owner_of_address).
-    pub fn owns(&self, name: &str) -> bool {
-        self.is_standalone || self.parts.members.is_of_nacos_2() || self.parts.distro.responsible(name)
-    }
-
-    /// The member that the ring names for a service. `None` while no member is healthy.
-    pub fn owner(&self, name: &str) -> Option<SmolStr> {
-        self.parts.members.ring().owner(name).map(SmolStr::from)
     }
 }

@@ -17,6 +17,7 @@ use tandem_naming::write::{instances, registrations};
 
 use crate::audited::{self, INSTANCE_REGISTER, INSTANCE_UPDATE};
 use crate::forward::Effect;
+use crate::route::accepted;
 use crate::rules::Rejection;
 use crate::v1::QUERY_BYTES_MAX;
 use crate::write::checked;
@@ -31,12 +32,13 @@ impl NamingService {
         let Some(last) = given.last() else { return Ok(()) };
         let Parts { registry, consistency, .. } = &self.parts;
         self.started().await?;
-        match self.other_owner(id) {
+        match self.route(id, last, last.ephemeral) {
             owner if !self.takes_typed(owner.as_deref()) => {
                 self.register(id, checked(id, last.clone(), last.ephemeral)?).await
             }
-            // The Raft group orders persistent writes, so they need no owner.
-            _ if !last.ephemeral => {
+            Some(_) => self.act(id, Action::Register(given.to_vec())).await,
+            None if last.ephemeral => self.register_ephemeral_here(id, given),
+            None => {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
                 let key = last.key();
                 let write = consistency.write_instance(registry, id, &key, &write);
@@ -46,11 +48,6 @@ impl NamingService {
                 }
                 Ok(())
             }
-            Some(_) => self.act(id, Action::Register(given.to_vec())).await,
-            None => match self.at_owner_of_address(Kind::Register, id, last).await? {
-                Some(_) => Ok(()),
-                None => self.register_ephemeral_here(id, given),
-            },
         }
     }
 
@@ -72,9 +69,8 @@ impl NamingService {
         given: Instance,
         is_full: bool,
     ) -> Result<Option<BeatAnswer>, Rejection> {
-        let at_once = match self.other_owner(id) {
+        let at_once = match self.route(id, &given, true) {
             Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), given.key()),
-            None if self.other_owner_of_address(&given.ip, given.port).is_some() => None,
             None => self.beat_here(id, &given.key()),
         };
         if at_once.is_some() {
@@ -100,7 +96,7 @@ impl NamingService {
     /// As [`Self::register`].
     pub async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
         self.started().await?;
-        let owner = self.other_owner(id);
+        let owner = self.other_owner(&id.name);
         let Some(connection) = given.connection().filter(|_| self.takes_typed(owner.as_deref())) else {
             return self.deregister(id, given).await;
         };
@@ -114,7 +110,7 @@ impl NamingService {
     /// As [`Self::register`], when the cluster has a check, and when the owner follows the rules of Nacos 1.4.
     pub async fn set_health(&self, id: &ServiceId, key: InstanceKey, healthy: bool) -> Result<(), Rejection> {
         self.started().await?;
-        let owner = self.other_owner(id);
+        let owner = self.other_owner(&id.name);
         if owner.as_ref().is_some_and(|owner| !self.parts.distro.takes_typed(owner)) {
             self.need_later_rules("set the health by /v1/ns/health/instance")?;
         }
@@ -144,7 +140,9 @@ impl NamingService {
     }
 
     fn takes_typed(&self, owner: Option<&str>) -> bool {
-        self.has_later_rules() && owner.is_none_or(|owner| self.parts.distro.takes_typed(owner))
+        // Every member of a cluster from Nacos 2.x has these rules, also one that has not reported yet.
+        let is_able = |owner| self.parts.distro.takes_typed(owner) || self.parts.members.is_of_nacos_2();
+        self.has_later_rules() && owner.is_none_or(is_able)
     }
 
     async fn act(&self, id: &ServiceId, action: Action) -> Result<(), NamingError> {
@@ -152,7 +150,11 @@ impl NamingService {
             let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
             Effect { service: Some(id.clone()), is_persistent: false, removed }
         };
-        match self.send_to_owner(|| self.other_owner(id), effect, |owner| self.send_typed(owner, id, &action)).await? {
+        let route = || match &action {
+            Action::Register(given) => self.route(id, given.last()?, true),
+            Action::Deregister { .. } | Action::Health { .. } => self.other_owner(&id.name),
+        };
+        match accepted(self.search_owner(route, effect, |owner| self.send_typed(owner, id, &action)).await)? {
             Some(_) => Ok(()),
             None => self.act_here(id, action),
         }
@@ -170,6 +172,12 @@ impl NamingService {
     }
 
     async fn send_typed(&self, owner: SmolStr, id: &ServiceId, action: &Action) -> Result<(u16, Bytes), PeerError> {
+        // The owner of an address may be an official node, and applies the rules of Nacos 2.x to `/v1`.
+        if let Action::Register(given) = action
+            && let Some(last) = given.last().filter(|_| self.parts.members.owns_by_address())
+        {
+            return Box::pin(self.send(&owner, Kind::Register, id, last)).await;
+        }
         let is_small = match action {
             Action::Register(given) => {
                 given.iter().map(|one| 256 + one.metadata_bytes()).sum::<usize>() < QUERY_BYTES_MAX

@@ -71,6 +71,30 @@ pub fn group(text: &str) -> &str {
     if java::is_blank(text) { "DEFAULT_GROUP" } else { java::trim(text) }
 }
 
+/// An instance with its address trimmed, and in the default cluster if it names none.
+pub(crate) fn with_usual_address(given: Instance) -> Instance {
+    let cluster_name = if java::is_blank(&given.cluster_name) { DEFAULT_CLUSTER.into() } else { given.cluster_name };
+    Instance { ip: java::trim(&given.ip).into(), cluster_name, ..given }
+}
+
+/// The record of an instance, with only the fields that its client may choose by any rules.
+pub(crate) fn record(id: &ServiceId, given: Instance) -> Instance {
+    let Instance { ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } = given;
+    Instance {
+        ip,
+        port,
+        weight,
+        healthy,
+        enabled,
+        ephemeral,
+        cluster_name,
+        service_name: Arc::clone(&id.name).into(),
+        metadata: Some(metadata.filter(|metadata| !metadata.is_empty()).unwrap_or_default()),
+        app: Some("DEFAULT".into()),
+        ..Instance::default()
+    }
+}
+
 /// Whether Nacos 2.x rejects a character in the name of a service and in an address.
 fn is_excluded(character: char) -> bool {
     character.is_whitespace() || ('\u{4e00}'..='\u{9fa5}').contains(&character)
@@ -149,9 +173,7 @@ impl NamingService {
     /// # Errors
     /// When a part of the address is invalid.
     pub fn addressed(&self, given: Instance) -> Result<Instance, Rejection> {
-        let is_default = java::is_blank(&given.cluster_name);
-        let cluster_name = if is_default { DEFAULT_CLUSTER.into() } else { given.cluster_name };
-        let instance = Instance { ip: java::trim(&given.ip).into(), cluster_name, ..given };
+        let instance = with_usual_address(given);
         let Instance { ip, port, cluster_name, .. } = &instance;
         self.check_parameter(Parameter::Cluster, cluster_name)?;
         self.check_parameter(Parameter::Ip, ip)?;
@@ -210,23 +232,9 @@ impl NamingService {
     }
 
     fn registration(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
-        let Instance { instance_id, ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } = given;
-        let stays_unhealthy = !healthy && !connection.is_empty();
-        let mut instance = Instance {
-            instance_id,
-            ip,
-            port,
-            weight,
-            healthy,
-            enabled,
-            ephemeral,
-            cluster_name,
-            service_name: Arc::clone(&id.name).into(),
-            metadata: Some(metadata.filter(|metadata| !metadata.is_empty()).unwrap_or_default()),
-            app: Some("DEFAULT".into()),
-            origin: Some(Arc::new(Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() })),
-            ..Instance::default()
-        };
+        let (ephemeral, stays_unhealthy) = (given.ephemeral, !given.healthy && !connection.is_empty());
+        let origin = Some(Arc::new(Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() }));
+        let mut instance = Instance { instance_id: given.instance_id.clone(), origin, ..record(id, given) };
         if self.compat.has(Behaviour::ParameterCheck) && instance.instance_id == InstanceId::Usual {
             check_generator(&instance)?;
         }

@@ -30,7 +30,8 @@ impl ClusterId {
         ClusterId(UNNAMED.to_owned())
     }
 
-    pub(crate) fn parse(text: &[u8]) -> Option<Self> {
+    /// Reads what an id displays.
+    pub fn parse(text: &[u8]) -> Option<Self> {
         let id = ClusterId(str::from_utf8(text).ok()?.trim().to_owned());
         let is_plain = id.0.len() <= 64 && id.0.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         let is_whole = id.0.rsplit_once('-').is_some_and(|(text, sum)| checksum(text) == sum);

@@ -12,7 +12,7 @@
 //! - [`entries`]: entries for the log, and what must never get into it
 //! - [`plan`]: the log entries that a write needs
 //! - [`persisted`]: the part of a service that the group keeps
-//! - [`member`]: this node as a member of the group: its files, its port, the voters
+//! - [`member`]: this node as a member of Raft groups: their files, their port, the voters
 //! - [`messages`]: Nacos' own messages on the port of the group
 //! - [`before_jraft`]: official members that still use the protocol before JRaft
 

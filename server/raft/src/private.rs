@@ -1,7 +1,7 @@
 //! Files that only the user of this node may read, because persistent records contain the passwords of MySQL checks.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
@@ -13,6 +13,15 @@ const FOLDER_MODE: u32 = 0o700;
 /// Creates an empty file, or replaces an existing one.
 pub fn create(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create(true).truncate(true).mode(FILE_MODE).open(path)
+}
+
+/// Writes a file, or replaces it, so that a crash leaves the former content or the new one.
+pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    let unfinished = path.with_extension("unfinished");
+    let mut file = create(&unfinished)?;
+    file.write_all(content).and_then(|()| file.sync_all())?;
+    fs::rename(unfinished, path)?;
+    File::open(path.parent().unwrap_or(path))?.sync_all()
 }
 
 /// Creates a folder, or closes an existing one for other users. The folders above it stay as they are.

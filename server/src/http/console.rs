@@ -168,7 +168,7 @@ impl Host for Serving<'_> {
     }
 
     fn is_leader(&self) -> bool {
-        self.node.replica().is_leader
+        self.node.raft().is_some_and(|raft| raft.is_leader())
     }
 
     fn trouble(&self) -> Option<String> {

@@ -19,11 +19,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use smol_str::SmolStr;
 use tandem_common::java;
 use tandem_common::peers::PeerError;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_distro::forward_writes::{Kind, Write};
-use tandem_naming_service::forward::{Effect, FORWARDED_BY_TANDEM, Forwarded, MISDIRECTED, MISDIRECTED_STATUS, Search};
+use tandem_naming_service::forward::{Effect, FORWARDED_BY_TANDEM, MISDIRECTED, MISDIRECTED_STATUS};
 use tandem_naming_service::v1::{self, Single};
 
 use super::api::{instance, instance_beat};
@@ -95,7 +96,7 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         let status = if request.header(FORWARDED_BY_TANDEM).is_empty() { refusal.status } else { MISDIRECTED_STATUS };
         return Filtered::Answered(Response { status, ..refusal });
     }
-    let Some(mut owner) = node.naming.owner(name) else { return Filtered::Here };
+    let Some(owner) = node.naming.owner(name) else { return Filtered::Here };
     if usual_write(route) == Some(Kind::Beat)
         && let Some((id, key)) = instance_beat::named(&request.params)
         && let Some(known) = node.distro.answer_beat(&owner, id, key)
@@ -103,19 +104,12 @@ pub(super) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         let answer = pipeline::negotiate(instance_beat::written(node, Some(known)), Accept(&accept()));
         return Filtered::Answered(as_forwarded(answer));
     }
-    let mut search = Search::default();
-    loop {
-        let (effect, sending) = (effect(node, route, &request.params), send(node, route, request, sent_name, &owner));
-        // Boxed, so that requests that stay here need no room for it.
-        match Box::pin(node.naming.forward(&owner, effect, &mut search, sending)).await {
-            Forwarded::AlsoHere => return Filtered::AlsoHere,
-            Forwarded::Answered(MISDIRECTED_STATUS, body) => return Filtered::Answered(answer(400, body)),
-            Forwarded::Answered(status, body) => return Filtered::Answered(answer(status, body)),
-            Forwarded::Again => match node.naming.owner(name).filter(|_| !node.naming.owns(name)) {
-                Some(next) => owner = next,
-                None => return Filtered::AlsoHere,
-            },
-        }
+    let send = |owner: SmolStr| async move { send(node, route, request, sent_name, &owner).await };
+    let effect = || effect(node, route, &request.params);
+    match node.naming.search_owner(|| node.naming.other_owner(name), effect, send).await {
+        None => Filtered::AlsoHere,
+        Some((MISDIRECTED_STATUS, body)) => Filtered::Answered(answer(400, body)),
+        Some((status, body)) => Filtered::Answered(answer(status, body)),
     }
 }
 

@@ -32,7 +32,7 @@ impl Node {
         let mut running = peers.iter().filter(|peer| peer.state != MemberState::Down);
         let (peer, version) = running.find_map(|peer| {
             // Official nodes of later versions differ during their own upgrades.
-            let is_of_1_4 = || peer.has_reported() && !self.members.is_of_nacos_2();
+            let is_of_1_4 = || peer.has_reported() && !peer.speaks_nacos_2();
             let version = if peer.is_tandem() { peer.responds_as()? } else { is_of_1_4().then_some(Version::V1)? };
             (!version.is_like(own)).then_some((peer, version))
         })?;

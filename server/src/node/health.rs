@@ -14,7 +14,7 @@ use tandem_cluster::reach::Reach;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics;
 use tandem_common::{certificates, clock};
-use tandem_persistent::member::leader_of;
+use tandem_persistent::member::{RaftHost, leader_of};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -70,7 +70,7 @@ impl Alarm {
     ];
 
     /// The name in metrics, log and reports.
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             NoQuorum => "no_quorum",
             CutOff => "cut_off",
@@ -203,6 +203,7 @@ impl Node {
             loop {
                 clock::next_tick(PERIOD).await;
                 let Some(node) = this.upgrade() else { continue };
+                node.raft().inspect(|raft| node.members.note_voters(raft.voters()));
                 let is_own_fault = node.replication.has_majority_elsewhere(&node).await;
                 node.health.has_majority_elsewhere.store(is_own_fault, Ordering::Relaxed);
             }
@@ -244,8 +245,8 @@ impl Node {
     }
 
     fn find_alarms(&self, peers: &[Member], settling: Duration, watch: &mut Watch) -> BTreeMap<Alarm, String> {
-        let replica = self.replica();
-        let has_leader = !replica.lacks_leader;
+        let raft = self.raft();
+        let has_leader = raft.is_none_or(RaftHost::has_leaders);
         let is_leaderless = !has_leader && !self.is_leaving();
         let witness = peers.iter().find(|peer| peer.state == MemberState::Up && leader_of(peer).is_some());
         let has_lasted = watch.leaderless.has_lasted(is_leaderless, settling);
@@ -272,12 +273,12 @@ impl Node {
         let is_isolated = watch.isolated.has_lasted(has_leader && self.lacks_majority(), settling);
         let is_catching_up = !watch.rejoined.has_lasted(!is_isolated, CATCHING_UP) && self.has_isolation_alarm();
         let isolated = || {
-            let port = self.replication.port_for_clients();
+            let port = if self.members.owns_by_address() { "port for members" } else { "HTTP port" };
             format!(
                 "this node lacks the clients of most members, although Raft works: check their {port}, and their certificates"
             )
         };
-        let unreadable = self.configs.get().and_then(|it| it.unreadable()).or(replica.unreadable);
+        let unreadable = self.configs.get().and_then(|it| it.unreadable()).or(self.replication.unreadable(self));
         let stale_rights = self.auth.get().and_then(|auth| auth.stale_rights());
         let stale_rights = stale_rights.map(|why| format!("users and permissions cannot be refreshed: {why}"));
         let alarms = [
@@ -287,12 +288,12 @@ impl Node {
             (Certificate, certificates::warnings().into_iter().next()),
             (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
             (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
-            (Storage, replica.trouble.map(|why| format!("this node applies no changes: {why}"))),
+            (Storage, raft.and_then(RaftHost::trouble).map(|why| format!("this node applies no changes: {why}"))),
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
-            (ForeignMember, self.members.later_nacos().or(replica.foreign_member)),
+            (ForeignMember, self.members.later_nacos().or(raft.and_then(RaftHost::foreign_member))),
             (OtherVersion, self.other_version(peers)),
-            (OtherSettings, replica.other_settings),
+            (OtherSettings, self.replication.other_settings()),
         ];
         alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()
     }

@@ -32,13 +32,22 @@ impl Node {
         Box::pin(async {
             let end = Instant::now() + self.settings.shutdown_delay;
             self.reporter.enter(Phase::Leaving).await;
-            self.replication.hand_over(self).await;
+            if let Some(raft) = self.raft() {
+                raft.hand_over().await;
+            }
+            self.distro.flush().await;
             sleep_until(end).await;
         })
     }
 
     /// Sends the last changes, and leaves the voters. Call it after the last request was served.
     pub fn resign(&self) -> BoxFuture<'_, ()> {
-        self.replication.resign(self)
+        Box::pin(async {
+            self.distro.flush().await;
+            self.replication.take_leave().await;
+            if let Some(raft) = self.raft() {
+                raft.resign().await;
+            }
+        })
     }
 }

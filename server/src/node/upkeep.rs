@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tandem_cluster::phase::Phase;
+use tandem_cluster::reach::Reach;
 use tandem_common::clock;
+use tandem_naming::expiry::Expiry;
 use tandem_naming::health_check::HealthCheck;
 use tandem_naming::push::Push;
 use tandem_naming::read::service_checksum;
@@ -61,6 +64,26 @@ impl Node {
         let (naming, file) = (Arc::clone(&self.naming), self.settings.home.join(CLEANER_FILE));
         let file = self.database.get().and(Some(file));
         self.tasks.keep("cleaner", self.audit().scope("cleaner", None, "", async move { naming.clean(file).await }));
-        self.replication.start_expiry(self);
+        self.start_expiry();
+    }
+
+    fn start_expiry(&self) {
+        let (distro, members) = (Arc::clone(&self.distro), Arc::clone(&self.members));
+        // A node that joins may be in its own ring without being in those of the others, and then gets no heartbeats.
+        let responsible = move |service: &str| {
+            members.phase() == Phase::Serving && !members.owns_by_address() && distro.responsible(service)
+        };
+        let members = Arc::clone(&self.members);
+        let health_is_replicated = Box::new(move || members.all_stream());
+        let members = Arc::clone(&self.members);
+        let expiry = Expiry::new(
+            Arc::clone(&self.registry),
+            Box::new(responsible),
+            health_is_replicated,
+            Arc::clone(&self.switches),
+            self.settings.naming.expire_instance,
+        )
+        .local_while(move || members.reach() == Reach::Minority);
+        self.tasks.keep("expiry", expiry.run(self.members.subscribe()));
     }
 }

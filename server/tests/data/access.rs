@@ -9,8 +9,9 @@ use tandem_common::settings::auth::SigningKey;
 use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, closing};
+use super::kinds::Kind;
 use super::moving::on_mysql;
-use super::node::{FORM, KEY, Node, standalone, start_cluster, text, tool};
+use super::node::{FORM, KEY, Node, standalone, text, tool};
 
 /// From the official manual.
 pub(super) const PUBLIC_KEY: &str = "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=";
@@ -26,10 +27,8 @@ fn login(node: &Node, name: &str, password: &str) -> u16 {
     node.send("POST /v1/auth/login", &format!("username={name}&password={password}")).0
 }
 
-fn ends_at_every_member(more: &[String]) {
-    let flags = [closing(&[PASSWORD]), more.to_vec()].concat();
-    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
-    start_cluster(&mut nodes);
+fn ends_at_every_member(kind: &Kind, more: &[String]) {
+    let nodes = kind.cluster_with(&[closing(&[PASSWORD]), more.to_vec()].concat());
     let admin = Api::admin(&nodes[0]);
     admin.publish("dev", "app", "first");
     let endings: [(_, &[_]); 2] = [("PUT /v1/auth/users", &[("newPassword", "other")]), ("DELETE /v1/auth/users", &[])];
@@ -63,15 +62,16 @@ fn ends_at_every_member(more: &[String]) {
     assert!(signed(&nodes[0], KEY, "deleted", 0).read("dev", "app").is_some(), "a new token of an official node");
 }
 
-#[test]
-fn a_new_password_or_a_deletion_ends_tokens_logins_and_pushes_at_every_member() {
-    ends_at_every_member(&[]);
+at_both_kinds!(a_new_password_or_a_deletion_ends_tokens_logins_and_pushes_at_every_member);
+
+fn a_new_password_or_a_deletion_ends_tokens_logins_and_pushes_at_every_member(kind: &Kind) {
+    ends_at_every_member(kind, &[]);
 }
 
 #[test]
 fn the_same_holds_on_mysql() {
     let Some(server) = MariaDb::start() else { return };
-    ends_at_every_member(&on_mysql(&server, "nacos"));
+    ends_at_every_member(&Kind::Own, &on_mysql(&server, "nacos"));
 }
 
 #[test]

@@ -6,12 +6,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use tandem_test_support::mariadb::MariaDb;
 
+use super::kinds::Kind;
 use super::moving::on_mysql;
-use super::node::{Node, cluster, files, standalone, start_cluster, text, tool};
+use super::node::{Node, files, standalone, start_cluster, text, tool};
 
-#[test]
-fn a_backup_under_writes_seeds_a_cluster_elsewhere() {
-    let (old, folder) = (cluster(), tempfile::tempdir().unwrap());
+at_both_kinds!(a_backup_under_writes_seeds_a_cluster_elsewhere);
+
+fn a_backup_under_writes_seeds_a_cluster_elsewhere(kind: &Kind) {
+    let (old, folder) = (kind.cluster(), tempfile::tempdir().unwrap());
     let file = folder.path().join("nacos.backup");
     old[0].fill(0);
     let right = old[0].answers(0..1);
@@ -31,7 +33,7 @@ fn a_backup_under_writes_seeds_a_cluster_elsewhere() {
         before
     });
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
-    let (all, mut new) = (written.into_inner(), [Node::new(), Node::new(), Node::new()]);
+    let (all, mut new) = (written.into_inner(), kind.nodes::<3>(&[""; 0]));
     drop(old);
     new[1].run(&["restore", text(&file)]);
     start_cluster(&mut new);
@@ -42,7 +44,7 @@ fn a_backup_under_writes_seeds_a_cluster_elsewhere() {
         assert!(present.len() >= before as usize && present.iter().copied().eq(0..present.len() as u32), "{present:?}");
     }
     new[1].kill();
-    new[0].publish("later", "without the seed");
+    new[0].store("later", "without-the-seed");
 }
 
 #[test]

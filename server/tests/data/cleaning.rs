@@ -6,8 +6,11 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node};
+use super::kinds::Kind;
 use super::node::{Node, standalone_with, start_cluster};
 use super::relay::Relay;
+
+at_both_kinds!(a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing);
 
 /// Settings outlast their instances by a second.
 const HASTY: [&str; 4] = [
@@ -24,9 +27,9 @@ fn anybody(node: &Node) -> Api<'_> {
 }
 
 /// Three members whose HTTP ports the others reach through the first three relays.
-fn behind_relays() -> ([Node; 3], Vec<Relay>) {
-    let mut nodes = std::array::from_fn(|_| Node { address: "127.0.0.2", ..Node::with(&HASTY) });
-    let ports = [0, -1000, 1000].map(|offset| nodes.each_ref().map(|node| node.port.strict_add_signed(offset)));
+fn behind_relays(kind: &Kind) -> ([Node; 3], Vec<Relay>) {
+    let mut nodes = kind.nodes(&HASTY).map(|node| Node { address: "127.0.0.2", ..node });
+    let ports = [0, -1000, 1000, 1001].map(|offset| nodes.each_ref().map(|node| node.port.strict_add_signed(offset)));
     let relays = ports.as_flattened().iter().map(|port| Relay::between(*port, ("127.0.0.2", *port))).collect();
     start_cluster(&mut nodes);
     (nodes, relays)
@@ -53,9 +56,8 @@ fn has_settings(node: &Node) -> bool {
     })
 }
 
-#[test]
-fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing() {
-    let (nodes, relays) = behind_relays();
+fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing(kind: &Kind) {
+    let (nodes, relays) = behind_relays(kind);
     let (_held, mut sent_away) = (operate(&nodes[0]), Sdk::connect(&anybody(&nodes[2]), "shop"));
     relays[2].switch();
     nodes[2].until("it sheds its clients", |node| node.has_alarm("isolated") && !node.is_ready());

@@ -1,7 +1,7 @@
 //! Every kind of file is damaged in every way, at a stopped or a running node, alone or in a cluster. The node answers
 //! right or not at all, and names the file if it gives up. `DAMAGE_SEED` chooses other places and other members.
 //!
-//! The names of the tests count the cases of `TANDEM_SWEEP=all`. Without it, the seed also chooses a sample of them.
+//! `TANDEM_SWEEP=all` runs every case. Without it, the seed also chooses a sample of them.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
@@ -11,7 +11,10 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tandem_test_support::sweep;
 
-use super::node::{Node, cluster, copy, files, standalone, start_cluster};
+use super::kinds::Kind;
+use super::node::{Node, copy, files, standalone, start_cluster};
+
+at_both_kinds!(a_cluster_heals_missing_files, a_cluster_heals_files_that_are_cut_short, a_cluster_heals_changed_files);
 
 #[derive(Debug, Clone, Copy)]
 enum Way {
@@ -161,10 +164,11 @@ fn a_running_node_alone_in_48_ways() {
 }
 
 /// Every file of a member, every other one while it runs.
-fn in_a_cluster(way: Way, stream: u64) {
-    let (mut nodes, mut random) = (cluster(), random(stream));
+fn in_a_cluster(kind: &Kind, way: Way, stream: u64) {
+    let (mut nodes, mut random) = (kind.cluster(), random(stream));
     let right = prepare(&mut nodes);
-    for at in sweep::sample(0..13, 3, &mut random) {
+    let count = if matches!(kind, Kind::Own) { 13 } else { targets(&nodes[0].data()).len() };
+    for at in sweep::sample(0..count, 3, &mut random) {
         let member = random.random_range(0..3);
         let is_running = at < 2 || (at + stream as usize).is_multiple_of(2);
         if !is_running {
@@ -173,7 +177,7 @@ fn in_a_cluster(way: Way, stream: u64) {
             start_cluster(&mut nodes);
         }
         let all = targets(&nodes[member].data());
-        assert_eq!(all.len(), 13, "{all:?}");
+        assert_eq!(all.len(), count, "{all:?}");
         let what = damage(&all[at], way, &mut random);
         if is_running {
             nodes[member].until(&what, |node| is_right(node, &right, &what));
@@ -183,29 +187,31 @@ fn in_a_cluster(way: Way, stream: u64) {
         } else {
             nodes[member].start();
         }
-        let name = format!("dataId=later{at}&group=H&tenant=other");
+        let name = format!("serviceName=later{at}");
         nodes[member].until(&what, |node| is_right(node, &right, &what) && node.is_ready());
-        nodes[member].write("POST /v1/cs/configs", &format!("{name}&content=kept"));
+        nodes[member].write("POST /v1/ns/instance", &format!("{name}&ip=127.0.0.1&port=1&ephemeral=false"));
+        let config = format!("dataId=later{at}&group=H&tenant=other");
+        nodes[member].write("POST /v1/cs/configs", &format!("{config}&content=kept"));
         for node in &nodes {
             node.until(&what, |node| {
-                node.get(&format!("/v1/cs/configs?{name}")).0 == 200 && is_right(node, &right, &what)
+                let has = |path: String| node.get(&path).0 == 200;
+                has(format!("/v1/cs/configs?{config}"))
+                    && has(format!("/v1/ns/service?{name}"))
+                    && is_right(node, &right, &what)
             });
         }
         nodes.iter_mut().for_each(reset);
     }
 }
 
-#[test]
-fn a_cluster_heals_13_missing_files() {
-    in_a_cluster(Missing, 4);
+fn a_cluster_heals_missing_files(kind: &Kind) {
+    in_a_cluster(kind, Missing, 4);
 }
 
-#[test]
-fn a_cluster_heals_13_files_that_are_cut_short() {
-    in_a_cluster(CutShort, 5);
+fn a_cluster_heals_files_that_are_cut_short(kind: &Kind) {
+    in_a_cluster(kind, CutShort, 5);
 }
 
-#[test]
-fn a_cluster_heals_13_changed_files() {
-    in_a_cluster(BitChanged, 6);
+fn a_cluster_heals_changed_files(kind: &Kind) {
+    in_a_cluster(kind, BitChanged, 6);
 }

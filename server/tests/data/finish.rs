@@ -10,8 +10,10 @@ use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::grpc::Client;
+use super::clients::{Api, PASSWORD, closing};
+use super::kinds::{Kind, STATED};
 use super::moving::on_mysql;
-use super::nacos2::{INSTANCE, STATED, cluster, fill, until_filled};
+use super::nacos2::{INSTANCE, cluster, fill, until_filled};
 use super::node::{Node, standalone, start_cluster, text};
 use super::peer_tls::tls;
 
@@ -155,6 +157,40 @@ fn a_skipped_or_repeated_step_only_delays_it_and_then_tls_and_the_embedded_datab
     drop(server);
     start_cluster(&mut nodes);
     until_filled(&nodes);
+}
+
+#[test]
+fn logins_and_rights_stay_and_then_the_members_come_from_dns() {
+    let Some(kind) = Kind::nacos2() else { return };
+    let secret =
+        ["-Dnacos.core.auth.server.identity.key=id", "-Dnacos.core.auth.server.identity.value=a-secret-of-these-nodes"];
+    let mut nodes = kind.cluster_with(&closing(&[PASSWORD, secret[0], secret[1]]));
+    let admin = Api::admin(&nodes[0]);
+    for namespace in ["dev", "prod"] {
+        admin.publish(namespace, "app", "before");
+    }
+    let instance = [("serviceName", "db"), ("ip", "127.0.0.1"), ("port", "1"), ("ephemeral", "false")];
+    admin.done(&format!("POST {INSTANCE}"), &instance);
+    let (admin, user) = (admin.token.clone(), admin.add_user("reader", &["dev:*:*"]).token);
+    let until_it_serves = |node: &Node| {
+        let [admin, user] = [&admin, &user].map(|token| Api { node, token: token.clone() });
+        node.until("the login holds", |_| user.read("dev", "app").as_deref() == Some("before"));
+        assert_eq!(user.read("prod", "app"), None);
+        node.until("it has the instance", |_| admin.ask(&format!("GET {INSTANCE}"), &instance).0 == 200);
+    };
+
+    nodes.iter().for_each(|node| drop(node.run(&["finish"])));
+    until_finished(&nodes);
+    nodes.iter().for_each(until_it_serves);
+
+    let names = Vec::from_iter(nodes.iter().map(|node| format!("127.0.0.1:{}", node.port))).join(",");
+    for node in &mut nodes {
+        node.flags.retain(|flag| flag != STATED);
+        node.flags.extend([format!("-Dtandem.cluster.dns={names}"), "-Dtandem.compat=2.3".to_owned()]);
+    }
+    start_cluster(&mut nodes);
+    nodes.iter().for_each(until_it_serves);
+    Api { node: &nodes[2], token: admin.clone() }.done(&format!("DELETE {INSTANCE}"), &instance);
 }
 
 #[test]

@@ -5,9 +5,15 @@ use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::ports;
 
 use super::clients::{Api, Sdk};
+use super::kinds::Kind;
 use super::moving::on_mysql;
 use super::node::{Node, cluster_with, files, list_members, standalone_with, start_cluster};
 use super::relay::Relay;
+
+at_both_kinds!(
+    a_member_that_is_cut_off_sheds_its_clients_and_returns,
+    without_a_quorum_the_last_member_stays_ready_and_discovers
+);
 
 const GRPC: &str = "-Dtandem.grpc=true";
 /// The readiness probe of the chart and the image.
@@ -35,15 +41,18 @@ fn discovers(node: &Node, service: &str) {
 }
 
 /// Three members, of which the last follows the leader through the first of the relays.
-fn relayed_cluster(flags: &[&str]) -> ([Node; 3], [Relay; 3]) {
-    let mut nodes = [Node::with(flags), Node::with(flags), Node { address: "127.0.0.2", ..Node::with(flags) }];
+fn relayed_cluster(kind: &Kind, flags: &[impl AsRef<str>]) -> ([Node; 3], [Relay; 4]) {
+    let mut nodes = kind.nodes(flags);
+    nodes[2].address = "127.0.0.2";
     let port = nodes[2].port;
-    let relays = [port - 1000, port, port + 1000].map(|port| Relay::between(port, ("127.0.0.2", port)));
+    let relays = [port - 1000, port, port + 1000, port + 1001].map(|port| Relay::between(port, ("127.0.0.2", port)));
     start_cluster(&mut nodes);
     // A leader's own calls do not pass the relay.
-    while nodes[2].leads() {
+    let leads_any =
+        |node: &Node| node.get("/v1/core/cluster/self").1.contains(&format!(r#""leader":"127.0.0.1:{}""#, port - 1000));
+    while leads_any(&nodes[2]) {
         nodes[2].kill();
-        nodes[0].until("another member leads", |node| node.leads() || nodes[1].leads());
+        nodes[0].until("other members lead", |node| !leads_any(node) && (node.leads() || nodes[1].leads()));
         nodes[2].start().until_ready();
     }
     (nodes, relays)
@@ -54,31 +63,31 @@ fn try_persistent(node: &Node, mark: &str) -> u16 {
         .0
 }
 
-#[test]
-fn a_member_that_is_cut_off_sheds_its_clients_and_returns() {
-    let (nodes, [raft, _others @ ..]) = relayed_cluster(&[GRPC]);
+fn a_member_that_is_cut_off_sheds_its_clients_and_returns(kind: &Kind) {
+    let (nodes, [raft, _others @ ..]) = relayed_cluster(kind, &[GRPC]);
     let [other, _, behind] = &nodes;
-    other.publish("app", "old");
-    behind.until_serves("app", "old");
+    other.store("app", "old");
+    behind.until_stored("app", "old");
     let mut sdk = Sdk::connect(&anybody(behind), "shop");
     raft.switch();
-    other.publish("app", "new");
+    other.store("app", "new");
     shows(behind, "cut_off", "cut off");
     assert!(behind.log().lines().any(|line| line.contains("WARN") && line.contains("cut_off")), "{}", behind.log());
-    assert_eq!((behind.get(PROBE).0, behind.read("app").0, behind.metric("tandem_ready")), (500, 503, Some(0.0)));
+    assert_eq!((behind.get(PROBE).0, behind.metric("tandem_ready")), (500, Some(0.0)));
+    // Lists are still served, and configurations only from a database server.
+    assert_eq!(behind.stored("app").0, if behind.is_of_nacos_2() { 200 } else { 503 });
     sdk.told("ConnectResetRequest");
     assert!(other.is_ready() && !other.has_alarm("cut_off"));
     // The connections that have lost bytes stay open and silent.
     raft.switch();
-    behind.until_serves("app", "new");
+    behind.until_stored("app", "new");
 }
 
 #[test]
 fn with_a_database_server_configurations_need_neither_raft_nor_disk() {
     let Some(server) = MariaDb::start() else { return };
     let flags = on_mysql(&server, "nacos");
-    let ([first, second, last], [raft, _others @ ..]) =
-        relayed_cluster(&Vec::from_iter(flags.iter().map(String::as_str)));
+    let ([first, second, last], [raft, _others @ ..]) = relayed_cluster(&Kind::Own, &flags);
     let works_during = |alarm: &str, probe: u16| {
         last.until(alarm, |node| node.has_alarm(alarm) && node.get(PROBE).0 == probe);
         assert_eq!(last.try_publish("app", alarm).0, 200, "{alarm}");
@@ -104,15 +113,14 @@ fn with_a_database_server_configurations_need_neither_raft_nor_disk() {
     assert_eq!(try_persistent(&last, "refused"), 500);
 }
 
-#[test]
-fn without_a_quorum_the_last_member_stays_ready_and_discovers() {
-    let [last, lost, also_lost] = cluster_with(&[GRPC]);
-    last.publish("app", "kept");
+fn without_a_quorum_the_last_member_stays_ready_and_discovers(kind: &Kind) {
+    let [last, lost, also_lost] = kind.cluster_with(&[GRPC]);
+    last.store("app", "kept");
     drop((lost, also_lost));
     shows(&last, "no_quorum", "no quorum");
     assert!(last.log().contains("no_quorum"), "{}", last.log());
-    assert_eq!((last.get(PROBE).0, last.read("app").1.as_str()), (200, "kept"));
-    assert_eq!(last.try_publish("app", "refused").0, 500);
+    assert_eq!((last.get(PROBE).0, last.stored("app").1.as_str()), (200, "kept"));
+    assert_eq!(last.try_store("app", "refused"), 500);
     last.until("the console shows one member as serving", |it| {
         it.get("/console/cluster").1.matches(">serving<").count() == 1
     });

@@ -2,10 +2,10 @@
 
 use tandem_test_support::mariadb::MariaDb;
 
+use super::kinds::STATED;
 use super::moving::on_mysql;
 use super::node::{KEY, Node, start_cluster};
 
-const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
 const CLOSED: &str = "-Dnacos.core.auth.enabled=true";
 
 fn with_key(key: &str) -> String {

@@ -5,6 +5,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
+#[macro_use]
+mod kinds;
+
 mod access;
 mod allowances;
 mod audit;
@@ -38,6 +41,7 @@ mod peer_tls;
 mod postgres;
 mod reach;
 mod relay;
+mod restarts;
 mod rows;
 mod settings;
 mod size;

@@ -6,12 +6,19 @@ use std::path::Path;
 
 use tandem_raft::snapshot::Archive;
 
+use super::kinds::Kind;
 use super::node::{Node, cluster, files, standalone, start_cluster};
 
-/// Changes a text wherever it stands below a folder, and leaves no other trace, as a failing disk does.
-fn rot(folder: &Path, from: &[u8], to: &[u8]) {
+at_both_kinds!(
+    a_member_that_differs_reloads_from_the_leader,
+    running_members_mend_their_files_without_an_operator,
+    a_damaged_majority_never_begins_empty
+);
+
+/// Changes a text wherever it stands in a file or below a folder, and leaves no other trace, as a failing disk does.
+fn rot(place: &Path, from: &[u8], to: &[u8]) {
     let mut changed = 0;
-    for (path, bytes) in files(folder) {
+    for (path, bytes) in files(place).into_iter().chain(fs::read(place).map(|bytes| (place.to_owned(), bytes))) {
         let file = fs::File::options().write(true).open(path).unwrap();
         let modified = file.metadata().unwrap().modified().unwrap();
         for at in memchr::memmem::find_iter(&bytes, from) {
@@ -123,49 +130,49 @@ fn a_node_alone_saves_what_it_serves_when_its_log_is_damaged() {
     assert_eq!(repairs(&node, "log"), Some(1.0));
 }
 
-#[test]
-fn a_member_that_differs_reloads_from_the_leader() {
-    let mut nodes = cluster();
-    nodes[0].publish("app", "kept");
-    nodes[2].until_serves("app", "kept");
+fn a_member_that_differs_reloads_from_the_leader(kind: &Kind) {
+    let mut nodes = kind.cluster();
+    nodes[0].store("app", "kept");
+    nodes[2].until_stored("app", "kept");
+    nodes[2].snapshot();
+    let archive = Archive::at(nodes[2].folder().join("snapshot"));
+    let name = if nodes[2].is_of_nacos_2() { "persistent_instance.zip" } else { "naming_persistent.zip" };
+    let former = fs::read(archive.load().unwrap().unwrap().1.join(name)).unwrap();
+    nodes[0].store("second", "newer");
+    nodes[2].until_stored("second", "newer");
     nodes[2].snapshot();
     nodes[2].kill();
-    // A snapshot of format 1 is intact, and lacks the database.
-    let archive = Archive::at(nodes[2].folder().join("snapshot"));
-    let (meta, folder) = archive.load().unwrap().unwrap();
-    let name = "naming_persistent.zip";
-    archive.save(&meta, &[name], |to| fs::copy(folder.join(name), to.join(name)).map(drop)).unwrap();
-    nodes[2].start().until_serves("app", "kept");
+    // This snapshot is intact. It lacks the newer instance, or the database.
+    let (meta, _) = archive.load().unwrap().unwrap();
+    archive.save(&meta, &[name], |to| fs::write(to.join(name), former)).unwrap();
+    nodes[2].start().until_stored("second", "newer");
     assert!(nodes[2].log().contains("differs from that of"), "{}", nodes[2].log());
     assert_eq!(nodes.each_ref().map(|node| repairs(node, "replica")), [Some(0.0), Some(0.0), Some(1.0)]);
     nodes[2].until("they agree", |node| node.metric("tandem_storage_checks_total{result=\"equal\"}") >= Some(1.0));
 }
 
-#[test]
-fn running_members_mend_their_files_without_an_operator() {
-    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node {
-        flags: vec!["-Dtandem.check-interval-secs=1".to_owned()],
-        ..Node::new()
-    });
-    start_cluster(&mut nodes);
-    nodes[0].publish("first", "first-AAAA");
-    nodes[1].until_serves("first", "first-AAAA");
+fn running_members_mend_their_files_without_an_operator(kind: &Kind) {
+    let nodes = kind.cluster_with(&["-Dtandem.check-interval-secs=1"]);
+    nodes[0].store("first", "first-AAAA");
+    nodes[1].until_stored("first", "first-AAAA");
     nodes[1].snapshot();
-    rot(&nodes[1].folder().join("snapshot"), b"first-A", b"first-C");
-    nodes[1].until("the snapshot is made again", |node| repairs(node, "snapshot") == Some(1.0));
-    nodes[2].until_serves("first", "first-AAAA");
+    // Only the own group can make a snapshot again from its log.
+    let is_own = matches!(kind, Kind::Own);
+    let (from, to) = if is_own { (b"first-A", b"first-C") } else { (b"instanc", b"instanz") };
+    rot(&nodes[1].snapshots()[0].join(if is_own { "tandem.db" } else { "persistent_instance.zip" }), from, to);
+    nodes[1].until("it is mended", |node| repairs(node, if is_own { "snapshot" } else { "replica" }) == Some(1.0));
+    nodes[2].until_stored("first", "first-AAAA");
     rot(&nodes[2].folder().join("log"), b"first-A", b"first-C");
     nodes[2].until("it reloads", |node| repairs(node, "replica") == Some(1.0));
-    nodes.iter().for_each(|node| node.until_serves("first", "first-AAAA"));
+    nodes.iter().for_each(|node| node.until_stored("first", "first-AAAA"));
     assert_eq!(repairs(&nodes[0], "replica"), Some(0.0));
 }
 
-#[test]
-fn a_damaged_majority_never_begins_empty() {
-    let mut nodes = cluster();
-    nodes[0].publish("app", "kept-AAAA");
+fn a_damaged_majority_never_begins_empty(kind: &Kind) {
+    let mut nodes = kind.cluster();
+    nodes[0].store("app", "kept-AAAA");
     for node in &mut nodes {
-        node.until_serves("app", "kept-AAAA");
+        node.until_stored("app", "kept-AAAA");
     }
     nodes.iter_mut().for_each(Node::kill);
     for node in &mut nodes[1..] {
@@ -176,11 +183,11 @@ fn a_damaged_majority_never_begins_empty() {
     }
     for node in &nodes[1..] {
         node.until("it names the way out", |node| node.log().contains("tandem-server recover"));
-        assert_eq!((node.is_ready(), node.read("app").0), (false, 503));
+        assert_eq!((node.is_ready(), node.stored("app").0), (false, 503));
     }
     nodes.iter_mut().for_each(Node::kill);
     nodes[0].run(&["recover"]);
     nodes[1..].iter().for_each(|node| fs::remove_dir_all(node.data()).unwrap());
     start_cluster(&mut nodes);
-    nodes.iter().for_each(|node| node.until_serves("app", "kept-AAAA"));
+    nodes.iter().for_each(|node| node.until_stored("app", "kept-AAAA"));
 }

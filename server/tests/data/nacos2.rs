@@ -1,28 +1,28 @@
 //! A cluster of Nacos 2.x after its last official node has left. The harness has the tests beside real nodes.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
-
-use rustix::process::{Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
-use tandem_test_support::wait::until;
 
+use super::clients::{Api, Sdk};
+use super::kinds::{Kind, STATED};
 use super::moving::on_mysql;
 use super::node::{KEY, Node, PROGRAM, list_members, standalone, start_cluster, text};
+use super::restarts::{failures_during_a_restart, move_and_deregister};
 use super::upgrade::{former_cluster, former_program, restart_with};
 
 pub(super) const INSTANCE: &str = "/v1/ns/instance";
-pub(super) const STATED: &str = "-Dtandem.cluster.nacos=2.3.2";
+/// With this flag a member replicates like an official one.
+const WITHOUT_STREAM: &str = "-Dtandem.peer.stream=false";
 
 pub(super) fn cluster(server: &MariaDb) -> [Node; 3] {
-    cluster_of(server, "2.3.2")
+    cluster_of(server, "2.3.2", &[])
 }
 
-fn cluster_of(server: &MariaDb, version: &str) -> [Node; 3] {
+fn cluster_of(server: &MariaDb, version: &str, more: &[&str]) -> [Node; 3] {
     let key = format!("-Dnacos.core.auth.plugin.nacos.token.secret.key={KEY}");
     let database = format!("nacos{}", &version[..1]);
-    let flags = [on_mysql(server, &database), vec![key, format!("-Dtandem.cluster.nacos={version}")]].concat();
+    let more = more.iter().map(ToString::to_string).collect();
+    let flags = [on_mysql(server, &database), more, vec![key, format!("-Dtandem.cluster.nacos={version}")]].concat();
     let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes.iter_mut().for_each(|node| drop(node.flags.pop()));
@@ -183,7 +183,7 @@ fn a_restore_names_the_instance_that_such_a_cluster_cannot_hold() {
 #[test]
 fn the_owner_of_an_address_judges_its_heartbeats_also_after_the_former_owner_died() {
     let Some(server) = MariaDb::start() else { return };
-    let mut nodes = cluster(&server);
+    let mut nodes = cluster_of(&server, "2.3.2", &[WITHOUT_STREAM]);
     let register = |node: &Node, ports: std::ops::Range<u16>, [unhealthy_ms, removed_ms]: [u32; 2]| {
         let times = format!("preserved.heart.beat.timeout={unhealthy_ms},preserved.ip.delete.timeout={removed_ms}");
         for port in ports {
@@ -209,30 +209,48 @@ fn the_owner_of_an_address_judges_its_heartbeats_also_after_the_former_owner_die
 }
 
 #[test]
-fn no_registration_fails_while_members_restart() {
+fn no_registration_fails_while_a_member_restarts_among_owners_of_addresses() {
     let Some(server) = MariaDb::start() else { return };
     for version in ["2.3.2", "3.1.0"] {
-        let mut nodes = cluster_of(&server, version);
-        let [restarted, staying @ ..] = &mut nodes;
-        let is_done = AtomicBool::new(false);
-        let failures = std::thread::scope(|scope| {
-            let writer = scope.spawn(|| {
-                let writes = (1..30).cycle().zip(staying.iter().cycle()).take_while(|_| !is_done.load(Relaxed));
-                let register = |(port, node): (u16, &Node)| {
-                    node.send(&format!("POST {INSTANCE}"), &format!("serviceName=web&ip=127.0.0.1&port={port}"))
-                };
-                writes.map(register).filter(|(status, _)| *status != 200).collect::<Vec<_>>()
+        assert_eq!(failures_during_a_restart(&mut cluster_of(&server, version, &[WITHOUT_STREAM])), [], "{version}");
+    }
+}
+
+#[test]
+fn a_member_of_the_official_protocol_learns_that_the_client_of_a_dead_member_is_gone() {
+    let Some(kind) = Kind::nacos2() else { return };
+    let mut nodes = kind.nodes(&["-Dtandem.grpc=true"]);
+    nodes[2].flags.push(WITHOUT_STREAM.to_owned());
+    start_cluster(&mut nodes);
+    move_and_deregister(&mut nodes);
+}
+
+#[test]
+fn instances_stay_while_the_members_change_their_protocol_back_and_forth() {
+    let Some(kind) = Kind::nacos2() else { return };
+    let mut nodes = kind.cluster_with(&["-Dtandem.grpc=true"]);
+    let sdk = Sdk::connect(&Api { node: &nodes[0], token: String::new() }, "shop");
+    sdk.register("", "web", "127.0.0.1", json!({}));
+    let mut wanted = String::new();
+    for (port, protocol) in (1..5).zip(["the protocol of Nacos 2.x", "Tandem's own protocol"].into_iter().cycle()) {
+        let lasting = "preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
+        for port in [port, 10 + port] {
+            nodes[1].write(
+                &format!("POST {INSTANCE}"),
+                &format!("serviceName=web&ip=127.0.0.1&port={port}&metadata={lasting}"),
+            );
+        }
+        nodes[0].write(&format!("DELETE {INSTANCE}"), &format!("serviceName=web&ip=127.0.0.1&port=1{port}"));
+        wanted += &format!("{port}*1.0 ");
+        until_listed(&nodes, "web", &format!("{wanted}8080*1.0"));
+        nodes[2].flags.push(format!("-Dtandem.peer.stream={}", port % 2 == 0));
+        nodes[2].start().until_ready();
+        for node in &nodes[..2] {
+            node.until(protocol, |node| {
+                node.log().rsplit_once("replicate instances by ").unwrap().1.starts_with(protocol)
             });
-            let restart = scope.spawn(|| {
-                kill_process(restarted.pid(), Signal::TERM).unwrap();
-                until("it has stopped", || restarted.exit_code().is_some());
-                restarted.start().until_ready();
-            });
-            let restart = restart.join();
-            is_done.store(true, Relaxed);
-            restart.and(writer.join()).unwrap()
-        });
-        assert_eq!(failures, [], "{version}");
+        }
+        until_listed(&nodes, "web", &format!("{wanted}8080*1.0"));
     }
 }
 

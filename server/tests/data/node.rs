@@ -184,8 +184,15 @@ impl Node {
         self.home.path().join("data")
     }
 
+    /// The folder of all its Raft groups.
+    pub(super) fn groups(&self) -> PathBuf {
+        let own = Folder::of_home(self.home.path()).path().to_owned();
+        if self.is_of_nacos_2() { self.data().join("protocol/tandem") } else { own }
+    }
+
+    /// The folder of the group with the [stored](Node::store) values.
     pub(super) fn folder(&self) -> PathBuf {
-        Folder::of_home(self.home.path()).path().to_owned()
+        if self.is_of_nacos_2() { self.groups().join("naming_persistent_service_v2") } else { self.groups() }
     }
 
     /// The folders of its snapshots, the newest last.
@@ -264,7 +271,7 @@ impl Node {
 
     pub(super) fn snapshot(&self) {
         let value = format!("127.0.0.1:{}", self.port - 1000);
-        let command = format!(r#"{{"groupId":"naming_persistent_service","command":"doSnapshot","value":"{value}"}}"#);
+        let command = format!(r#"{{"command":"doSnapshot","value":"{value}"}}"#);
         self.until("a snapshot is made", |node| {
             let (_, answer) = node.call("POST /v1/core/ops/raft", "Content-Type: application/json", command.as_bytes());
             answer.starts_with(br#"{"code":200"#)
@@ -342,9 +349,9 @@ impl Node {
         let mut paths = vec![
             format!("/v1/cs/configs?search=accurate&dataId=&group=G&{page}"),
             "/v1/console/namespaces".to_owned(),
-            format!("/v1/auth/users?{page}"),
-            format!("/v1/auth/roles?{page}"),
-            format!("/v1/auth/permissions?{page}"),
+            format!("/v1/auth/users?search=accurate&{page}"),
+            format!("/v1/auth/roles?search=accurate&{page}"),
+            format!("/v1/auth/permissions?search=accurate&{page}"),
             "/v1/ns/operator/switches".to_owned(),
         ];
         for number in numbers {

@@ -11,7 +11,16 @@ use tandem_test_support::sweep;
 use tandem_test_support::wait::{PATIENCE, until_ok};
 
 use self::Step::{AwaitReady, Backup, Empty, List, Recover, Replace, Restore, Start, Stop};
-use super::node::{Node, PROGRAM, cluster, files, start_cluster, text, tool};
+use super::kinds::Kind;
+use super::node::{Node, PROGRAM, files, start_cluster, text, tool};
+
+at_both_kinds!(
+    in_a_restore,
+    in_a_recovery,
+    in_scaling_up_and_down,
+    in_an_upgrade,
+    members_with_their_former_data_stop_beside_a_restored_node_in_any_order,
+);
 
 /// How long the operator waits for a node before going on.
 const WAIT: Duration = Duration::from_secs(8);
@@ -42,16 +51,16 @@ struct World {
 }
 
 impl World {
-    /// The configuration `newest` is in the cluster and not in the backup.
+    /// The value `newest` is in the cluster and not in the backup.
     fn new(members: [Node; 3]) -> Self {
         let mut nodes = Vec::from(members);
-        nodes.push(Node::new());
+        nodes.push(Node { flags: nodes[0].flags.clone(), ..Node::new() });
         nodes[3].save("conf/cluster.conf", fs::read(nodes[0].home.path().join("conf/cluster.conf")).unwrap());
         let backup = nodes[3].home.path().join("backup");
-        nodes[0].publish("app", "saved");
+        nodes[0].store("app", "saved");
         nodes[0].run(&["backup", text(&backup)]);
-        nodes[0].publish("newest", "only in the cluster");
-        nodes[..3].iter().for_each(|node| node.until_serves("newest", "only in the cluster"));
+        nodes[0].store("newest", "only-in-the-cluster");
+        nodes[..3].iter().for_each(|node| node.until_stored("newest", "only-in-the-cluster"));
         World { nodes, backup, moved: 0 }
     }
 
@@ -93,26 +102,28 @@ impl World {
     fn check(&mut self, steps: &[Step]) {
         self.wait_for(&[0, 1, 2, 3]);
         for node in self.nodes.iter().filter(|node| node.is_ready()) {
-            node.try_publish("app", &format!("through {}", node.port));
+            node.try_store("app", &format!("through-{}", node.port));
         }
         until_ok(PATIENCE, || {
             let ready = self.nodes.iter().filter(|node| node.is_ready());
-            let served: Vec<_> = ready.map(|node| (node.port, ["app", "newest"].map(|name| node.read(name)))).collect();
+            let served: Vec<_> =
+                ready.map(|node| (node.port, ["app", "newest"].map(|name| node.stored(name)))).collect();
             let logs: String = self.nodes.iter().filter(|node| node.is_ready()).map(Node::log).collect();
             let agree = served.windows(2).all(|pair| pair[0].1 == pair[1].1);
             agree.then_some(()).ok_or_else(|| format!("ready nodes agree after {steps:?}: {served:?}\n{logs}"))
         });
         self.nodes.iter_mut().for_each(Node::kill);
         let all = self.nodes.iter().flat_map(|node| files(node.home.path()).into_keys());
+        let depth = if self.nodes[0].is_of_nacos_2() { 3 } else { 2 };
         let mut folders =
-            all.filter(|path| path.ends_with("log/reach")).map(|it| it.ancestors().nth(2).unwrap().to_owned());
-        let is_kept = folders.any(|it| tool(&["inspect", text(&it)], &[]).1.contains("2 configurations"));
+            all.filter(|path| path.ends_with("log/reach")).map(|it| it.ancestors().nth(depth).unwrap().to_owned());
+        let is_kept = folders.any(|it| tool(&["inspect", text(&it)], &[]).1.contains(&self.nodes[0].counted(2)));
         assert!(is_kept, "no copy has the newest data after {steps:?}");
     }
 }
 
-/// Runs the steps as they are, and with slips. `newest` is the status of that configuration after the right steps.
-fn follow(manual: &[Step], members: fn() -> [Node; 3], ready: &[usize], newest: u16) {
+/// Runs the steps as they are, and with slips. `newest` is the status of that value after the right steps.
+fn follow(manual: &[Step], members: impl Fn() -> [Node; 3] + Sync, ready: &[usize], newest: u16) {
     let mut slips = Vec::new();
     for at in 0..manual.len() {
         slips.push([&manual[..at], &manual[at + 1..]].concat());
@@ -126,7 +137,7 @@ fn follow(manual: &[Step], members: fn() -> [Node; 3], ready: &[usize], newest: 
         let (mut world, steps) = (World::new(members()), slip.map_or(manual, Vec::as_slice));
         steps.iter().for_each(|step| world.take(*step));
         for node in ready.iter().filter(|_| slip.is_none()).map(|at| &world.nodes[*at]) {
-            node.until("the manual works", |node| node.is_ready() && node.read("newest").0 == newest);
+            node.until("the manual works", |node| node.is_ready() && node.stored("newest").0 == newest);
         }
         world.check(steps);
     };
@@ -137,31 +148,32 @@ fn follow(manual: &[Step], members: fn() -> [Node; 3], ready: &[usize], newest: 
     });
 }
 
-#[test]
-fn in_a_restore() {
+fn in_a_restore(kind: &Kind) {
     let manual = [Stop(0), Stop(1), Stop(2), Restore(0), Empty(1), Empty(2), Start(0), Start(1), Start(2)];
-    follow(&manual, cluster, &[0, 1, 2], 404);
+    follow(&manual, || kind.cluster(), &[0, 1, 2], 404);
 }
 
-#[test]
-fn in_a_recovery() {
+fn in_a_recovery(kind: &Kind) {
     let manual = [Stop(0), Stop(1), Stop(2), Recover(0), Empty(1), Empty(2), Start(0), Start(1), Start(2)];
-    follow(&manual, cluster, &[0, 1, 2], 200);
+    follow(&manual, || kind.cluster(), &[0, 1, 2], 200);
 }
 
-#[test]
-fn in_scaling_up_and_down() {
+fn in_scaling_up_and_down(kind: &Kind) {
     let (four, three) = (&[0, 1, 2, 3], &[1, 2, 3]);
     let up = [List(3, four), List(0, four), List(1, four), List(2, four), Start(3), AwaitReady(3)];
-    follow(&[&up[..], &[Stop(0), List(1, three), List(2, three), List(3, three)]].concat(), cluster, three, 200);
+    follow(
+        &[&up[..], &[Stop(0), List(1, three), List(2, three), List(3, three)]].concat(),
+        || kind.cluster(),
+        three,
+        200,
+    );
 }
 
 /// From the program in `TANDEM_FORMER_SERVER`. Without one, the steps are a rolling restart.
-#[test]
-fn in_an_upgrade() {
+fn in_an_upgrade(kind: &Kind) {
     let former = || {
         let program = || std::env::var_os("TANDEM_FORMER_SERVER").map_or(PROGRAM.into(), PathBuf::from);
-        let mut nodes = std::array::from_fn(|_| Node { program: program(), ..Node::new() });
+        let mut nodes = kind.nodes(&[""; 0]).map(|node| Node { program: program(), ..node });
         start_cluster(&mut nodes);
         nodes
     };
@@ -169,19 +181,19 @@ fn in_an_upgrade() {
     follow(&[Backup(0)].into_iter().chain(each).collect::<Vec<_>>(), former, &[0, 1, 2], 200);
 }
 
-#[test]
-fn members_with_their_former_data_stop_beside_a_restored_node_in_any_order() {
-    let mut world = World::new(cluster());
+fn members_with_their_former_data_stop_beside_a_restored_node_in_any_order(kind: &Kind) {
+    let mut world = World::new(kind.cluster());
+    world.nodes[..3].iter().for_each(|node| node.until("it has an id", |it| it.groups().join("cluster").exists()));
     [Stop(0), Stop(1), Stop(2), Restore(0)].into_iter().for_each(|step| world.take(step));
     let refuses = |node: &mut Node| {
-        let before = files(&node.folder());
+        let before = files(&node.groups());
         let said = node.refusal().unwrap();
         assert!(said.contains("data of another cluster") && said.contains("`mv "), "{said}");
-        assert!(files(&node.folder()) == before, "it changes nothing");
+        assert!(files(&node.groups()) == before, "it changes nothing");
     };
     world.nodes[0].start().until_it_leads();
     world.nodes[1..3].iter_mut().for_each(refuses);
     [Stop(0), Start(1), Start(2)].into_iter().for_each(|step| world.take(step));
-    world.nodes[1..3].iter().for_each(|node| node.until_serves("newest", "only in the cluster"));
+    world.nodes[1..3].iter().for_each(|node| node.until_stored("newest", "only-in-the-cluster"));
     refuses(&mut world.nodes[0]);
 }

@@ -49,7 +49,7 @@ impl Members {
                 info!(member = report.address, %place, "a member joins");
                 list.insert(report.address.clone(), report.clone());
                 discovered.places.write().insert(report.address.clone(), place);
-                self.announce(&list);
+                self.announce(&mut list);
             }
             let mut places = discovered.places.write();
             places.retain(|address, _| list.contains_key(address));

@@ -2,7 +2,7 @@
 
 use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action};
-use tandem_cluster::member::{DIGEST, Member};
+use tandem_cluster::member::Member;
 use tandem_common::telemetry::metrics;
 use tandem_persistent::entries::GROUP;
 use tandem_persistent::member::peer_of_member;
@@ -12,13 +12,15 @@ use super::services::client_list;
 use super::{Outcome, Reply};
 use crate::visit::Visit;
 
-/// Whether a member's replica agrees with this node's. Only hashes of the same log entry and data format compare.
+/// Whether a member's replicas agree with this node's. Only hashes of the same log entry and data format compare.
 fn agreement(own: &Member, member: &Member) -> Option<bool> {
-    let [ours, theirs] = [own, member].map(|it| it.extend_text(DIGEST).and_then(Digest::parse));
     let is_comparable = member.state.is_healthy() && own.data_format() == member.data_format();
-    ours.zip(theirs)
-        .filter(|(ours, theirs)| is_comparable && ours.index == theirs.index)
-        .map(|(ours, theirs)| ours.agrees(&theirs))
+    let compare = |(ours, theirs): (Option<Digest>, Option<Digest>)| {
+        let both = ours.zip(theirs).filter(|(ours, theirs)| is_comparable && ours.index == theirs.index);
+        both.map(|(ours, theirs)| ours.agrees(&theirs))
+    };
+    let groups: Vec<_> = Digest::reported_by(own).into_iter().zip(Digest::reported_by(member)).map(compare).collect();
+    if groups.contains(&Some(false)) { Some(false) } else { groups.into_iter().min()? }
 }
 
 pub(super) fn show(visit: &Visit<'_>) -> Outcome {
@@ -52,7 +54,7 @@ pub(super) fn show(visit: &Visit<'_>) -> Outcome {
         leader => members.iter().find(leads).map(|member| member.address.as_str()).or(leader),
         term => group.and_then(|group| group["term"].as_u64()),
         differing => count(Some(false)), unknown => count(None),
-        compared_at => own.as_ref().and_then(|own| Digest::parse(own.extend_text(DIGEST)?)).map(|digest| digest.index),
+        compared_at => own.as_ref().and_then(|own| *Digest::reported_by(own).first()?).map(|digest| digest.index),
         clients => visit.host.clients().len(), plots => visit.host.trends().plots(), version => env!("CARGO_PKG_VERSION"),
     };
     Ok(Reply::Page("cluster", page))
@@ -72,6 +74,8 @@ pub(super) async fn backup(visit: &Visit<'_>) -> Outcome {
 #[cfg(test)]
 mod tests {
     use tandem_cluster::member::MemberState;
+
+    use tandem_cluster::member::DIGEST;
 
     use super::*;
 

@@ -1,8 +1,9 @@
 //! Clients without a connection. The naming service writes their instances into the lists of the services, at the owner
 //! of their address. This module puts the clients together from those lists, and takes received ones apart.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use smol_str::SmolStr;
@@ -11,17 +12,20 @@ use tandem_naming::changes::Change;
 use tandem_naming::expiry::{heart_beat_timeout, ip_delete_timeout};
 use tandem_naming::model::{Instance, Service, ServiceId};
 use tandem_naming::write::instances::{new_service, written};
+use tokio::time::Instant;
 
 use super::{Distro, Kind, Table};
 use crate::instances::client_id;
 
 /// Least time between two looks at the lists. Each costs the length of a list.
 const REST: Duration = Duration::from_millis(10);
+/// How long the table has these clients after it was last needed. Members learn of a change of protocol one after the other.
+const NEEDED_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 pub(super) struct Addressed {
     /// The instances as peers know them.
-    instances: HashMap<ServiceId, Instance>,
+    instances: BTreeMap<ServiceId, Instance>,
     /// Since when this node gets the heartbeats, ms since the epoch.
     owned_since: Option<i64>,
     /// When a peer last sent the client, ms since the epoch. Its instances have that time as their last heartbeat.
@@ -62,14 +66,15 @@ impl Table {
 
 impl Distro {
     pub(super) fn owns(&self, id: &str) -> bool {
-        address(id).is_some_and(|address| self.parts.members.responsible(address, true))
+        let members = &self.parts.members;
+        members.owns_by_address() && address(id).is_some_and(|address| members.responsible(address, true))
     }
 
     /// Replaces the instances of a client in the lists by received ones.
     pub(super) fn list(&self, table: &mut Table, id: &SmolStr, given: Vec<(ServiceId, Vec<Instance>)>) -> Addressed {
         let Addressed { instances: former, owned_since, .. } = table.take_addressed(id);
         let given = given.into_iter().filter_map(|(service, mut all)| Some((service, all.pop()?)));
-        let instances: HashMap<_, _> = given.filter(|(_, instance)| client_id(instance) == *id).collect();
+        let instances: BTreeMap<_, _> = given.filter(|(_, instance)| client_id(instance) == *id).collect();
         for service in former.keys().filter(|it| !instances.contains_key(it)).chain(instances.keys()) {
             let (before, now) = (former.get(service), instances.get(service));
             if before.zip(now).is_some_and(|(before, now)| is_alike(before, now)) {
@@ -102,19 +107,54 @@ impl Distro {
         })
     }
 
-    /// Announces the clients that writes and heartbeats at this node have changed, until dropped.
+    /// Announces the clients that have changed in the lists, unless a peer has sent them as clients. Runs until dropped.
+    /// A peer may send lists at any time, because it learns late that addresses have owners.
     pub(super) async fn follow_lists(&self) {
-        let is_local = |_: &ServiceId, change: Change| change.ephemeral_local || change.health || change.removed;
-        let mut changes = self.parts.registry.subscribe_to(is_local).with_rest(REST);
+        let is_following = Arc::clone(&self.is_following);
+        let is_meant = move |_: &ServiceId, change: Change| {
+            is_following.load(Relaxed)
+                && (change.ephemeral_local || change.ephemeral_peer || change.health || change.removed)
+        };
+        let mut changes = self.parts.registry.subscribe_to(is_meant).with_rest(REST);
+        let mut membership = self.parts.members.subscribe();
         loop {
-            changes.next().await.iter().for_each(|(service, _)| self.compare(service));
+            self.follow_members(&mut self.table.lock());
+            tokio::select! {
+                biased;
+                _ = membership.changed() => {}
+                changed = changes.next() => for (service, _) in changed {
+                    // Locked first, so that no received client changes the list meanwhile.
+                    let table = &mut *self.table.lock();
+                    if self.is_following.load(Relaxed) {
+                        self.compare(table, &service).iter().for_each(|id| self.announce(table, id));
+                    }
+                },
+            }
         }
     }
 
-    fn compare(&self, service: &ServiceId) {
-        // Locked first, so that no received client changes the list meanwhile.
-        let mut table = self.table.lock();
-        let mut changed: HashMap<_, _> =
+    /// Keeps these clients in the table while a member needs them, or is down and may return as an official one.
+    pub(super) fn follow_members(&self, table: &mut Table) {
+        let members = &self.parts.members;
+        if members.owns_by_address() || table.due.keys().any(|peer| !members.is_up(peer)) {
+            self.keep_following(table);
+        } else if table.needed.elapsed() > NEEDED_FOR && self.is_following.swap(false, Relaxed) {
+            table.clients.retain(|_, client| !matches!(client.kind, Kind::Http(_)));
+            table.in_service.clear();
+        }
+    }
+
+    /// Has these clients in the table from now on, for [`NEEDED_FOR`] at least.
+    pub(super) fn keep_following(&self, table: &mut Table) {
+        table.needed = Instant::now();
+        if !self.is_following.swap(true, Relaxed) {
+            self.parts.registry.services().iter().for_each(|service| drop(self.compare(table, service.id())));
+        }
+    }
+
+    /// Brings the table in line with the list of a service. Returns the clients that have changed.
+    fn compare(&self, table: &mut Table, service: &ServiceId) -> Vec<SmolStr> {
+        let mut changed: BTreeMap<_, _> =
             table.in_service.get(service).into_iter().flatten().map(|id| (id.clone(), None)).collect();
         if let Some(found) = self.parts.registry.get(service) {
             for record in found.read().ephemeral.values() {
@@ -125,6 +165,7 @@ impl Distro {
                 };
             }
         }
+        let ids = changed.keys().cloned().collect();
         for (id, record) in changed {
             let mut addressed = table.take_addressed(&id);
             table.index(&id, service, record.is_some());
@@ -139,8 +180,8 @@ impl Distro {
                 addressed.instances.iter().for_each(|(service, instance)| data.push(service, [instance]));
                 table.insert(&data, Kind::Http(addressed));
             }
-            self.announce(&mut table, &id);
         }
+        ids
     }
 
     /// Marks and removes the instances of a client whose heartbeats are missing. They count from when this node owns it.

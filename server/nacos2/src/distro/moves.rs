@@ -34,9 +34,9 @@ impl Client {
 }
 
 impl Distro {
-    /// Whether each address is registered over HTTP, or by a connection that counts.
+    /// Whether each address is registered over HTTP, in the log of another Tandem member, or by a connection that counts.
     fn are_held(&self, table: &Table, addresses: &Addresses, counts: impl Fn(&Client) -> bool) -> bool {
-        let is_counted = |id: &SmolStr| table.clients.get(id).is_some_and(&counts);
+        let is_counted = |id: &SmolStr| table.clients.get(id).is_none_or(&counts);
         let is_held = |record: &Instance| record.registrations().any(|it| it.connection().is_none_or(is_counted));
         addresses.iter().all(|(service, address)| {
             self.parts.registry.get(service).is_some_and(|it| it.read().record(address).is_some_and(is_held))
@@ -55,9 +55,12 @@ impl Distro {
         }
     }
 
-    /// Empties each own connection once its instances are registered at another member. Peers would otherwise list them for
+    /// Empties each own connection once its instances are registered at another member. Official ones would otherwise list them for
     /// minutes, also after a deregistration. Call it when no client is connected any more.
     pub(crate) async fn hand_over(&self) {
+        if !self.parts.members.owns_by_address() {
+            return;
+        }
         let own = |(id, client): (&SmolStr, &Client)| {
             matches!(client.kind, Kind::Own).then(|| (id.clone(), client.addresses()))
         };

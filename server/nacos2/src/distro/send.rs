@@ -7,12 +7,13 @@ use futures::{StreamExt as _, stream};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use smol_str::SmolStr;
+use tandem_cluster::ability::Ability;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::metrics;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::data::{Body, Operation, Request, Snapshot, Verification};
-use super::{COPY_MAX, Distro, Due, Kind, REQUEST, http};
+use super::{COPIES, COPY_MAX, Distro, Due, Kind, REQUEST, http};
 use crate::link::{CALL_MAX, CallError};
 
 /// Calls of one kind to one peer at a time. No two changes are about one client, because the last to arrive wins.
@@ -46,13 +47,32 @@ impl Distro {
         self.links.call(peer, REQUEST, &request, CALL_MAX).await
     }
 
+    /// Whether Tandem's own protocols take a change to a peer. The stream begins without the changes of the last moments.
+    fn has_own_way(&self, peer: &str, id: &str, change: &Due) -> bool {
+        let members = &self.parts.members;
+        match http::address(id) {
+            None => members.can(peer, Ability::Clients),
+            Some(_) => !members.owns_by_address() && (change.is_streamed || change.since.elapsed() > RETRY),
+        }
+    }
+
     async fn send_changes(&self, peer: &str) {
         let (mut has_changed, mut down_at) = (self.has_changed.subscribe(), Instant::now());
         loop {
             has_changed.mark_unchanged();
+            if self.parts.members.is_up(peer) {
+                let mut table = self.table.lock();
+                table
+                    .due
+                    .get_mut(peer)
+                    .into_iter()
+                    .for_each(|due| due.retain(|id, it| !self.has_own_way(peer, id, it)));
+            }
             let due = self.table.lock().due.get(peer).cloned().unwrap_or_default();
             let oldest = due.values().map(|change| change.since.elapsed()).max();
-            metrics::sync_backlog(peer, due.len(), oldest.unwrap_or_default());
+            if self.parts.members.owns_by_address() {
+                metrics::sync_backlog(peer, due.len(), oldest.unwrap_or_default());
+            }
             if due.is_empty() {
                 // The sender lives as long as this table.
                 let _ = has_changed.changed().await;
@@ -104,7 +124,8 @@ impl Distro {
     async fn verify(&self, peer: &str) {
         for round in 1_u64.. {
             let (next, is_repeated) = (Instant::now() + VERIFY_PERIOD, round.is_multiple_of(REPEAT_ROUNDS));
-            let ids: Vec<_> = self.table.lock().clients.keys().cloned().collect();
+            let is_due = |id: &&SmolStr| !self.has_own_way(peer, id, &self.due_now(false));
+            let ids: Vec<_> = self.table.lock().clients.keys().filter(is_due).cloned().collect();
             stream::iter(ids).for_each_concurrent(CALLS_MAX, |id| self.verify_one(peer, id, is_repeated)).await;
             sleep_until(next).await;
         }
@@ -119,7 +140,7 @@ impl Distro {
         let is_due = match &client.kind {
             _ if is_own => true,
             Kind::Http(addressed) => !self.parts.members.is_tandem(peer) && self.has_heard(addressed, HEARD_WITHIN),
-            Kind::Own | Kind::Copy => false,
+            Kind::Own | Kind::Copy | Kind::Orphan => false,
         };
         is_due.then_some((client.revision, is_own))
     }
@@ -135,7 +156,7 @@ impl Distro {
         let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
         let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
         if is_own && (is_unversioned && is_repeated || matches!(verified, Err(CallError::Rejected(500, _)))) {
-            let change = Due { since: Instant::now(), is_doubtful: http::address(&id).is_some() };
+            let change = self.due_now(http::address(&id).is_some());
             self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));
             self.has_changed.send_replace(());
         }
@@ -143,14 +164,23 @@ impl Distro {
 
     /// Fetches the clients of a peer. If running peers have no snapshot, their next verifications bring the clients.
     pub(crate) async fn load(&self) {
+        // Without official members there are only leftovers to get, for which no start waits long.
+        tokio::select! {
+            biased;
+            () = self.load_from_any() => {}
+            () = self.parts.members.while_services_have_owners(|| sleep(RETRY)) => {}
+        }
+        self.table.lock().ended = None;
+    }
+
+    async fn load_from_any(&self) {
         let end = Instant::now() + VERIFY_PERIOD + CALL_MAX;
-        'attempts: loop {
+        loop {
             let mut is_anybody = false;
             for peer in self.parts.members.peers() {
                 match self.load_from(&peer.address).await {
                     Ok(clients) => {
-                        tracing::info!(from = peer.address, clients, "the clients of the cluster are loaded");
-                        break 'attempts;
+                        return tracing::info!(from = peer.address, clients, "the clients of the cluster are loaded");
                     }
                     Err(CallError::Refused) => {}
                     Err(error) => {
@@ -159,16 +189,16 @@ impl Distro {
                     }
                 }
             }
-            if !is_anybody || Instant::now() > end {
-                break;
+            if !is_anybody || Instant::now() > end || !self.parts.members.owns_by_address() {
+                return;
             }
             sleep(RETRY).await;
         }
-        self.table.lock().ended = None;
     }
 
     async fn load_from(&self, peer: &str) -> Result<usize, CallError> {
-        let request = Request::new(Operation::Snapshot, "", &[]);
+        let request =
+            Request::new(Operation::Snapshot, if self.parts.members.owns_by_address() { "" } else { COPIES }, &[]);
         let content = self.links.call::<Body>(peer, REQUEST, &request, SNAPSHOT_MAX).await?.content();
         let all: Snapshot<Box<RawValue>> =
             serde_json::from_slice(&content.context("invalid Base64")?).context("an invalid snapshot")?;
@@ -176,6 +206,7 @@ impl Distro {
         for json in all.client_sync_data_list {
             let Verification { client_id, .. } = serde_json::from_str(json.get()).context("a client has no id")?;
             let mut table = self.table.lock();
+            self.keep_following(&mut table);
             // What has arrived meanwhile is newer.
             if !table.clients.contains_key(&client_id) && !table.ended.iter().any(|it| it.contains(&client_id)) {
                 self.copy(&mut table, json).context("an invalid client")?;

@@ -10,10 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use indexmap::IndexMap;
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
-use tandem_naming::clients::{Clients, Registrations};
+use tandem_naming::clients::{Clients, by_address};
 use tandem_naming::model::{Instance, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::instances::{new_service, written};
@@ -69,10 +68,7 @@ impl CarriedClients {
 
     fn hold(&self, connection: &SmolStr, service: ServiceId, mut instances: Vec<Instance>) {
         let service = self.table.share(service, &mut instances);
-        let mut addresses = IndexMap::<_, Vec<_>>::new();
-        instances.into_iter().for_each(|instance| addresses.entry(instance.key()).or_default().push(instance));
-        let held: Vec<Registrations> = addresses.into_values().map(Arc::from).collect();
-        self.table.publish(connection, &service, &held, None);
+        self.table.publish(connection, &service, &by_address(instances), None);
     }
 
     /// Ends those that have not returned in time. Call it when the node serves.

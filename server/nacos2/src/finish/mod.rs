@@ -92,7 +92,7 @@ impl Membership {
         settings: &Settings,
         tasks: &Tasks,
     ) -> anyhow::Result<Option<String>> {
-        progress.peers = self.parts.members.peers().into_iter().map(|peer| peer.address).collect();
+        progress.peers = self.protocol.parts.members.peers().into_iter().map(|peer| peer.address).collect();
         if progress.stage < Decided {
             progress.is_first = progress.peers.iter().all(|peer| *peer > settings.address());
         }
@@ -111,7 +111,7 @@ impl Membership {
             }
             Frozen => match awaited(&|it| it.stage < Some(Frozen), "to run; persistent data cannot change meanwhile") {
                 None if !progress.is_first => Some("the first member".to_owned()),
-                None => (!self.groups.is_current().await).then(|| "a leader of each Raft group".to_owned()),
+                None => (!self.groups.host().is_current().await).then(|| "a leader of each Raft group".to_owned()),
                 awaited => awaited,
             },
             Decided | Finished => awaited(&|it| progress.is_first && it.runs_as_before(), "to stop"),
@@ -121,7 +121,7 @@ impl Membership {
         }
         if progress.stage >= Decided {
             if progress.is_first {
-                tasks::wait(|| clients::save(&settings.home, &self.distro.snapshot()?))?;
+                tasks::wait(|| clients::save(&settings.home, &self.protocol.distro.snapshot()?))?;
             }
             self.wants_restart.get_or_init(|| ());
             tasks.fail("its cluster becomes an ordinary one, and it starts again for that".to_owned());

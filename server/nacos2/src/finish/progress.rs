@@ -1,7 +1,7 @@
 //! The file with the stage of a member. After the last stage, the file keeps the version and time zone of the former cluster.
 
-use std::fs::{self, File};
-use std::io::{ErrorKind, Write as _};
+use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
@@ -104,14 +104,7 @@ impl Progress {
 
     pub(super) fn write(&self, home: &Path) -> anyhow::Result<()> {
         let path = Self::path(home);
-        let write = || {
-            let unfinished = path.with_extension("unfinished");
-            let mut file = File::create(&unfinished)?;
-            file.write_all(&serde_json::to_vec(self)?)?;
-            file.sync_all()?;
-            fs::rename(unfinished, &path)?;
-            File::open(path.parent().unwrap_or(home))?.sync_all()
-        };
+        let write = || tandem_raft::private::replace(&path, &serde_json::to_vec(self)?);
         write().with_context(|| format!("cannot write {}: run this as the node's user", path.display()))
     }
 }

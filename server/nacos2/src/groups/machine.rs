@@ -15,6 +15,7 @@ use tandem_persistent::state::{KeyValues, archive};
 use tandem_raft::core::store::{Applied, ApplyError, Saving, StateMachine, StoreError};
 use tandem_raft::snapshot::Archive;
 use tandem_raft::{Index, SnapshotMeta, private};
+use twox_hash::XxHash3_64;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
@@ -23,7 +24,7 @@ use crate::hessian::{self, Value};
 
 /// The first bytes of an entry: a write, or a read that no follower applies.
 const WRITE: [u8; 2] = [0x38, 0x02];
-const READ: [u8; 2] = [0x38, 0x01];
+pub(super) const READ: [u8; 2] = [0x38, 0x01];
 
 /// The parts of the node that show the records of the groups.
 #[derive(Clone, Default)]
@@ -43,6 +44,8 @@ pub(crate) trait Records: Default + Send + 'static {
 
     fn parse(request: &WriteRequest) -> Result<Self::Write>;
     fn apply(&mut self, write: Self::Write, shown: &Shown);
+    /// A hash of what the records mean, whether they came by entries or in a snapshot.
+    fn hash(&self) -> u64;
     /// The path and the content of the file in a snapshot.
     fn save(&self, shown: &Shown) -> Option<(String, Vec<u8>)>;
     /// Replaces all records by those in the files of a snapshot.
@@ -69,6 +72,15 @@ impl Operation {
         let (group, operation) = (R::GROUP.to_owned(), Self::NAMES[self as usize].1.to_owned());
         WriteRequest { group, operation, data: hessian::encode(data), ..WriteRequest::default() }
     }
+}
+
+/// The hash of these records, in any order. The order of keys in an object does not count either.
+pub(super) fn hash_of(records: impl Iterator<Item = serde_json::Value>) -> u64 {
+    let hash = |mut record: serde_json::Value| {
+        record.sort_all_objects();
+        XxHash3_64::oneshot(record.to_string().as_bytes())
+    };
+    records.map(hash).fold(0, u64::wrapping_add)
 }
 
 /// The map in the only file of a snapshot. Empty without a snapshot.

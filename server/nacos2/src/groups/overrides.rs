@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
+use serde_json::json;
 use smol_str::SmolStr;
 use tandem_naming::model::{InstanceKey, Override, ServiceId};
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 
 use super::beans::{self, bean};
-use super::machine::{Operation, Records, Shown, map_in};
+use super::machine::{Operation, Records, Shown, hash_of, map_in};
 use crate::hessian::{self, Value};
 use crate::instances::Names;
 
@@ -71,9 +72,16 @@ impl Records for Overrides {
 
     fn apply(&mut self, (key, changes): Self::Write, shown: &Shown) {
         let removed = address(&key.1).filter(|_| changes.is_none() && self.0.contains_key(&key));
-        if !removed.is_some_and(|address| shown.rescue.keeps(&shown.registry, key.0.id(), address)) {
+        if removed.is_some_and(|address| shown.rescue.keeps(&shown.registry, key.0.id(), address)) {
+            // The records follow the log at every member. Only what this node shows waits for the next entry.
+            self.0.remove(&key);
+        } else {
             self.set(key, changes, shown);
         }
+    }
+
+    fn hash(&self) -> u64 {
+        hash_of(self.0.iter().map(|record| json!(record)))
     }
 
     fn save(&self, shown: &Shown) -> Option<(String, Vec<u8>)> {

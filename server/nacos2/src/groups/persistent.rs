@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use smol_str::SmolStr;
 use tandem_naming::model::{Instance, InstanceId, ServiceId};
 use tandem_naming::write::instances::{new_service, written};
@@ -11,7 +11,7 @@ use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 
 use super::beans::{self, bean, text};
-use super::machine::{Operation, Records, Shown, map_in};
+use super::machine::{Operation, Records, Shown, hash_of, map_in};
 use crate::hessian::{self, Value};
 use crate::instances::{Names, PublishInfo, client_id, plain_metadata};
 
@@ -127,6 +127,10 @@ impl Records for Persistent {
         if operation != Operation::Change || self.0.contains_key(&key) {
             self.set(key, instance, shown);
         }
+    }
+
+    fn hash(&self) -> u64 {
+        hash_of(self.0.iter().map(|((_, names), instance)| json!([names, PublishInfo::of(instance)])))
     }
 
     fn save(&self, _: &Shown) -> Option<(String, Vec<u8>)> {

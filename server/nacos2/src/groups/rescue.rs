@@ -1,8 +1,8 @@
 //! Keeps an offline instance offline after its client has moved to another member.
 //!
 //! An official member removes the override of an address a minute after any connection with that instance has ended, also
-//! if a newer connection has it (compat/spec/members-2.md §5). This node does not apply such a removal, and writes the
-//! override again.
+//! if a newer connection has it (compat/spec/members-2.md §5). This node goes on showing such an override, and writes it
+//! again.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -15,14 +15,16 @@ use tandem_naming::registry::Registry;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
+use super::Groups;
 use super::overrides::Overrides;
-use super::{Groups, PERIOD};
 
+/// Time between two looks at the leader, and between two attempts at a write.
+const PERIOD: Duration = Duration::from_millis(500);
 /// How long a node must have followed a leader until the entries that it applies count as new. An old removal may be
 /// about an instance that has returned since.
 const STEADY: Duration = Duration::from_secs(5);
 
-/// The overrides that this node has kept against the log.
+/// The overrides that this node shows against the log.
 #[derive(Default)]
 pub(crate) struct Rescue {
     is_steady: AtomicBool,

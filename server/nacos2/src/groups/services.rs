@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use indexmap::IndexMap;
+use serde_json::json;
 use tandem_naming::model::{Cluster, HealthChecker, Selector, ServiceId, ServiceState};
 use tandem_naming::write::instances::{new_service, written};
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 
 use super::beans::{self, bean};
-use super::machine::{Operation, Records, Shown, map_in};
+use super::machine::{Operation, Records, Shown, hash_of, map_in};
 use crate::hessian::{self, Value};
 use crate::instances::Names;
 
@@ -162,6 +163,22 @@ impl Records for Services {
             }
         };
         self.set(names, record, shown);
+    }
+
+    /// A snapshot may give a service another kind, so the kind does not count.
+    fn hash(&self) -> u64 {
+        let meaning = |(names, record): (&Names, &Value)| {
+            let mut state = new_service(&names.id());
+            show(&mut state, Some(record));
+            let cluster = |(name, it): (&String, &Cluster)| {
+                let checks = hessian::encode(&write_cluster(&Cluster { metadata: Default::default(), ..it.clone() }));
+                json!([name, checks, it.metadata])
+            };
+            let clusters: Vec<_> = state.clusters.iter().map(cluster).collect();
+            let selector = record.get("selector").get("expression").text();
+            json!([names, state.protect_threshold, state.metadata, selector, clusters])
+        };
+        hash_of(self.0.iter().map(meaning))
     }
 
     fn save(&self, shown: &Shown) -> Option<(String, Vec<u8>)> {

@@ -189,6 +189,7 @@ impl Stored {
                     .with_context(|| format!("cannot write {name}"))?;
             }
             survey::note_version(new.path(), self.version)?;
+            new.note_new_cluster(reason)?;
             last()
         })
     }

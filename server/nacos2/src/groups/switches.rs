@@ -8,7 +8,7 @@ use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 use tandem_persistent::state::command::Command;
 
-use super::machine::{Records, Shown};
+use super::machine::{Records, Shown, hash_of};
 
 #[derive(Default)]
 pub(crate) struct SwitchRecord(Option<Bytes>);
@@ -39,6 +39,10 @@ impl Records for SwitchRecord {
             shown.switches.adopt(switches);
             self.0 = value;
         }
+    }
+
+    fn hash(&self) -> u64 {
+        hash_of(self.0.iter().filter_map(|value| serde_json::to_value(record::switches(value).ok()?).ok()))
     }
 
     fn save(&self, _: &Shown) -> Option<(String, Vec<u8>)> {

@@ -56,7 +56,7 @@ impl Groups {
     /// Leaves the reminders in the log if this is the last Tandem node. Its successor applies them after any snapshot
     /// that exists now.
     pub(crate) async fn remind_successor(&self) {
-        if self.up(Member::is_tandem).count() == 1 && self.have_leaders() {
+        if self.up(Member::is_tandem).count() == 1 && self.host.has_leaders() {
             let _ = timeout(FAREWELL_MAX, self.remind()).await;
         }
     }

@@ -17,7 +17,7 @@ use crate::permitted::resource_of;
 use crate::services::ServiceError;
 use crate::{Parts, audited};
 
-/// How long a service stays empty in a cluster of Nacos 2.x or 3.x. Official members remove it after one to two minutes,
+/// How long a service stays empty beside members of Nacos 2.x or 3.x. They remove it after one to two minutes,
 /// and its settings a minute later.
 const LATER_EMPTY_MAX: Duration = Duration::from_secs(180);
 
@@ -61,8 +61,11 @@ impl Cleaning<'_> {
 
     fn has_ended(&self, found: &Emptiness) -> bool {
         let period = self.naming.settings.empty_service_period;
-        let needed =
-            if self.naming.parts.members.is_of_nacos_2() { LATER_EMPTY_MAX } else { period.saturating_mul(EMPTY_RUNS) };
+        let needed = if self.naming.parts.members.owns_by_address() {
+            LATER_EMPTY_MAX
+        } else {
+            period.saturating_mul(EMPTY_RUNS)
+        };
         let absent = period.saturating_mul(found.runs);
         absent >= needed && (found.is_local || self.certainty.believes(absent, needed, found.has_settings()))
     }

@@ -91,6 +91,12 @@ impl Connected {
         self.addresses.iter().filter(move |(_, address)| is_held(address)).map(|(key, _)| key)
     }
 
+    /// Whether a connection has a registration at an address that no doubt hides.
+    pub(super) fn lists(&self, key: &InstanceKey, connection: &str) -> bool {
+        let mut claims = self.addresses.get(key).into_iter().flat_map(|address| &address.claims);
+        claims.any(|claim| claim.of.connection == connection && claim.doubted < Some(DOUBT_TICKS))
+    }
+
     /// The latest confirmation of a connection other than this one at an address, ms since the epoch.
     pub(super) fn latest_beside(&self, key: &InstanceKey, connection: &str) -> Option<i64> {
         let others = self.addresses.get(key)?.claims.iter().filter(|claim| claim.of.connection != connection);

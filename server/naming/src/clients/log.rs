@@ -37,6 +37,10 @@ impl Log {
         self.publications.get(self.clients.get(connection)?.get(service)?)
     }
 
+    pub(super) fn has(&self, connection: &str) -> bool {
+        self.clients.contains_key(connection)
+    }
+
     /// The publications of a connection that have instances, oldest first.
     pub(super) fn held_by(&self, connection: &str) -> Vec<Arc<Publication>> {
         let revisions = self.clients.get(connection).into_iter().flat_map(HashMap::values);

@@ -29,6 +29,7 @@ use tandem_common::tasks;
 use tokio::sync::{Notify, watch};
 
 use self::connected::Connected;
+pub use self::copies::{Listed, by_address};
 use self::lists::Lists;
 use self::log::Log;
 pub use self::publication::Registrations;

@@ -49,6 +49,10 @@ impl Replica {
         self.silence >= GONE_TICKS && !has_client_flaw(ClientFlaw::KeepsDeadHolders)
     }
 
+    pub(super) fn is_missing(&self) -> bool {
+        self.silence > LAG_TICKS
+    }
+
     fn is_silent(&self) -> bool {
         self.silence >= SILENT_TICKS
     }

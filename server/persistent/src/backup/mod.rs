@@ -34,7 +34,7 @@ use tempfile::TempDir;
 use self::contents::Contents;
 use self::file::{Header, Piece, Take};
 use crate::disk::salvage::Salvage;
-use crate::member::GroupMember;
+use crate::member::{GroupMember, RaftHost};
 use crate::replica::DatabaseView;
 use crate::state::KeyValues;
 use crate::writer::notes::is_note;
@@ -70,13 +70,9 @@ impl Source {
     /// # Errors
     /// If the node does not have the data yet, or its database does not answer.
     pub async fn of_node(member: &GroupMember, database: &Arc<Database>, address: String) -> anyhow::Result<Self> {
-        ensure!(
-            member.has_caught_up.get().is_some(),
-            "this node has not loaded its data, for which it needs a majority: stop it and back up its folder"
-        );
-        let is_confirmed = matches!(tokio::time::timeout(CONFIRMATION_MAX, member.group.read()).await, Ok(Ok(_)));
+        let caveat = confirm(&member.host).await?;
         let (replica, database) = (Arc::clone(&member.replica), Arc::clone(database));
-        let mut source = tokio::task::spawn_blocking(move || {
+        let source = tokio::task::spawn_blocking(move || {
             let view = replica.view()?;
             let tables = match view.database {
                 DatabaseView::Shared => database.view()?,
@@ -86,8 +82,14 @@ impl Source {
             anyhow::Ok(Source::new(address, view.naming, tables))
         })
         .await??;
-        source.header.caveat = (!is_confirmed).then(|| "no leader confirmed that the node had all changes".to_owned());
-        Ok(source)
+        Ok(source.with_caveat(caveat))
+    }
+
+    /// The same data with what [`confirm`] has returned.
+    #[must_use]
+    pub fn with_caveat(mut self, caveat: Option<String>) -> Self {
+        self.header.caveat = caveat;
+        self
     }
 
     /// The data of a node that keeps naming in other groups, from what it shows. `source` names the node.
@@ -160,6 +162,19 @@ impl Source {
         }
         Ok(())
     }
+}
+
+/// Waits until a running node has every acknowledged write. Returns a caveat if no leader confirms that.
+///
+/// # Errors
+/// If the node does not have the data yet.
+pub async fn confirm(host: &RaftHost) -> anyhow::Result<Option<String>> {
+    ensure!(
+        host.has_served(),
+        "this node has not loaded its data, for which it needs a majority: stop it and back up its folder"
+    );
+    let is_confirmed = tokio::time::timeout(CONFIRMATION_MAX, host.is_current()).await == Ok(true);
+    Ok((!is_confirmed).then(|| "no leader confirmed that the node had all changes".to_owned()))
 }
 
 /// The records of what a node shows.

@@ -1,7 +1,7 @@
 //! The folder with log and snapshots. It is never removed: a new one takes its place, and it stays beside that.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -102,14 +102,21 @@ impl Folder {
 
     /// The id of the cluster that it belongs to. Snapshots and log have it as well, so a damaged file is no loss.
     pub fn cluster(&self) -> Option<ClusterId> {
-        ClusterId::parse(&fs::read(self.0.join(CLUSTER)).ok()?).filter(ClusterId::is_named).filter(|_| self.exists())
+        let has_groups = || fs::read_dir(&self.0).is_ok_and(|all| all.flatten().any(|it| Folder(it.path()).exists()));
+        let id = ClusterId::parse(&fs::read(self.0.join(CLUSTER)).ok()?);
+        id.filter(|id| id.is_named() && (self.exists() || has_groups()))
+    }
+
+    /// Gives a folder of groups the id of the new cluster that this command begins.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn note_new_cluster(&self, command: &str) -> io::Result<()> {
+        self.note_cluster(&ClusterId::seeded_by(command))
     }
 
     pub(crate) fn note_cluster(&self, id: &ClusterId) -> io::Result<()> {
-        let unfinished = self.0.join(CLUSTER).with_extension("unfinished");
-        let mut file = private::create(&unfinished)?;
-        writeln!(file, "{id}").and_then(|()| file.sync_all())?;
-        rename(&unfinished, &self.0.join(CLUSTER))
+        private::replace(&self.0.join(CLUSTER), format!("{id}\n").as_bytes())
     }
 
     /// The file that says why the data here differs from that of the other members, if it does.

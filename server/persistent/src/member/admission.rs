@@ -6,35 +6,27 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use tandem_cluster::callers::Callers;
 use tandem_cluster::members::Members;
 use tandem_common::peers::connector::Connector;
 use tandem_common::peers::tls::PeerTls;
 use tandem_raft::core::PeerId;
-use tandem_raft::driver::RaftGroup;
 use tandem_raft::transport::client::{CONNECT_TIMEOUT, Caller, Directory, RaftClient};
 use tandem_raft::transport::server::{Admission, Handshake};
 use tokio::net::TcpStream;
 use tonic::transport::{Channel, Endpoint};
 
 use super::identity::Identity;
-use super::{PORT_OFFSET, listed};
+use super::{PORT_OFFSET, RaftHost, listed};
 
-pub(super) struct OfMembers {
-    pub(super) callers: Arc<Callers>,
-    pub(super) members: Arc<Members>,
-    pub(super) group: Arc<RaftGroup>,
-    pub(super) identity: Arc<Identity>,
-}
-
-impl Admission for OfMembers {
+impl Admission for RaftHost {
     /// Callers behind an address translation are admitted here, unlike on the HTTP port: this port is published for
     /// members only.
     fn admits(&self, address: IpAddr) -> bool {
         if self.members.secret().is_some() {
             return self.callers.is_member(address);
         }
-        let is_voter = || self.group.any_voter(|voter| self.callers.is_host(voter.host(), address));
+        let is_at_address = |voter: &PeerId| self.callers.is_host(voter.host(), address);
+        let is_voter = || self.groups.iter().any(|group| group.raft.any_voter(is_at_address));
         let admitted = self.callers.is_known(address) || self.callers.is_translated(address) || is_voter();
         if !admitted {
             self.callers.log_stranger(address, "a call to the raft port");

@@ -19,11 +19,10 @@ use tandem_raft::Configuration;
 use tokio::time::timeout;
 
 use super::care::WAIT_MAX;
-use super::{GroupMember, peer_of_member};
-use crate::cluster_id::{ClusterId, NOTE};
+use super::{RaftHost, peer_of_member, voters_of};
+use crate::cluster_id::ClusterId;
 use crate::disk::folder::Folder;
 use crate::disk::salvage::Salvage;
-use crate::entries::TANDEM_ENTRIES;
 
 /// `extendInfo` keys: the id of a member's cluster, and whether the member has served its data.
 const CLUSTER: &str = "tandemCluster";
@@ -32,7 +31,7 @@ const SERVES: &str = "tandemServes";
 /// The cluster of this node.
 #[derive(Debug)]
 pub(super) struct Identity {
-    folder: Folder,
+    pub(super) folder: Folder,
     members: Arc<Members>,
     /// `None` while the node has no log.
     id: RwLock<Option<ClusterId>>,
@@ -95,6 +94,11 @@ pub(super) fn obstacle(folder: &Folder, members: &Members) -> Option<String> {
     reason_to_stop(&folder.cluster().or_else(without_file)?, None, members, folder)
 }
 
+/// The same for a folder of several groups. Without its id, the node finds out once they run.
+pub fn obstacle_of_groups(folder: &Folder, members: &Members) -> Option<String> {
+    reason_to_stop(&folder.cluster()?, None, members, folder)
+}
+
 impl Identity {
     pub(super) fn new(folder: Folder, members: Arc<Members>) -> Self {
         Identity { id: folder.cluster().into(), folder, members }
@@ -133,7 +137,7 @@ impl Identity {
     }
 }
 
-impl GroupMember {
+impl RaftHost {
     /// The id of this node's cluster, once it has one.
     pub fn cluster(&self) -> Option<ClusterId> {
         self.identity.id().filter(ClusterId::is_named)
@@ -142,42 +146,63 @@ impl GroupMember {
     /// A sentence about a listed member with the data of another cluster.
     pub fn foreign_member(&self) -> Option<String> {
         let own = self.identity.id()?;
-        let (peer, other) = known(&self.identity.members).into_iter().find(|(_, other)| other.is_foreign_to(&own))?;
+        let (peer, other) = known(&self.members).into_iter().find(|(_, other)| other.is_foreign_to(&own))?;
         Some(format!("the member {} has the data of another cluster ({other}) than this node ({own})", peer.address))
     }
 
-    /// Takes the id from the replicated state. Without one there, a node with a log is of an unnamed cluster.
+    /// Takes the id from the replicated state, or from a member of the same group: an official leader passes none on.
+    /// Otherwise a node with a log is of an unnamed cluster.
     pub(super) fn learn_identity(&self, has_log: bool) {
-        let noted = self.writer.note(NOTE).and_then(|id| ClusterId::parse(&id));
-        noted.or(has_log.then(ClusterId::unnamed)).into_iter().for_each(|id| self.identity.adopt(id));
+        let Some(first) = self.groups.first() else { return };
+        let of_same_group = || {
+            let leader = first.raft.status().leader.filter(|leader| *leader != self.me)?;
+            let follows = |peer: &Member| {
+                peer_of_member(peer).as_ref() != Some(&leader) && voters_of(peer, first.raft.name()).contains(&leader)
+            };
+            let mut serving = known(&self.members).into_iter().filter(|(peer, _)| peer.extend_text(SERVES).is_some());
+            serving.find(|(peer, id)| id.is_named() && follows(peer)).map(|(_, id)| id)
+        };
+        let id = first.state.noted_cluster().or_else(|| of_same_group().filter(|_| self.identity.id().is_none()));
+        id.or(has_log.then(ClusterId::unnamed)).into_iter().for_each(|id| self.identity.adopt(id));
     }
 
     /// Why this node must stop beside the members that it knows now.
     pub(super) fn reason_to_stop(&self) -> Option<String> {
-        let voters = self.has_caught_up.get().map(|()| self.group.status().configuration);
-        reason_to_stop(&self.identity.id()?, voters.as_ref(), &self.identity.members, &self.folder)
+        let voters = self.groups.first().filter(|_| self.has_served()).map(|it| it.raft.status().configuration);
+        reason_to_stop(&self.identity.id()?, voters.as_ref(), &self.members, &self.identity.folder)
     }
 
-    /// Tells the members that this node serves its cluster's data from now on.
-    pub(super) fn announce_serving(&self) {
-        self.learn_identity(true);
-        if !self.identity.members.is_standalone() {
-            self.identity.members.say(SERVES, "true".into());
+    /// Tells the members that this node serves its cluster's data from now on. Call it when all committed entries are
+    /// applied here. Returns false if the node must stop instead.
+    pub fn begin_serving(&self) -> bool {
+        if self.reason_to_stop().is_some() {
+            return false;
         }
+        self.learn_identity(true);
+        if !self.members.is_standalone() {
+            self.members.say(SERVES, "true".into());
+        }
+        self.has_served.get_or_init(|| ());
+        true
+    }
+
+    /// Whether [`Self::begin_serving`] has succeeded.
+    pub fn has_served(&self) -> bool {
+        self.has_served.get().is_some()
     }
 
     /// As the leader, gives the cluster an id if it has none.
     pub(super) async fn name_cluster(&self) {
-        let voters = self.group.status().configuration;
-        let is_due = self.is_leader() && voters.peers.len() > 1 && self.writer.note(NOTE).is_none();
-        if is_due && self.formats.obstacle(TANDEM_ENTRIES, &voters).is_none() {
+        let Some(first) = self.groups.first() else { return };
+        let voters = first.raft.status().configuration;
+        if first.is_led_here() && voters.peers.len() > 1 && first.state.noted_cluster().is_none() {
             // The snapshot of an official leader lacks the note, so members may know an id that the log has lost.
             let is_ours = |(peer, id): &(Member, ClusterId)| {
                 id.is_named() && !id.is_seeded() && peer_of_member(peer).is_some_and(|peer| voters.contains(&peer))
             };
-            let former = || known(&self.identity.members).into_iter().find(is_ours).map(|(_, id)| id);
+            let former = || known(&self.members).into_iter().find(is_ours).map(|(_, id)| id);
             let id = self.cluster().or_else(former).unwrap_or_else(ClusterId::founded);
-            let _ = timeout(WAIT_MAX, self.writer.change_note(NOTE, Some(&id.to_string()))).await;
+            let _ = timeout(WAIT_MAX, first.state.note_cluster(&first.raft, id)).await;
         }
         self.learn_identity(false);
     }

@@ -7,23 +7,21 @@
 //! Members from DNS are missing from the list whenever they restart, so their group keeps [`VOTERS_MIN`] voters.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tandem_cluster::members::Members;
 use tandem_cluster::phase::Phase;
 use tandem_common::clock;
-use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_raft::core::PeerId;
 use tandem_raft::core::message::MembershipChange;
+use tandem_raft::driver::RaftGroup;
 use tandem_raft::transport::cli_client::add_peer;
 use tandem_raft::transport::client::RaftClient;
 
-use super::{GroupMember, listed, timing};
-use crate::entries::GROUP;
+use super::host::HostedGroup;
+use super::{RaftHost, listed};
 
 /// Time between two comparisons of voters and member list.
 const UPKEEP: Duration = Duration::from_secs(1);
@@ -42,11 +40,6 @@ const UNLED_FOR: u32 = 2;
 const STRANDED_AFTER: u32 = 4;
 const STRANDED_PERIOD: Duration = Duration::from_secs(30);
 
-/// The leader according to the other members. Only addresses of the member list are accepted.
-pub(super) async fn leader(client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
-    named_leader(GROUP, client, me, listed).await
-}
-
 /// The leader of a group that another listed member names, unless it is `me`.
 pub async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
     let others = listed.iter().filter(|peer| *peer != me);
@@ -55,21 +48,26 @@ pub async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, listed:
     named.into_iter().find(|leader| leader != me && listed.contains(leader))
 }
 
-impl GroupMember {
+impl RaftHost {
+    /// The leader according to the other members.
+    pub(super) async fn leader_elsewhere(&self, raft: &RaftGroup) -> Option<PeerId> {
+        named_leader(raft.name(), &self.client, &self.me, &listed(&self.members)).await
+    }
+
     /// Whether this member is the only voter of its group although the list contains other members.
-    pub(super) fn is_alone(&self, members: &Members) -> bool {
-        let voters = self.group.status().configuration;
-        !voters.is_joint() && voters.has_peers(std::slice::from_ref(self.group.me())) && !members.peers().is_empty()
+    pub(super) fn is_alone(&self, raft: &RaftGroup) -> bool {
+        let voters = raft.status().configuration;
+        !voters.is_joint() && voters.has_peers(std::slice::from_ref(&self.me)) && !self.members.peers().is_empty()
     }
 
     /// Why the group of this node's log cannot have a leader among the listed members, if so.
-    fn stranded(&self, members: &Members) -> Option<String> {
-        let (status, listed) = (self.group.status(), listed(members));
+    fn stranded(&self, raft: &RaftGroup) -> Option<String> {
+        let (status, listed) = (raft.status(), listed(&self.members));
         let voters = status.leader.is_none().then_some(status.configuration)?;
         let gone: Vec<&str> = voters.voters().filter(|it| !listed.contains(it)).map(PeerId::as_str).collect();
         (!gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter))).then(|| {
             let gone = gone.join(", ");
-            match members.secret() {
+            match self.members.secret() {
                 Some(_) => format!(
                     "the Raft group has lost its quorum, and persistent data cannot change: the voters {gone} do not \
                      run. Start them, or scale up again (docs/kubernetes.md)"
@@ -84,96 +82,91 @@ impl GroupMember {
     }
 
     /// The leader of another group of the listed members, if this member is alone in a group with data.
-    async fn other_group(&self, members: &Members, listed: &[PeerId]) -> Option<PeerId> {
-        if !self.is_alone(members) {
+    async fn other_group(&self, raft: &RaftGroup) -> Option<PeerId> {
+        if !self.is_alone(raft) {
             return None;
         }
-        let leader = leader(&self.client, self.group.me(), listed).await;
-        leader.filter(|_| self.is_alone(members))
+        self.leader_elsewhere(raft).await.filter(|_| self.is_alone(raft))
     }
 
     /// Follows the member list until dropped. Timeouts are short only if all members are Tandem nodes.
-    pub(super) async fn follow(self: Arc<Self>, settings: Settings, members: Arc<Members>, tasks: Tasks) {
+    pub(super) async fn follow(&self, group: &HostedGroup, tasks: &Tasks) {
+        let (raft, members) = (&*group.raft, &self.members);
         let mut apart = 0;
         let mut timed = None;
         let mut list = (Vec::new(), true);
         let (mut known, mut gone) = (HashSet::new(), 0);
         let (mut admitted, mut unled, saying) = (false, 0, Seldom::every(STRANDED_PERIOD));
         loop {
-            let now = timing(&settings, &members);
+            let now = self.timing();
             if timed.replace(now) != Some(now) {
-                self.group.set_timing(now);
+                raft.set_timing(now);
             }
-            let (listed, is_named) = (listed(&members), members.is_named());
+            let (listed, is_named) = (listed(members), members.is_named());
             if (&listed, is_named) != (&list.0, list.1) {
                 // A member that was removed and is listed again must ask to be added again.
                 admitted = false;
                 known.extend(listed.iter().cloned());
                 list = (listed.clone(), is_named);
             }
-            let other = self.other_group(&members, &listed).await;
+            let other = self.other_group(raft).await;
             apart = if other.is_some() { apart + 1 } else { 0 };
             if let Some(leader) = other.filter(|_| apart >= APART_FOR) {
+                let (home, folder) = (&self.settings.home, self.identity.folder.path());
                 return tasks.fail(format!(
                     "this node has persistent data of its own, and so have the other members, led by {leader}: they \
-                     cannot be joined. Stop the nodes whose persistent data is not needed, move data/protocol/raft \
+                     cannot be joined. Stop the nodes whose persistent data is not needed, move {} \
                      out of their home directories ({} here) and start them again",
-                    settings.home.display()
+                    folder.strip_prefix(home).unwrap_or(folder).display(),
+                    home.display()
                 ));
             }
-            let status = self.group.status();
+            let status = raft.status();
             let voters = status.configuration.peers;
             unled = if status.leader.is_some() { 0 } else { unled + 1 };
-            let is_voter = voters.contains(self.group.me());
+            let is_voter = voters.contains(&self.me);
             // An operator's removal of a listed member lasts until the list changes.
             admitted = is_voter && unled == 0 || admitted && members.secret().is_none();
             let is_out = !is_voter || unled >= UNLED_FOR;
-            if is_out && !admitted && is_named && listed.contains(self.group.me()) && members.phase() != Phase::Leaving
-            {
-                self.ask_in(&listed).await;
+            if is_out && !admitted && is_named && listed.contains(&self.me) && members.phase() != Phase::Leaving {
+                self.ask_in(raft).await;
             }
             // A member from DNS that has left the voters only waits to be added. A listed one may have moved.
             let is_stuck = unled >= STRANDED_AFTER && (is_voter || members.secret().is_none());
-            if let Some(why) = self.stranded(&members).filter(|_| is_stuck && saying.is_due()) {
+            if let Some(why) = self.stranded(raft).filter(|_| is_stuck && saying.is_due()) {
                 tracing::error!("{why}");
             }
             let left: Vec<PeerId> = voters.into_iter().filter(|voter| !listed.contains(voter)).collect();
             gone = if left.is_empty() { 0 } else { gone + 1 };
-            if gone >= GONE_FOR && self.is_leader() {
-                self.let_go(&left, &known, if members.secret().is_some() { VOTERS_MIN } else { 0 }).await;
+            if gone >= GONE_FOR && group.is_led_here() {
+                let_go(raft, &left, &known, if members.secret().is_some() { VOTERS_MIN } else { 0 }).await;
             }
             clock::next_tick(UPKEEP).await;
         }
     }
 
-    /// Whether this node leads the group.
-    pub fn is_leader(&self) -> bool {
-        self.group.status().leader.as_ref() == Some(self.group.me())
-    }
-
-    /// Removes voters that left the member list. A running voter that was never in the list stays: it may have been
-    /// added before the list of this node was updated. At least `least` voters stay.
-    async fn let_go(&self, left: &[PeerId], known: &HashSet<PeerId>, least: usize) {
-        let alive = self.group.alive_peers().await.unwrap_or_default();
-        for peer in left.iter().filter(|peer| known.contains(*peer) || !alive.contains(peer)) {
-            if self.group.status().configuration.peers.len() <= least {
-                return;
-            }
-            let removed = self.group.change_peers(MembershipChange::Remove(peer.clone())).await;
-            tracing::info!(%peer, ?removed, "removed from the group: it left the member list");
-        }
-    }
-
-    async fn ask_in(&self, listed: &[PeerId]) {
-        let known = self.group.status().leader.filter(|leader| leader != self.group.me());
-        let leader = match known {
-            Some(leader) => Some(leader),
-            None => leader(&self.client, self.group.me(), listed).await,
+    async fn ask_in(&self, raft: &RaftGroup) {
+        let leader = match raft.status().leader.filter(|leader| *leader != self.me) {
+            None => self.leader_elsewhere(raft).await,
+            known => known,
         };
-        let Some(leader) = leader else { return };
-        match add_peer(&self.client, GROUP, &leader, self.group.me()).await {
-            Ok(()) => tracing::info!(%leader, "added to the group"),
-            Err(error) => tracing::warn!(%leader, error, "not added to the group yet"),
+        let (Some(leader), group) = (leader, raft.name()) else { return };
+        match add_peer(&self.client, group, &leader, &self.me).await {
+            Ok(()) => tracing::info!(group, %leader, "added to the group"),
+            Err(error) => tracing::warn!(group, %leader, error, "not added to the group yet"),
         }
+    }
+}
+
+/// Removes voters that left the member list. A running voter that was never in the list stays: it may have been
+/// added before the list of this node was updated. At least `least` voters stay.
+async fn let_go(raft: &RaftGroup, left: &[PeerId], known: &HashSet<PeerId>, least: usize) {
+    let alive = raft.alive_peers().await.unwrap_or_default();
+    for peer in left.iter().filter(|peer| known.contains(*peer) || !alive.contains(peer)) {
+        if raft.status().configuration.peers.len() <= least {
+            return;
+        }
+        let removed = raft.change_peers(MembershipChange::Remove(peer.clone())).await;
+        tracing::info!(group = raft.name(), %peer, ?removed, "removed from the group: it left the member list");
     }
 }

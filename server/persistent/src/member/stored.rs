@@ -146,7 +146,8 @@ async fn opened(
     attempt().await?.map_err(way_out)
 }
 
-/// Sets the folder of a further group aside if it is damaged, once the other members have a leader of that group.
+/// Sets the folder of a further group aside if its state differs from that of the others. A damaged folder goes aside once
+/// they have a leader of that group.
 ///
 /// # Errors
 /// If another node runs in the folder, the disk fails, or the data is of a newer release.
@@ -157,6 +158,9 @@ pub async fn reload_if_damaged(
     members: &Members,
     settings: &Settings,
 ) -> anyhow::Result<()> {
+    if let Ok(why) = std::fs::read_to_string(folder.difference()) {
+        return reload(folder, &why);
+    }
     let examined = folder.clone();
     let damage = spawn_blocking(move || Salvage::of_group(&examined).map(|it| it.damage)).await??;
     let Some(why) = damage.into_iter().next().filter(|_| folder.exists()) else { return Ok(()) };

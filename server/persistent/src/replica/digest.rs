@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use tandem_cluster::member::{DIGEST, Member};
 use tandem_raft::Index;
 use twox_hash::XxHash3_64;
 
@@ -27,6 +28,21 @@ impl Digest {
             DatabaseView::Tables(mut tables) => Some(tables.digest()?),
         };
         Ok(Digest { index: view.index, naming, database })
+    }
+
+    /// The hash of a state without a database.
+    pub fn new(index: Index, naming: u64) -> Self {
+        Digest { index, naming, database: None }
+    }
+
+    /// The text in a report: one place for each group.
+    pub(crate) fn join(of_groups: impl Iterator<Item = Option<Digest>>) -> String {
+        of_groups.map(|it| it.map(|digest| digest.to_string()).unwrap_or_default()).collect::<Vec<_>>().join(",")
+    }
+
+    /// The hashes that a member has reported for its groups.
+    pub fn reported_by(member: &Member) -> Vec<Option<Digest>> {
+        member.extend_text(DIGEST).unwrap_or_default().split(',').map(Digest::parse).collect()
     }
 
     /// Reads what [`Digest`] displays.

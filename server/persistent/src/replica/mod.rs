@@ -224,14 +224,31 @@ impl Replica {
         self.noting(index, made)
     }
 
+    /// Hashes the present state, which has at least the entries up to this one. Blocks.
+    pub(crate) fn hash(&self, applied: Index) {
+        // Entries without data do not come here.
+        self.view_for_check()
+            .into_iter()
+            .for_each(|view| self.hash_view(View { index: view.index.max(applied), ..view }));
+    }
+
+    fn view_for_check(&self) -> Option<View> {
+        let failed =
+            |error: &_| warn!(error = format!("{error:#}"), "the state is not compared with the other members'");
+        self.view().inspect_err(failed).ok()
+    }
+
+    fn hash_view(&self, view: View) {
+        match Digest::of(view) {
+            Ok(digest) => *self.digest.lock() = Some(digest),
+            Err(error) => self.database.iter().for_each(|database| database.suspect(format!("{error:#}"))),
+        }
+    }
+
     /// Hashes the states at checks, or only the latest of those that wait.
     fn keep_checking(&self, views: &mpsc::Receiver<View>) {
         while let Ok(view) = views.recv() {
-            match Digest::of(views.try_iter().last().unwrap_or(view)) {
-                Ok(digest) => *self.digest.lock() = Some(digest),
-                Err(error) => self.database.iter().for_each(|database| database.suspect(format!("{error:#}"))),
-            }
-            self.verify_files();
+            self.hash_view(views.try_iter().last().unwrap_or(view));
         }
     }
 }
@@ -249,10 +266,7 @@ impl Machine {
             std::thread::spawn(move || replica.keep_checking(&views));
             checks
         });
-        match self.replica.view() {
-            Ok(view) => drop(checks.send(view)),
-            Err(error) => warn!(error = format!("{error:#}"), "the state is not compared with the other members'"),
-        }
+        self.replica.view_for_check().into_iter().for_each(|view| drop(checks.send(view)));
     }
 
     /// As [`NamingState::execute`], until it succeeds.

@@ -38,6 +38,7 @@ impl StoredData for Nacos2Data {
     fn inspect(&self) -> anyhow::Result<Vec<String>> {
         let stored = self.read()?;
         println!("{}: data of a cluster of Nacos {}", self.folder.path().display(), self.version);
+        self.folder.cluster().into_iter().for_each(|id| println!("Cluster: {id}"));
         let mut damage = Vec::new();
         for (name, salvage, voters) in stored.groups() {
             println!("Group {name}, of format {}", salvage.format());

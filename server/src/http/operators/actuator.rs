@@ -61,15 +61,15 @@ pub(crate) fn figures(node: &Node) -> Figures {
     let members = node.members.all();
     let configs = node.configs.get();
     let count = |state| members.iter().filter(|member| member.state == state).count();
-    let replica = node.replication.replica(node);
+    let raft = node.raft();
     Figures {
         services: services.len(),
         instances: services.iter().map(|service| service.read().all().count()).sum(),
         pushed,
         unanswered,
         push_costs: node.pushes.costs(),
-        leads: replica.as_ref().is_some_and(|replica| replica.is_leader),
-        is_storage_healthy: replica.is_some_and(|replica| replica.trouble.is_none())
+        leads: raft.is_some_and(|raft| raft.is_leader()),
+        is_storage_healthy: raft.is_some_and(|raft| raft.trouble().is_none())
             && node.database().is_ok_and(|database| database.trouble().is_none()),
         configs: configs.map_or(0, |configs| configs.cache.len()),
         polls: configs.map_or(0, |configs| configs.polls.len()),

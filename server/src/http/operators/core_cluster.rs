@@ -15,7 +15,6 @@ use crate::http::response::ApiError;
 use crate::http::rest_result::{body, done, failed, success};
 use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
-use crate::node::replication::RaftCommand;
 
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
@@ -106,7 +105,12 @@ pub(in crate::http) async fn maintain(node: &Node, request: &Request) -> Result<
     let commands: IndexMap<String, String> = body(request, SIGNATURES.raft_ops)?;
     let text = |key| commands.get(key).map_or("null", String::as_str);
     let group = commands.get("groupId").map(String::as_str);
-    Ok(node.replication.maintain(node, RaftCommand { group, name: text("command"), value: text("value") }).await)
+    // A standalone node makes snapshots, and otherwise responds as if it had no group.
+    Ok(match (node.raft().filter(|_| !node.settings.standalone || text("command") == "doSnapshot"), group) {
+        (Some(raft), _) => raft.maintain(group, text("command"), text("value")).await,
+        (None, Some(group)) => Err(format!("not this raft group : {group}")),
+        (None, None) => Err(format!("Not support command : {}", text("command"))),
+    })
 }
 
 /// Only the configuration service issues ids.

@@ -20,7 +20,7 @@ use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::routes::{Answer, Caller, Handler, Route};
 use crate::http::{error_page, forward, pipeline};
-use crate::node::Node;
+use crate::node::{Node, logouts};
 
 /// The endpoints.
 pub(super) fn routes() -> Vec<Route> {
@@ -31,6 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
         (BEATS, beats),
         (CLIENT_CHANGES, client_changes),
         (CLIENTS, clients),
+        (logouts::ROUTE, merge_logouts),
     ]
     .map(|(path, handler)| Route::local("POST", path, handler).meant_for(Caller::Member))
     .to_vec()
@@ -66,6 +67,16 @@ fn clients<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             return Ok(no_such_api(request));
         }
         answer(&node.distro.clients_beyond(&read_json(&request.body).map_err(|error| unreadable(&error))?).await)
+    })
+}
+
+/// `POST distro/tandem/logouts`.
+fn merge_logouts<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async move {
+        if distro::sender(node, request) == Sender::Official {
+            return Ok(no_such_api(request));
+        }
+        answer(&node.logouts.merge(read_json(&request.body).map_err(|error| unreadable(&error))?))
     })
 }
 

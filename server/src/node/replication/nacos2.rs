@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use futures::future::BoxFuture;
-use tandem_auth::sessions::Logouts;
+use anyhow::Context as _;
+use futures::future::{BoxFuture, join_all};
 use tandem_common::compat::Version;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::Access;
@@ -14,12 +14,12 @@ use tandem_nacos2::watch::Watch;
 use tandem_nacos2::{Membership, Parts, survey};
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
+use tandem_persistent::member::RaftHost;
 
-use super::{RaftCommand, ReplicaState, Replication};
+use super::Replication;
 use crate::connections::Balancing;
 use crate::node::Node;
-
-const STARTING: &str = "this node still starts";
+use crate::node::health::Alarm;
 
 #[derive(Debug)]
 pub(super) struct Nacos2Replication {
@@ -37,6 +37,8 @@ impl Nacos2Replication {
     async fn watch_members(&self, node: &Node, database: Arc<Database>) {
         let members = Arc::clone(&node.members);
         let watch = Watch::begin((&node.settings, &node.safeguards), self.version, members, database).await;
+        // An official member would take a report for a sign that this node serves.
+        join_all(watch.tandem_members().iter().map(|address| node.reporter.introduce(address))).await;
         let (watch, this) = (Arc::clone(self.watch.get_or_init(|| watch.into())), node.this.clone());
         node.tasks.spawn("settings of members", async move {
             watch.run(|| this.upgrade().map(|node| present_settings(&node))).await;
@@ -70,13 +72,16 @@ impl Replication for Nacos2Replication {
             let membership = self.membership.get_or_init(|| opened);
             membership.balance_by(Box::new(Balancing(node.this.clone())));
             node.naming.write_through(Arc::clone(membership.groups()));
+            node.start_reporter();
             node.start_services(database).await?;
+            node.distro.replicate(&node.tasks, Arc::clone(&node.status)).await;
             membership.join(&node.settings, &node.status, &node.tasks).await
         })
     }
 
-    /// The membership has it already: the owner of an address judges heartbeats.
-    fn start_expiry(&self, _: &Node) {}
+    fn raft<'a>(&'a self, _: &'a Node) -> Option<&'a RaftHost> {
+        self.membership.get().map(|membership| membership.groups().host())
+    }
 
     fn share_checks(&self, checks: HealthCheck) -> HealthCheck {
         match self.membership.get() {
@@ -89,20 +94,11 @@ impl Replication for Nacos2Replication {
         self.membership.get().map(|membership| membership.messenger())
     }
 
-    fn logouts(&self, _: &Node) -> Option<Arc<dyn Logouts>> {
-        None
-    }
-
     fn reconfigure(&self, access: &Access) {
         self.membership.get().inspect(|membership| membership.set_identity(access.identity.clone()));
     }
 
-    /// The groups hand their leadership over when they stop.
-    fn hand_over<'a>(&'a self, _: &'a Node) -> BoxFuture<'a, ()> {
-        Box::pin(async {})
-    }
-
-    fn resign<'a>(&'a self, _: &'a Node) -> BoxFuture<'a, ()> {
+    fn take_leave(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if let Some(membership) = self.membership.get() {
                 membership.hand_over().await;
@@ -110,48 +106,35 @@ impl Replication for Nacos2Replication {
         })
     }
 
-    fn replica(&self, _: &Node) -> Option<ReplicaState> {
-        self.membership.get().map(|membership| ReplicaState {
-            lacks_leader: !membership.groups().have_leaders(),
-            is_leader: membership.groups().is_leader(),
-            trouble: membership.groups().trouble(),
-            unreadable: None,
-            foreign_member: None,
-            other_settings: self.watch.get().and_then(|watch| watch.difference()),
-            wants_restart: membership.wants_restart(),
-        })
+    /// A group stops at an entry that it cannot read.
+    fn unreadable(&self, _: &Node) -> Option<String> {
+        None
     }
 
-    fn port_for_clients(&self) -> &'static str {
-        "port for members"
+    fn other_settings(&self) -> Option<String> {
+        self.watch.get()?.difference()
     }
 
-    /// The fault is this node's if a member says at its HTTP port that it reaches a majority.
+    fn changes_kind(&self) -> bool {
+        self.membership.get().is_some_and(|membership| membership.wants_restart())
+    }
+
+    /// Clients travel by one of two ports, and the members are asked at the other.
     fn has_majority_elsewhere<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Some(watch) = self.watch.get().filter(|_| node.lacks_majority()) else { return false };
-            watch.has_majority_elsewhere(&node.settings).await
+            let Some((watch, membership)) = self.watch.get().zip(self.membership.get()) else { return false };
+            if node.members.owns_by_address() {
+                return node.lacks_majority() && watch.has_majority_elsewhere(&node.settings).await;
+            }
+            node.has_isolation_alarm()
+                && membership.members_without(Alarm::Isolated.name()).await * 2 > node.members.all().len()
         })
     }
 
     fn backup<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, anyhow::Result<Source>> {
         Box::pin(async move {
-            let database = node.database()?;
-            let groups = self.membership.get().ok_or_else(|| anyhow::anyhow!(STARTING))?.groups();
-            anyhow::ensure!(
-                groups.is_current().await,
-                "no leader has confirmed that this node has all persistent data"
-            );
-            tandem_common::tasks::wait(|| {
-                Source::of_registry(&node.registry, &node.switches.get(), database.view()?, node.settings.address())
-            })
-        })
-    }
-
-    fn maintain<'a>(&'a self, _: &'a Node, command: RaftCommand<'a>) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let groups = self.membership.get().ok_or(STARTING)?.groups();
-            groups.maintain(command.group, command.name, command.value).await
+            let groups = self.membership.get().context("this node still starts")?.groups();
+            groups.backup(node.database()?, node.settings.address()).await
         })
     }
 

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::tab::Tab;
 use crate::clients::{Api, PASSWORD, closed_node, closing};
+use crate::kinds::Kind;
 use crate::node::{Node, start_cluster};
 
 #[test]
@@ -27,10 +28,10 @@ fn a_stored_page_runs_no_script_in_the_browser_of_an_administrator() {
     }
 }
 
-#[test]
-fn a_logout_ends_that_login_at_every_member_and_no_other() {
-    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: closing(&[PASSWORD]), ..Node::new() });
-    start_cluster(&mut nodes);
+at_both_kinds!(a_logout_ends_that_login_at_every_member_and_no_other);
+
+fn a_logout_ends_that_login_at_every_member_and_no_other(kind: &Kind) {
+    let mut nodes = kind.cluster_with(&closing(&[PASSWORD]));
     let other = Api::admin(&nodes[0]).token;
     let Some(mut tab) = Tab::open(&nodes[0]) else { return };
     tab.log_in("nacos", PASSWORD.split_once('=').unwrap().1);
@@ -38,11 +39,17 @@ fn a_logout_ends_that_login_at_every_member_and_no_other() {
     let cookie = cookies["cookies"].as_array().unwrap().iter().find(|it| it["name"] == "tandem_session").unwrap();
     let copied = cookie["value"].as_str().unwrap();
     let passes = |node: &Node, token: &str| {
-        Api { node, token: token.to_owned() }.ask("GET /v1/auth/users", &[("pageNo", "1"), ("pageSize", "1")]).0 == 200
+        Api { node, token: token.to_owned() }
+            .ask("GET /v1/auth/users", &[("search", "accurate"), ("pageNo", "1"), ("pageSize", "1")])
+            .0
+            == 200
     };
     nodes.iter().for_each(|node| node.until("the login counts", |node| passes(node, copied)));
     tab.act("logout");
     nodes.iter().for_each(|node| node.until("it has ended", |node| !passes(node, copied) && passes(node, &other)));
-    nodes[0].start().until("the other one still counts", |node| node.is_ready() && passes(node, &other));
-    assert!(!passes(&nodes[0], copied));
+    start_cluster(&mut nodes);
+    for node in &nodes {
+        node.until("the other one still counts", |node| passes(node, &other));
+        assert!(!passes(node, copied));
+    }
 }

@@ -24,12 +24,12 @@ use crate::http::response::ApiError;
 use crate::http::routes::{Handler, Route};
 use crate::node::Node;
 
-/// Whether a request is served in this way. Members speak the `/v1` of 1.4 with each other, except in a
-/// cluster of 2.x.
+/// Whether a request is served in this way. Members speak the `/v1` of 1.4 with each other, except
+/// beside official members of 2.x.
 pub(in crate::http) fn applies(node: &Node, headers: &Headers) -> bool {
     let is_of_member = || headers.text("user-agent").is_some_and(|agent| agent.contains(PEER_AGENT));
     node.compat().has(Behaviour::LaterV1)
-        && (node.settings.standalone || node.members.is_of_nacos_2() || !is_of_member())
+        && (node.settings.standalone || node.members.owns_by_address() || !is_of_member())
 }
 
 /// The route with its later handler, which finds the owner of a service itself. Writes keep that of 1.4 while a member
