@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand::seq::IndexedRandom as _;
 use serde_json::Value;
+use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::{Process, Signal, ask, ports, send_signal};
 use tandem_test_support::wait::until;
 use tempfile::TempDir;
@@ -16,13 +17,31 @@ use super::load::{Load, Written};
 
 const SECRET: &str = "-Dnacos.core.auth.server.identity.value=a-secret-of-these-nodes";
 
+enum Kind {
+    /// It began as Tandem, and finds its members by DNS.
+    Discovered,
+    /// It began as Tandem, and has a member list.
+    Listed,
+    /// It came from Nacos 2.x, which also means a member list.
+    Nacos2(Box<MariaDb>),
+}
+
+impl Kind {
+    /// `None` skips the test.
+    fn nacos2() -> Option<Self> {
+        let database = MariaDb::start()?;
+        database.sql("select 1");
+        Some(Kind::Nacos2(Box::new(database)))
+    }
+}
+
 struct Cluster {
     running: [Option<Process>; 5],
     homes: [TempDir; 5],
     ports: [u16; 5],
     /// The ports that get new connections.
     routed: Arc<Mutex<Vec<u16>>>,
-    is_discovered: bool,
+    kind: Kind,
     /// The nodes that DNS names to a starting node.
     named: std::ops::Range<usize>,
 }
@@ -36,11 +55,11 @@ impl Drop for Cluster {
 }
 
 impl Cluster {
-    fn new(is_discovered: bool) -> Self {
+    fn new(kind: Kind) -> Self {
         let homes = std::array::from_fn(|_| tempfile::tempdir().unwrap());
         // Only the first two are named, as by a cache that is out of date.
         let (running, routed, named) = (Default::default(), Arc::default(), 0..2);
-        let mut cluster = Cluster { running, homes, ports: ports(), routed, is_discovered, named };
+        let mut cluster = Cluster { running, homes, ports: ports(), routed, kind, named };
         cluster.list(3);
         cluster.start(0..3);
         cluster
@@ -52,7 +71,8 @@ impl Cluster {
 
     /// Writes a member list with the first nodes, unless they find each other.
     fn list(&self, count: usize) {
-        for conf in self.homes.iter().map(|home| home.path().join("conf")).filter(|_| !self.is_discovered) {
+        let is_listed = !matches!(self.kind, Kind::Discovered);
+        for conf in self.homes.iter().map(|home| home.path().join("conf")).filter(|_| is_listed) {
             std::fs::create_dir_all(&conf).unwrap();
             std::fs::write(conf.join("cluster.conf"), self.addresses(count).join("\n")).unwrap();
         }
@@ -62,12 +82,20 @@ impl Cluster {
         let home = self.homes[node].path();
         let log = File::options().create(true).append(true).open(home.join("log")).unwrap();
         let named = self.addresses(5)[self.named.clone()].join(",");
-        let names = self.is_discovered.then(|| format!("-Dtandem.cluster.dns={named}"));
+        let of_kind = match &self.kind {
+            Kind::Discovered => vec![format!("tandem.cluster.dns={named}")],
+            Kind::Listed => Vec::new(),
+            Kind::Nacos2(database) => {
+                let url = format!("db.url.0=jdbc:mysql://127.0.0.1:{}/nacos", database.port);
+                let login = ["spring.datasource.platform=mysql", &url, "db.user=probe", "db.password=secret"];
+                login.into_iter().chain(["tandem.cluster.nacos=2.3.2"]).map(str::to_owned).collect()
+            }
+        };
         let child = Command::new(env!("CARGO_BIN_EXE_tandem-server"))
             .args(["--mode", "cluster", "--ip", "127.0.0.1", "--address", "127.0.0.1", "--home"])
             .arg(home)
             .args(["--port", &self.ports[node].to_string(), "-Dnacos.core.auth.server.identity.key=id", secret])
-            .args(names)
+            .args(of_kind.iter().map(|setting| format!("-D{setting}")))
             .arg("-Dtandem.shutdown-delay-secs=1")
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())
@@ -103,13 +131,14 @@ impl Cluster {
         std::fs::read_to_string(self.homes[node].path().join("log")).unwrap_or_default()
     }
 
-    /// Waits until the first node counts this many voters.
+    /// Waits until the first node counts this many voters in every group.
     fn until_voters(&self, count: usize) {
         until(format!("{count} voters"), || {
             let (_, body) = ask(self.ports[0], "GET /nacos/v1/core/cluster/self").unwrap();
             let own: Value = serde_json::from_str(body.lines().find(|line| line.starts_with('{')).unwrap()).unwrap();
-            let group = &own["data"]["extendInfo"]["raftMetaData"]["metaDataMap"]["naming_persistent_service"];
-            group["raftGroupMember"].as_array().is_some_and(|voters| voters.len() == count)
+            let has_them = |group: &Value| group["raftGroupMember"].as_array().is_some_and(|it| it.len() == count);
+            let groups = own["data"]["extendInfo"]["raftMetaData"]["metaDataMap"].as_object();
+            groups.is_some_and(|groups| !groups.is_empty() && groups.values().all(has_them))
         });
     }
 
@@ -132,7 +161,7 @@ fn address(port: u16) -> SocketAddr {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_join_leave_and_return_with_their_disks_while_no_request_fails() {
-    let mut cluster = Cluster::new(true);
+    let mut cluster = Cluster::new(Kind::Discovered);
     let load = cluster.load().await;
     cluster.start(3..5);
     cluster.until_voters(5);
@@ -148,22 +177,39 @@ async fn nodes_join_leave_and_return_with_their_disks_while_no_request_fails() {
     cluster.has(&written).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn listed_members_restart_one_by_one_while_no_request_fails() {
-    let mut cluster = Cluster::new(false);
-    let load = cluster.load().await;
+fn listed_members_restart_join_and_leave_while_no_request_fails(kind: Kind) {
+    let mut cluster = Cluster::new(kind);
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let load = runtime.block_on(cluster.load());
     for node in 0..3 {
         cluster.stop(node..node + 1);
         cluster.start(node..node + 1);
     }
-    let (failures, written) = load.stop().await;
+    cluster.list(4);
+    cluster.start(3..4);
+    cluster.until_voters(4);
+    cluster.stop(3..4);
+    cluster.list(3);
+    cluster.until_voters(3);
+    let (failures, written) = runtime.block_on(load.stop());
     assert_eq!(failures, [""; 0]);
-    cluster.has(&written).await;
+    runtime.block_on(cluster.has(&written));
+}
+
+#[test]
+fn own_members_restart_join_and_leave_while_no_request_fails() {
+    listed_members_restart_join_and_leave_while_no_request_fails(Kind::Listed);
+}
+
+#[test]
+fn members_from_nacos_2_restart_join_and_leave_while_no_request_fails() {
+    let Some(kind) = Kind::nacos2() else { return };
+    listed_members_restart_join_and_leave_while_no_request_fails(kind);
 }
 
 #[test]
 fn a_node_that_finds_nobody_at_its_start_turns_ready_with_all_instances() {
-    let mut cluster = Cluster::new(true);
+    let mut cluster = Cluster::new(Kind::Discovered);
     cluster.until_voters(3);
     let lasting = "metadata=preserved.heart.beat.timeout%3D600000,preserved.ip.delete.timeout%3D600000";
     for service in 0..30 {
@@ -181,9 +227,8 @@ fn a_node_that_finds_nobody_at_its_start_turns_ready_with_all_instances() {
     assert_eq!(missing(cluster.ports[1]), [0; 0]);
 }
 
-#[test]
-fn a_listed_member_that_was_removed_while_it_was_away_returns_with_its_disk() {
-    let mut cluster = Cluster::new(false);
+fn a_member_that_was_removed_while_it_was_away_returns_with_its_disk(kind: Kind) {
+    let mut cluster = Cluster::new(kind);
     cluster.list(4);
     cluster.start(3..4);
     cluster.until_voters(4);
@@ -196,8 +241,19 @@ fn a_listed_member_that_was_removed_while_it_was_away_returns_with_its_disk() {
 }
 
 #[test]
+fn a_removed_own_member_returns() {
+    a_member_that_was_removed_while_it_was_away_returns_with_its_disk(Kind::Listed);
+}
+
+#[test]
+fn a_removed_member_from_nacos_2_returns() {
+    let Some(kind) = Kind::nacos2() else { return };
+    a_member_that_was_removed_while_it_was_away_returns_with_its_disk(kind);
+}
+
+#[test]
 fn another_secret_does_not_join_and_a_lost_quorum_is_named() {
-    let mut cluster = Cluster::new(true);
+    let mut cluster = Cluster::new(Kind::Discovered);
     cluster.until_voters(3);
     cluster.launch(3, "-Dnacos.core.auth.server.identity.value=the-secret-of-strangers");
     until("the stranger says why it is alone", || cluster.log(3).contains("is no member: it has another secret"));
