@@ -7,6 +7,8 @@
 //! - A node that starts and reaches the others does not begin empty.
 //! - Nothing panics.
 //!
+//! The first of these does not hold while a member speaks only the protocol of Nacos 2.x.
+//!
 //! Some time after the last fault:
 //! - All nodes have the same records and checksums.
 //! - A client that sends beats is on every node, and healthy.
@@ -102,6 +104,7 @@ pub(super) struct Checks {
     skew_ms: u64,
     /// Whether each node has the stream.
     stream: Vec<bool>,
+    may_own_by_address: bool,
     book: Arc<Mutex<Book>>,
     pub(super) connections: ConnectionChecks,
 }
@@ -138,6 +141,7 @@ impl Checks {
             services: plan.services,
             skew_ms: plan.skew_ms(),
             stream: plan.stream.clone(),
+            may_own_by_address: plan.may_own_by_address(),
             book: Arc::new(Mutex::new(book)),
             connections: ConnectionChecks::new(plan),
         }
@@ -197,6 +201,10 @@ impl Checks {
             // A beat of an unknown instance keeps nothing alive. The client is told to register again.
             let has =
                 node.registry.get(&id).is_some_and(|service| service.read().ephemeral.contains_key(&key(*client)));
+            // The owner has applied a deregistration that came in a batch.
+            if !has && call.url.ends_with(WRITES) && node.registry.remembers_removal(&id, &key(*client)) {
+                book.clients[*client].removed_ms = elapsed_ms();
+            }
             if has && node.distro.responsible(&id.name) {
                 book.last_beats.insert((to, *client), beat_ms);
             }
@@ -293,7 +301,7 @@ impl Checks {
                 && (client.missed_ms + MEMORY_MS < now || client.missed_ms < 6_000)
         };
         let all_well = (0..book.clients.len()).filter(ours).all(|client| well(&book.clients[client]));
-        if !all_well {
+        if !all_well || self.may_own_by_address {
             return;
         }
         let got_no_beat = |node: usize| {
@@ -417,7 +425,7 @@ pub(super) fn shown(node: &Node, id: &ServiceId) -> Vec<Instance> {
 fn clients_of(call: &Call) -> Vec<usize> {
     let with_ports_after = |prefix: &str| String::from_utf8_lossy(&call.body).replace(prefix, "&port=");
     let text = match &call.url {
-        url if url.ends_with(WRITES) => with_ports_after("[\"port\",\""),
+        url if url.ends_with(WRITES) => with_ports_after("[\"port\",\"").replace("\"port\":", "&port="),
         url if url.ends_with(BEATS) => with_ports_after(&format!("\"{CLIENT_IP}\",")),
         url => url.clone(),
     };

@@ -1,7 +1,7 @@
 //! Simulates the replication of ephemeral instances in clusters with faults.
 //!
-//! The code under test is the server itself: members and reports, registry, sessions, expiry, the cleaner, Distro, and the
-//! whole request pipeline with the controllers. Only four things are simulated:
+//! The code under test is the server itself: members and reports, registry, sessions, expiry, the cleaner, Distro, the protocol of
+//! Nacos 2.x between members, and the whole request pipeline with the controllers. Only four things are simulated:
 //! - the order of the Raft log;
 //! - the network, which replaces sockets in [`tandem_common::peers::transport`], one request and its answer at a time;
 //! - the clock: the paused clock of tokio, from which [`tandem_common::clock`] takes the wall time as well;
@@ -24,6 +24,7 @@
 //! - `connections`: gRPC clients, which move from node to node; `connection_checks`: their invariants
 //! - `consumers`: subscribers of their services
 //! - `operator`: changes of instances and services, which must stay; `raft`: the log that replicates them
+//! - `nacos2`: a node in a cluster that came from Nacos 2.x
 //! - `trouble`: starts and ends faults
 //! - `checks`: the invariants
 //! - `world`: puts everything together
@@ -34,6 +35,7 @@ mod clients;
 mod connection_checks;
 mod connections;
 mod consumers;
+mod nacos2;
 mod network;
 mod operator;
 mod plan;

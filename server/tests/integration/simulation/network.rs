@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -15,12 +15,14 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tandem_common::peers::transport::{AnswerBody, Call, PeerError};
 use tandem_common::simulation::{self, Answer, Process, Scheduler, elapsed_ms};
+use tandem_nacos2::MemberProtocol;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use super::checks::Checks;
 use super::plan::Plan;
 use tandem_server::http::connection::head::Head;
+use tandem_server::http::response::Response;
 use tandem_server::http::{pipeline, routes};
 use tandem_server::node::Node;
 
@@ -34,6 +36,8 @@ pub(super) const FIRST_PORT: u16 = 9_001;
 pub(super) struct Host {
     pub(super) process: Arc<Process>,
     pub(super) node: Arc<Node>,
+    /// Set when it serves the port for members of Nacos 2.x.
+    pub(super) protocol: Arc<OnceLock<Arc<MemberProtocol>>>,
 }
 
 /// The network of one world.
@@ -341,14 +345,23 @@ impl Network {
         headers.entry("host").or_insert(http::HeaderValue::from_static("node"));
         let head = Head::new(call.method.clone(), &format!("/{path}"), headers.iter().collect());
         self.record(|| format!("#{number} {} > {to}: {} /{path}", name(from), call.method));
-        let is_list = ["/distro/datum", "/tandem/changes", "/tandem/client"].iter().any(|part| path.contains(part));
+        let is_list = ["/distro/datum", "/tandem/changes", "/tandem/client", "members/Distro"]
+            .iter()
+            .any(|part| path.contains(part));
         if is_list {
             self.note(|| format!("#{number} takes {}", in_short(&call.body)));
         }
         let (node, body) = (Arc::clone(&host.node), call.body.clone());
         let network = Arc::clone(self);
         let peer = SocketAddr::from(([127, 0, 0, 1], 40_000));
-        let work = async move { pipeline::handle(&node, &network.router, head, body, peer).await };
+        let (kind, protocol) = (path.strip_prefix("members/").map(str::to_owned), host.protocol.get().cloned());
+        let work = async move {
+            match (kind, protocol) {
+                (None, _) => pipeline::handle(&node, &network.router, head, body, peer).await,
+                (Some(kind), Some(protocol)) => Response::text(protocol.respond(&kind, &body)),
+                (Some(_), None) => Response { status: 503, ..Response::default() },
+            }
+        };
         let mut handling = tokio::spawn(Arc::clone(&host.process).run(work));
         let hang_up = async {
             match self.plan.hang_ups {

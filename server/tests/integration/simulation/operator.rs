@@ -77,7 +77,7 @@ impl Operator {
         while !self.network.is_calm() {
             let ((id, port), value) =
                 (subjects[self.network.random(0..subjects.len())].clone(), self.network.random(2..1000));
-            if let Some(Host { process, node }) = self.network.host(self.network.random(0..self.nodes)) {
+            if let Some(Host { process, node, .. }) = self.network.host(self.network.random(0..self.nodes)) {
                 // A change that fails may be committed or not. The log tells.
                 self.network.spawn(process.run(async move {
                     let Some(port) = port else {

@@ -49,6 +49,9 @@ pub(super) const ONE_VICTIM: u64 = 1_000_000;
 /// Worlds from this seed on have [partitions by port](Plan::with_ports) instead.
 pub(super) const BY_PORT: u64 = 2_000_000;
 
+/// Each seed plus this one makes the same world in a cluster that [came from Nacos 2.x](Plan::of_nacos_2).
+pub(super) const OF_NACOS_2: u64 = 10_000_000;
+
 const KINDS: [Kind; 9] = [
     Kind::Isolate,
     Kind::Split,
@@ -100,6 +103,8 @@ pub(super) struct Plan {
     pub(super) earlier_releases: bool,
     /// Number of nodes that faults strike, from the first one on.
     pub(super) victims: usize,
+    /// Whether the cluster came from Nacos 2.x.
+    pub(super) is_of_nacos_2: bool,
 }
 
 impl Plan {
@@ -139,6 +144,7 @@ impl Plan {
             has_passer_by: false,
             earlier_releases: false,
             victims: nodes,
+            is_of_nacos_2: false,
         };
         let of_platforms = [Kind::Leave, Kind::Unlist, Kind::Unready];
         plan.kinds.extend(of_platforms.into_iter().filter(|_| all_stream && one_of(&[0, 0, 1]) == 1));
@@ -162,6 +168,17 @@ impl Plan {
         self.kinds.extend([Port::Http, Port::Http, Port::Raft].map(Kind::OnePort));
         self.stream.fill(true);
         Plan { earlier_releases: false, cleaning: true, fault_pause_ms_max: 40_000, troubled_ms: 100_000, ..self }
+    }
+
+    /// The same in a cluster that came from Nacos 2.x. A node without the stream speaks only the official protocol there, and
+    /// so does an earlier release.
+    pub(super) fn of_nacos_2(self) -> Self {
+        Plan { is_of_nacos_2: true, discovery: false, ..self }
+    }
+
+    /// Whether a member may speak only the protocol of Nacos 2.x. That promises agreement in the end, and nothing before.
+    pub(super) fn may_own_by_address(&self) -> bool {
+        self.is_of_nacos_2 && (self.earlier_releases || self.stream.contains(&false))
     }
 
     /// The largest difference between two clocks.

@@ -9,7 +9,7 @@ use tandem_common::flaw::{ClientFlaw, Flaw};
 use tandem_test_support::sweep;
 
 use super::checks::Violation;
-use super::plan::{BY_PORT, ONE_VICTIM};
+use super::plan::{BY_PORT, OF_NACOS_2, ONE_VICTIM};
 use super::world::{Bug, Outcome, run};
 
 /// Number of worlds in which a planted bug must be found.
@@ -98,12 +98,30 @@ fn troubled_ports_take_no_setting_of_an_operator_away() {
     assert!(sum.settings > 5 * worlds && sum.ended_settings > 0, "{sum:?}");
 }
 
+#[test]
+fn troubled_worlds_of_nacos_2_keep_every_promise() {
+    let (worlds, sum) = keep_every_promise(OF_NACOS_2);
+    assert!(sum.requests > 500 * worlds && sum.starts > 3 * worlds && sum.moves > 4 * worlds, "{sum:?}");
+}
+
+#[test]
+fn troubled_nodes_of_nacos_2_do_no_harm_to_the_clients_of_others() {
+    let (worlds, sum) = keep_every_promise(OF_NACOS_2 + ONE_VICTIM);
+    assert!(sum.judged > 50 * worlds, "{sum:?}");
+}
+
+#[test]
+fn troubled_ports_of_nacos_2_take_no_setting_of_an_operator_away() {
+    let (worlds, sum) = keep_every_promise(OF_NACOS_2 + BY_PORT);
+    assert!(sum.settings > 5 * worlds && sum.ended_settings > 0, "{sum:?}");
+}
+
 /// Worlds with rare combinations of faults, which a sample would miss.
 #[test]
 fn rare_worlds_keep_every_promise() {
     for seed in [
         355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264,
-        2_001_524,
+        2_001_524, 10_000_113, 10_000_534, 10_000_698, 10_000_922, 10_001_228, 10_001_246, 10_001_627, 11_001_696,
     ] {
         run(seed, None, false).0.unwrap_or_else(|violation| panic!("{}\n{}", violation.0, replay(seed)));
     }

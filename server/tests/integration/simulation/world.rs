@@ -23,13 +23,16 @@ use super::checks::{CLIENT_IP, Violation, service, shown};
 use super::clients::Client;
 use super::connections;
 use super::consumers::Consumers;
+use super::nacos2;
 use super::network::{Connected, FIRST_PORT, Host, Network, OUTSIDE, Port, address, index};
 use super::operator::{OUTLAST, Operator};
-use super::plan::{BY_PORT, ONE_VICTIM, Plan};
+use super::plan::{BY_PORT, OF_NACOS_2, ONE_VICTIM, Plan};
 use tandem_server::node::Node;
 
 /// Time after the last fault until the nodes must agree.
 const AGREE: Duration = Duration::from_secs(20);
+/// The same by the protocol of Nacos 2.x, in which a copy ends 180 s after its last verification.
+const AGREE_BY_ADDRESS: Duration = Duration::from_secs(205);
 /// Time after the last fault until missing clients must be gone: 30 s without a beat, 5 s between two checks, and the
 /// time until the members agree on the owner.
 const EXPIRE: Duration = Duration::from_secs(30);
@@ -92,6 +95,7 @@ pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outc
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(async {
         let _clock = Clock::start();
+        let (seed, is_of_nacos_2) = (seed % OF_NACOS_2, seed >= OF_NACOS_2);
         let mut rng = SmallRng::seed_from_u64(seed);
         let plan = Plan::draw(&mut rng);
         let plan = match seed {
@@ -99,6 +103,7 @@ pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outc
             ONE_VICTIM..BY_PORT => plan.with_one_victim(),
             _ => plan.with_ports(),
         };
+        let plan = if is_of_nacos_2 { plan.of_nacos_2() } else { plan };
         let network = Network::new(plan.clone(), seed, keeps_log);
         network.record(|| format!("{plan:?}"));
         let listed = Mutex::new((0..plan.nodes).collect());
@@ -138,6 +143,10 @@ impl World {
         self.network.spawn(Arc::clone(&self).trouble());
         self.pass(Duration::from_millis(self.plan.troubled_ms)).await?;
         self.heal();
+        if self.plan.may_own_by_address() {
+            self.pass(AGREE_BY_ADDRESS).await?;
+            return self.final_state(true).await;
+        }
         self.pass(AGREE).await?;
         self.final_state(false).await?;
         self.hiccup().await?;
@@ -286,8 +295,12 @@ impl World {
         if let Some(Bug::InClients(flaw)) = self.flaw {
             process.plant(flaw);
         }
-        let host = process.within(|| Host { process: Arc::clone(&process), node: Node::new(self.settings(node)) });
-        if self.plan.earlier_releases && self.network.random(0..3) == 0 {
+        let (is_of_nacos_2, mut settings) = (self.plan.is_of_nacos_2, self.settings(node));
+        let is_earlier = self.plan.earlier_releases && self.network.random(0..3) == 0;
+        settings.distro.peer_stream &= !(is_earlier && is_of_nacos_2);
+        let made = process.within(|| if is_of_nacos_2 { nacos2::node(settings) } else { Node::new(settings) });
+        let host = Host { process: Arc::clone(&process), node: made, protocol: Arc::default() };
+        if is_earlier && !is_of_nacos_2 {
             process.within(|| host.node.members.say("tandemStream", "5".into()));
         }
         if let Some((operator, consumers)) = &self.operated {
@@ -314,9 +327,13 @@ impl World {
             if host.node.members.secret().is_some() {
                 host.node.lookup.start().await.unwrap();
             }
-            host.node.start_reporter();
-            host.node.start_upkeep();
-            host.node.distro.start(&host.node.tasks, Arc::clone(&host.node.status)).await;
+            if is_of_nacos_2 {
+                nacos2::start(&host).await;
+            } else {
+                host.node.start_reporter();
+                host.node.start_upkeep();
+                host.node.distro.start(&host.node.tasks, Arc::clone(&host.node.status)).await;
+            }
             host.node.status.started();
             let still = |other: &usize| others(*other, &network);
             // A cut loses an answer for good.
