@@ -76,7 +76,8 @@ impl MariaDb {
         command
             .env("TMPDIR", &temporary)
             .args(["--no-defaults", "--bind-address=127.0.0.1", "--skip-name-resolve", "--innodb-buffer-pool-size=16M"])
-            .arg("--loose-mysqlx=OFF")
+            // Dozens of nodes may share one server.
+            .args(["--loose-mysqlx=OFF", "--max-connections=1000"])
             .args(flags)
             .arg(format!("--datadir={}", data.display()))
             .arg(format!("--user={}", user.trim()))
