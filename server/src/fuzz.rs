@@ -122,6 +122,7 @@ fn http_seeds() -> Vec<Vec<u8>> {
         ),
         ("POST /nacos/v1/ns/distro/tandem/beats", r#"[["public","DEFAULT_GROUP@@s","DEFAULT","1.1.1.1",80,1]]"#),
         ("POST /nacos/v1/ns/distro/tandem/clients", r#"{"127.0.0.1:8848/1":1}"#),
+        ("POST /nacos/v1/ns/distro/tandem/logouts", r#"{"0123456789abcdef0123456789abcdef":1}"#),
         (
             "POST /nacos/v1/ns/distro/tandem/client-changes",
             r#"{"header":{"holder":"h","pulse":1,"silence":0,"head":1,"digest":0,"after":0,"through":1},"publications":[{"revision":1,"connection":"c","namespace":"public","name":"G@@s","at":1,"confirmed":1,"held":[[{"ip":"1.1.1.1","port":80}]],"withdrawn":[{"ip":"1.1.1.1","port":81,"cluster":"DEFAULT"}]}]}"#,

@@ -43,7 +43,7 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
         "PUT /v1/(cs/ops|ns/ops|ns/operator)/log",
         // Messages that count only from members (`distro::strangers`).
         "GET /v1/cs/communication/dataChange",
-        "POST /v1/(core/cluster/report|ns/service/status|ns/distro/tandem/(beats|changes|client-changes|clients|digest|writes))",
+        "POST /v1/(core/cluster/report|ns/service/status|ns/distro/tandem/(beats|changes|client-changes|clients|digest|logouts|writes))",
         "PUT /v1/ns/(distro/checksum|distro/datum|service/checksum)",
     ];
     RegexSet::new(open.map(|pattern| format!("^{pattern}$"))).unwrap()

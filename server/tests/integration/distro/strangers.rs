@@ -49,7 +49,7 @@ const FOR_CLIENTS: [(&str, &str); 33] = [
     ("PUT", "/v1/console/namespaces"),
     ("DELETE", "/v1/console/namespaces"),
 ];
-const FOR_MEMBERS: [(&str, &str); 17] = [
+const FOR_MEMBERS: [(&str, &str); 18] = [
     // Clients may call these as well, one at a time.
     ("GET", "/v1/ns/service/subscribers"),
     ("GET", "/v1/ns/distro/datum"),
@@ -62,6 +62,7 @@ const FOR_MEMBERS: [(&str, &str); 17] = [
     ("POST", "/v1/ns/distro/tandem/beats"),
     ("POST", "/v1/ns/distro/tandem/client-changes"),
     ("POST", "/v1/ns/distro/tandem/clients"),
+    ("POST", "/v1/ns/distro/tandem/logouts"),
     ("POST", "/v1/ns/service/status"),
     ("POST", "/v1/core/cluster/report"),
     ("GET", "/v1/cs/communication/dataChange"),
