@@ -18,6 +18,8 @@ use super::node::{Node, standalone, start_cluster, text};
 use super::peer_tls::tls;
 
 const CLIENTS: u16 = 1000;
+/// Locked by the tests that use up two cores. Writers that queue for a row of the database would time out beside them.
+pub(super) static LOAD: parking_lot::RwLock<()> = parking_lot::RwLock::new(());
 
 fn stage(node: &Node) -> Option<String> {
     let state: Value = serde_json::from_str(&node.get("/v1/console/server/state").1).ok()?;
@@ -58,6 +60,7 @@ async fn connect(nodes: &[Node], ports: std::ops::Range<u16>) -> Vec<Client> {
 
 #[test]
 fn under_load_no_write_is_lost_and_no_list_lacks_a_client() {
+    let _cores = LOAD.write();
     let Some(server) = MariaDb::start() else { return };
     let flags = [on_mysql(&server, "nacos2"), [STATED, "-Dtandem.grpc=true"].map(str::to_owned).into()].concat();
     let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
@@ -195,6 +198,7 @@ fn logins_and_rights_stay_and_then_the_members_come_from_dns() {
 
 #[test]
 fn any_member_may_die_at_any_stage() {
+    let _cores = LOAD.write();
     let Some(server) = MariaDb::start() else { return };
     let cases = [0, 2].into_iter().flat_map(|victim| ["frozen", "decided", "finished"].map(|stage| (victim, stage)));
     let run = |victim: usize, fatal: &str| {

@@ -145,6 +145,7 @@ fn write_counts(node: &Node, limits: usize, random: &mut SmallRng) -> Vec<(Write
 }
 
 fn keeps_what_it_acknowledges(flags: Vec<String>, seed: u64) {
+    let _cores = super::finish::LOAD.read();
     let (is_embedded, mut random) = (flags.is_empty(), SmallRng::seed_from_u64(seed));
     let open = ["admin", "console"].map(|it| format!("-Dnacos.core.auth.{it}.enabled=false"));
     let mut node = standalone_with([flags, open.into()].concat());
