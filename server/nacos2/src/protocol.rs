@@ -1,4 +1,4 @@
-//! What members say at their port for members: reports, clients, notices and the balance of connections.
+//! The requests at the port for members: reports, clients, notices and the balance of connections.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -31,7 +31,7 @@ impl std::fmt::Debug for MemberProtocol {
 }
 
 impl MemberProtocol {
-    /// A member of a cluster of this version. It calls nobody yet.
+    /// A member of a cluster of this version. Calls begin with [`Self::run`].
     pub fn new(version: Version, settings: &Settings, parts: Parts) -> Arc<Self> {
         let links = Arc::new(Links::new(version, settings.identity.clone()));
         let distro = Distro::new(parts.clone(), Arc::clone(&links), settings.naming.expire_instance);

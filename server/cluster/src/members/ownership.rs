@@ -30,7 +30,7 @@ impl Members {
         }
     }
 
-    /// Notes that an official node starts at the address of a member. It reports only when it serves.
+    /// Notes that an official node starts at the address of a member. Such a node sends no report before it serves.
     pub fn note_official(&self, address: &str) {
         let mut list = self.list.write();
         let version = list.get(&self.self_address).and_then(|own| own.extend_info.get(VERSION).cloned());

@@ -1,10 +1,10 @@
-//! Tells official members when a client of a missing Tandem member is gone. They would list it for another three minutes.
+//! Ends the clients of a missing Tandem member at official members, whose copies would last another three minutes.
 //!
 //! | the instances of such a client | official members |
 //! |---|---|
 //! | are all hidden here, because newer connections claim their addresses | get the client without instances |
 //! | have ended with their holder, whose process is known to be gone | the same |
-//! | have ended with a holder that may still reach official members | are told nothing |
+//! | have ended with a holder that may still reach official members | get no request |
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The state machine of a group as a node runs it, with what the host needs for comparisons and for the id of the cluster.
 //!
-//! Both use an entry that marks a read, which every official member skips (compat/spec/members-2.md §5). It is written only
+//! Both use an entry that marks a read, which every official member skips (compat/spec/members-2.md §5). Such entries are written only
 //! while all members are Tandem nodes.
 
 use std::fmt;
@@ -79,7 +79,7 @@ impl<R: Records> GroupReplica<R> {
 }
 
 impl<R: Records> HostedState for GroupReplica<R> {
-    /// A member that is down may be an official one, whose log has no id to keep it apart.
+    /// A stopped member may be an official node. Official logs have no cluster id, so a second group would go unnoticed.
     fn may_begin_without_members(&self) -> bool {
         false
     }

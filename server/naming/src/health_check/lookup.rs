@@ -23,7 +23,7 @@ pub(super) async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAdd
     in_turn(&LOOKUPS, move || Ok((host, port).to_socket_addrs()?.collect())).await
 }
 
-/// Keeps the turn until `work` has ended, also if nobody waits for it any more.
+/// Keeps the turn until `work` has ended, also if the future is dropped.
 async fn in_turn<T: Send + 'static>(
     turns: &'static Semaphore,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
