@@ -372,15 +372,21 @@ impl Members {
         let mut list = self.list.write();
         let Some(member) = list.get_mut(address) else { return };
         let before = member.state;
-        if member.judge(outcome, self.fail_access_max) {
-            log_state(member, before);
+        let has_changed = member.judge(outcome, self.fail_access_max);
+        log_state(member, before);
+        // The first answer of an official member puts it into the ring.
+        if has_changed || !member.has_reported() && self.ring_of(&list) != *self.ring() {
             self.announce(&mut list);
         }
     }
 
+    fn ring_of(&self, list: &BTreeMap<String, Member>) -> Ring {
+        Ring::new(phase::owners(list.values(), |address| self.contacts.answers(address)))
+    }
+
     fn announce(&self, list: &mut RwLockWriteGuard<'_, BTreeMap<String, Member>>) {
         self.decide_ownership(list);
-        self.ring.send_replace(Arc::new(Ring::new(phase::owners(list.values()))));
+        self.ring.send_replace(Arc::new(self.ring_of(list)));
     }
 }
 
@@ -433,6 +439,23 @@ mod tests {
         assert!(members.accept_report(report(9202), 1));
         assert_eq!(members.ring().addresses().len(), 3);
         assert!(Members::new(&Settings::loopback("/nowhere", 1)).responsible(service, true));
+    }
+
+    #[test]
+    fn a_member_that_is_listed_before_it_runs_enters_the_ring_with_its_first_answer() {
+        let members = three();
+        members.enter(Phase::Serving);
+        for port in [9202, 9203] {
+            let mut report = report(port);
+            report.extend_info.insert(PHASE.to_owned(), Phase::Serving.as_str().into());
+            members.accept_report(report, 1);
+        }
+        members.replace(&entries(&[9201, 9202, 9203, 9204]));
+        members.judge("127.0.0.1:9204", Outcome::Failed);
+        assert_eq!(members.ring().addresses().len(), 3);
+        members.replace(&entries(&[9201, 9202, 9203, 9205]));
+        members.judge("127.0.0.1:9205", Outcome::Accepted);
+        assert!(members.ring().contains("127.0.0.1:9205"));
     }
 
     #[test]

@@ -2,7 +2,8 @@
 //! node takes its share when it is ready, and hands it over before it stops.
 //!
 //! All members must compute the same ring. Phases therefore count only while every healthy member reports one:
-//! official nodes and earlier releases do not.
+//! official nodes and earlier releases do not. A listed member that was never heard is left out of that, and owns nothing:
+//! the members would find out at different times that it does not run yet.
 
 use crate::member::Member;
 
@@ -39,14 +40,16 @@ impl Member {
     }
 }
 
-/// The addresses of the members that own services. If none serves, all healthy ones do.
-pub(crate) fn owners<'a>(members: impl Iterator<Item = &'a Member>) -> Vec<String> {
-    let mut owners: Vec<_> = members.filter(|member| member.state.is_healthy()).collect();
+/// The addresses of the members that own services. If none serves, all healthy ones do. `answers` says whether a member
+/// responds to reports.
+pub(crate) fn owners<'a>(members: impl Iterator<Item = &'a Member>, answers: impl Fn(&str) -> bool) -> Vec<String> {
+    let healthy: Vec<_> = members.filter(|member| member.state.is_healthy()).collect();
+    let heard: Vec<_> = healthy.iter().filter(|member| member.has_reported() || answers(&member.address)).collect();
     let serves = |member: &&Member| member.phase() == Some(Phase::Serving);
-    if owners.iter().all(|member| member.phase().is_some()) && owners.iter().any(serves) {
-        owners.retain(serves);
-    }
-    owners.into_iter().map(|member| member.address.clone()).collect()
+    // A node that has heard nobody may be the only Tandem node among official ones.
+    let phases_count =
+        heard.len() > 1 && heard.iter().all(|member| member.phase().is_some()) && healthy.iter().any(serves);
+    healthy.into_iter().filter(|member| !phases_count || serves(member)).map(|it| it.address.clone()).collect()
 }
 
 #[cfg(test)]
@@ -54,20 +57,27 @@ mod tests {
     use super::Phase::{Joining, Leaving, Serving};
     use super::*;
 
+    fn owners_of(phases: [Option<Phase>; 3], all_answer: bool) -> String {
+        let member = |(port, phase): (u16, Option<Phase>)| {
+            let Some(phase) = phase else { return Member::listed("h", port) };
+            let mut member = Member::own("h", port);
+            member.extend_info.insert(PHASE.to_owned(), phase.as_str().into());
+            member
+        };
+        let members: Vec<_> = (0..).zip(phases).map(member).collect();
+        owners(members.iter(), |_| all_answer).join(" ")
+    }
+
     #[test]
     fn only_serving_members_own_services_if_all_report_a_phase() {
-        for (phases, expected) in [
-            ([Some(Serving), Some(Joining), Some(Leaving)], "h:0"),
-            ([Some(Serving), Some(Joining), None], "h:0 h:1 h:2"),
-            ([Some(Joining), Some(Joining), Some(Leaving)], "h:0 h:1 h:2"),
-        ] {
-            let member = |(port, phase): (u16, Option<Phase>)| {
-                let mut member = Member::listed("h", port);
-                member.extend_info.extend(phase.map(|phase| (PHASE.to_owned(), phase.as_str().into())));
-                member
-            };
-            let members: Vec<_> = (0..).zip(phases).map(member).collect();
-            assert_eq!(owners(members.iter()).join(" "), expected, "{phases:?}");
-        }
+        assert_eq!(owners_of([Some(Serving), Some(Joining), Some(Leaving)], true), "h:0");
+        assert_eq!(owners_of([Some(Serving), Some(Joining), None], true), "h:0 h:1 h:2");
+        assert_eq!(owners_of([Some(Joining), Some(Joining), Some(Leaving)], true), "h:0 h:1 h:2");
+    }
+
+    #[test]
+    fn among_tandem_nodes_a_member_that_was_never_heard_owns_nothing() {
+        assert_eq!(owners_of([Some(Serving), Some(Serving), None], false), "h:0 h:1");
+        assert_eq!(owners_of([Some(Serving), None, None], false), "h:0 h:1 h:2");
     }
 }

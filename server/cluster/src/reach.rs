@@ -67,6 +67,10 @@ impl Contacts {
         contacts.insert(address.to_owned(), contact);
     }
 
+    pub(crate) fn answers(&self, address: &str) -> bool {
+        matches!(self.asked.lock().get(address), Some(Contact::Answers { .. }))
+    }
+
     pub(crate) fn refuses(&self, address: &str) -> bool {
         self.asked.lock().get(address) == Some(&Contact::Refuses)
     }

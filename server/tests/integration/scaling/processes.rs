@@ -4,6 +4,7 @@ use std::fs::File;
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::seq::IndexedRandom as _;
@@ -186,6 +187,8 @@ fn listed_members_restart_join_and_leave_while_no_request_fails(kind: Kind) {
         cluster.start(node..node + 1);
     }
     cluster.list(4);
+    // Listed but not running, for longer than a write looks for its owner.
+    std::thread::sleep(Duration::from_secs(2));
     cluster.start(3..4);
     cluster.until_voters(4);
     cluster.stop(3..4);
