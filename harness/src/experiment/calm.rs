@@ -26,9 +26,7 @@ pub(super) async fn run(
     let context = Context { tag, seed: *seed, options: &options, stop, progress: *progress };
     let mut uncontrolled = Cluster::of_running(&cluster.target, cluster.nodes.clone())?;
     let events = scenario::run(&mut uncontrolled, &Scenario::parse(name, &text)?, context).await?;
-    if let Some(out) = session.out {
-        history::write(&out.join(format!("{name}/{}.jsonl", cluster.target.replace(['/', ':', ','], "_"))), &events)?;
-    }
+    session.keep(name, |path| history::write(path, &events))?;
     let judgement = judge(&events).context("the history has no beginning")?;
     Ok((events, judgement.fault("")))
 }

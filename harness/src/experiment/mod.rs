@@ -203,6 +203,12 @@ impl Session<'_> {
         Instance::kept(service, loopback(index), 8000 + (index % 1000) as u16, KEEP)
     }
 
+    /// Lets `write` store the history of this target in a folder of the results, if they are kept.
+    fn keep(&self, folder: &str, write: impl FnOnce(&std::path::Path) -> Result<()>) -> Result<()> {
+        let file = format!("{folder}/{}.jsonl", self.cluster.target.replace(['/', ':', ','], "_"));
+        self.out.map_or(Ok(()), |out| write(&out.join(file)))
+    }
+
     /// Shows the progress of an experiment.
     pub fn show(&self, experiment: &str, done: usize, planned: usize) {
         let (round, target) = (self.round + 1, &self.cluster.target);

@@ -10,6 +10,7 @@ mod file;
 mod recorder;
 mod restarts;
 pub(crate) mod spans;
+pub(crate) mod updates;
 
 use serde::{Deserialize, Serialize};
 

@@ -6,6 +6,7 @@
 //! - [`Settings`]: an operator's settings of the load's services and instances
 //! - [`Configs`]: publishes of configurations; `edits`: their updates and removals, with listeners
 //! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
+//! - `scripts`: instances whose updates, heartbeats and ports follow a script
 //! - [`PushSocket`]: the receiving end of pushes
 //! - [`replicas`]: reads the data of all nodes, and finds where they differ
 
@@ -20,6 +21,7 @@ pub(crate) mod push_socket;
 mod registers;
 pub mod replicas;
 mod ring;
+pub(crate) mod scripts;
 mod settings;
 mod subscribers;
 

@@ -22,7 +22,7 @@ const GRPC_WATCH_MAX: Duration = Duration::from_secs(3600);
 /// Check that all nodes hold the same: after random operations, along every pair of nodes, and in their member lists.
 ///
 /// Works on services of its own and removes them again. Exits with 1 when the nodes of a target did not agree. Speaks
-/// HTTP v1 by default, and gRPC beside a mixed 2.x or 3.x cluster. Over gRPC, clients only register and deregister.
+/// HTTP v1 by default, and gRPC beside a mixed 2.x or 3.x cluster.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct AgreementArgs {
     /// Random operations; 0 writes nothing and compares what the nodes hold

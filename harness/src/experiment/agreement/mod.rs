@@ -2,38 +2,38 @@
 //! instances, as acknowledged to the clients. The experiment measures how long after the last acknowledgement the nodes
 //! agree, and checks that they keep agreeing.
 //!
-//! - `plan`: the operations, derived from the seed alone, and the expected final states
-//! - `request`, `drive`: sending the operations, and recording every answer
+//! - `tally`: the final states that the answers allow
 //! - `pairs`: every kind of change along every pair of nodes
-//! - `grpc`: the experiment for gRPC clients, which the engine of scenarios runs
+//! - `grpc`: connections that come and go meanwhile
 //!
 //! An operation without an answer may or may not have been applied. Both results are correct, but the nodes must agree
 //! on one of them.
 
-mod drive;
 pub(crate) mod grpc;
 mod pairs;
-mod plan;
-mod request;
+mod tally;
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::future::LocalBoxFuture;
+use futures::StreamExt as _;
+use futures::future::{LocalBoxFuture, OptionFuture, try_join_all};
 use tokio::time::{Instant, sleep};
 
 use super::about::{About, Shape};
 use super::{Done, Experiment, NotMeasured, Observation, Session, keep_first};
+use crate::client::Protocol;
 use crate::cluster::{NodeKind, remote};
-use crate::history;
 use crate::results::stats::Round;
 use crate::results::{Agreement, Outcome};
 use crate::workload::replicas::content::NodeContent;
 use crate::workload::replicas::differ::{Difference, Expected, between, from_model};
 use crate::workload::replicas::members::{self, Member};
 use crate::workload::replicas::read::{Reader, Scope};
-use drive::Driven;
+use crate::workload::scripts::random::{self, RandomLoad};
+use crate::workload::scripts::{Action, Script, listed_by_grpc, play};
 pub(crate) use pairs::ABOUT as ABOUT_PAIRS;
+use pairs::Pairs;
 
 /// Name in the record.
 pub const NAME: &str = "agreement-latency";
@@ -47,7 +47,7 @@ pub(crate) const ABOUT: About = About {
     method: "Clients register, update, send heartbeats, deregister and let instances expire, at random and at every \
         node. The value is the time from the last acknowledgement until all nodes replicate and serve the same lists, \
         and these match what was acknowledged. The nodes are then watched for two rounds of checksums; agreement that \
-        does not last gives no value. Over gRPC, clients register and deregister, and the lists are read ten times a second.",
+        does not last gives no value. Over gRPC, clients register, update and deregister, and only the served lists are compared.",
     ..About::TIME
 };
 
@@ -110,72 +110,85 @@ impl Experiment for AgreementPlan {
 /// When the cluster has a single node, a node cannot be read at all or the history cannot be written.
 async fn run(session: &Session<'_>, plan: AgreementPlan) -> Result<Done> {
     ensure!(session.clients.len() > 1, NotMeasured::SingleNode);
-    if let Some(node) = session.cluster.nodes.first().filter(|_| plan.operations > 0)
-        && let Ok(Some(version)) = remote::version(node).await
-    {
-        // From 2.0 on, an update outlasts the next registration.
-        ensure!(!version.starts_with(['2', '3']), NotMeasured::LaterRules(version));
-    }
-    let readers = session.readers();
+    let (readers, is_grpc) = (session.readers(), is_grpc(session));
     let tag = format!("{}-agree", session.tag);
     let mut namespaces = Vec::from([session.api().naming_namespace().to_owned()]);
     namespaces.extend([format!("{tag}-n1"), format!("{tag}-n2")].into_iter().filter(|_| has_all_namespaces(session)));
     let scope = Scope::Named { namespaces: namespaces.clone(), part: tag.clone() };
-    // The first reading fails early if the nodes cannot be compared.
-    let before = Reader::read_all(&readers, &scope).await;
-    let before = before
-        .context("the nodes cannot be read by the API of Nacos 1.x and Tandem (later versions need --protocol grpc)")?;
-    let ring = ring_of(&before);
-    let mut lifetimes = Vec::new();
-    if plan.operations > 0 {
-        wait_for_status_reports(session, plan.pairs).await;
-        lifetimes = plan::plan(session.random(NAME), &tag, &namespaces, plan.operations, plan.rate);
-    }
-    let status = format!("{} operations at {}", plan.operations, session.cluster.target);
-    session.progress.status(&status);
+    let ring = if is_grpc { Vec::new() } else { prepare_v1(session, plan, &readers, &scope).await? };
+    let (count, nodes) = (plan.operations, readers.len());
+    let load = RandomLoad { tag: &tag, namespaces: &namespaces, count, rate: plan.rate, nodes, is_grpc };
+    let scripts = if count > 0 { random::plan(session.random(NAME), load) } else { Vec::new() };
+    let pairs = if plan.pairs { Pairs::plan(session, &ring) } else { Pairs::default() };
+    session.progress.status(&format!("{count} operations at {}", session.cluster.target));
     // Without operations, there is only the rest to watch.
-    let (watch, watch_all) =
-        if plan.operations > 0 { (plan.watch, Duration::ZERO) } else { (Duration::ZERO, plan.watch) };
-    let pairs = async {
-        match plan.pairs {
-            // The clean-up of the run removes what stopped pairs leave.
-            true => session.stop.run_until_cancelled(pairs::run(session, &readers, &ring)).await.unwrap_or_default(),
-            false => pairs::Pairs::default(),
-        }
-    };
+    let (watch, watch_all) = if count > 0 { (plan.watch, Duration::ZERO) } else { (Duration::ZERO, plan.watch) };
     let judging = async {
-        let driven = drive::drive(session, &lifetimes).await;
-        let judged = Judge { session, readers: &readers, scope: &scope, expected: &driven.expected };
-        let last_ack = driven.last_ack.unwrap_or_else(Instant::now);
-        let timed = driven.last_timed.map_or(Duration::ZERO, |it| (it + TIMED_WINDOW).duration_since(last_ack));
-        let limit = AGREEMENT_LIMIT.max(timed);
-        (judged.run(last_ack, limit, watch).await, driven)
+        let (history, began) = play(session.clients, &scripts, &[], session.stop).await;
+        let tally = tally::tally(&scripts, &history);
+        let instant = |time| began + Duration::from_micros(time);
+        let last_ack = tally.last_ack.map_or_else(Instant::now, instant);
+        let timed = tally.last_timed.map_or(Duration::ZERO, |it| (instant(it) + TIMED_WINDOW).duration_since(last_ack));
+        let judge = Judge { session, readers: &readers, scope: &scope, expected: &tally.expected };
+        (judge.run(last_ack, AGREEMENT_LIMIT.max(timed), watch).await, tally.counts, history)
     };
-    let ((mut verdict, driven), pairs) = tokio::join!(judging, pairs);
+    let following = play(session.clients, &pairs.scripts, &pairs.watches, session.stop);
+    let churning = OptionFuture::from(is_grpc.then(|| grpc::churn(session, plan)));
+    let ((mut verdict, counts, history), (followed, _), churned) = tokio::join!(judging, following, churning);
     if plan.all {
         let lasting = lasting_differences(session, &readers, watch_all).await?;
         verdict.breaks += u64::from(!lasting.is_empty());
         verdict.differences.extend(lasting);
     }
     verdict.stopped = session.stop.is_cancelled();
-    let members = member_problems(&readers).await;
-    clean_up(session, &driven, verdict.agreed_after.is_some() && verdict.breaks == 0).await;
-    if let Some(out) = session.out {
-        let file = format!("agreement/{}.jsonl", session.cluster.target.replace(['/', ':', ','], "_"));
-        history::write(&out.join(file), &driven.history)?;
+    let members = if is_grpc { Vec::new() } else { member_problems(&readers).await };
+    let has_agreed = verdict.agreed_after.is_some() && verdict.breaks == 0;
+    clean_up(session, scripts.iter().chain(&pairs.scripts), has_agreed).await;
+    // Over gRPC, the history of the connections has the name of the experiment.
+    session.keep(if is_grpc { "agreement-updates" } else { "agreement" }, |path| history.write(path))?;
+    let (checks, rows) = pairs.results(session, &followed);
+    let mut notes = Vec::new();
+    history.failures.into_iter().map(|it| it.1).chain(verdict.unread.clone()).for_each(|it| keep_first(&mut notes, it));
+    let counts = Agreement { planned: count as u64, members, pairs: checks, notes, ..counts };
+    let (mut agreement, latency) = record(session, counts, verdict);
+    if let Some(churned) = churned.transpose()?.filter(|it| it.outcome != Outcome::Pass) {
+        agreement.outcome = if agreement.outcome == Outcome::Pass { churned.outcome } else { agreement.outcome };
+        agreement.differing += churned.checks.iter().filter(|it| it.is_demanded).map(|it| it.count).sum::<u64>();
+        agreement.differences.extend(churned.violations);
     }
-    Ok(round(session, plan, driven, verdict, members, pairs))
+    Ok(Done { agreement: Some(agreement), ..Vec::from_iter([latency].into_iter().chain(rows)).into() })
 }
 
-/// Whether the experiment may make up namespaces. At a running cluster, and with `--namespace`, it stays in one.
-fn has_all_namespaces(session: &Session<'_>) -> bool {
-    !session.outlives_the_run && session.api().namespace.is_empty()
-}
-
-/// The members that share the services, according to the first node.
-fn ring_of(nodes: &[NodeContent]) -> Vec<String> {
+/// Fails early if the nodes cannot be compared, and waits until they report health. Returns the members that own services.
+async fn prepare_v1(
+    session: &Session<'_>,
+    plan: AgreementPlan,
+    readers: &[Reader],
+    scope: &Scope,
+) -> Result<Vec<String>> {
+    if let Some(node) = session.cluster.nodes.first().filter(|_| plan.operations > 0)
+        && let Ok(Some(version)) = remote::version(node).await
+    {
+        // From 2.0 on, an update outlasts the next registration.
+        ensure!(!version.starts_with(['2', '3']), NotMeasured::LaterRules(version));
+    }
+    let nodes = Reader::read_all(readers, scope).await;
+    let nodes = nodes
+        .context("the nodes cannot be read by the API of Nacos 1.x and Tandem (later versions need --protocol grpc)")?;
+    if plan.operations > 0 {
+        wait_for_status_reports(session, plan.pairs).await;
+    }
     let members = nodes.first().map(|it| it.members.as_slice()).unwrap_or_default();
-    members.iter().filter(|it| it.is_in_ring()).map(|it| it.address.clone()).collect()
+    Ok(members.iter().filter(|it| it.is_in_ring()).map(|it| it.address.clone()).collect())
+}
+
+/// Whether the experiment may make up namespaces. At a running cluster, with `--namespace` and over gRPC, it stays in one.
+fn has_all_namespaces(session: &Session<'_>) -> bool {
+    !session.outlives_the_run && session.api().namespace.is_empty() && !is_grpc(session)
+}
+
+fn is_grpc(session: &Session<'_>) -> bool {
+    session.api().protocol == Protocol::Grpc
 }
 
 /// Waits until official nodes report health to each other. For servers that the harness did not start, neither the
@@ -281,10 +294,22 @@ impl Judge<'_> {
     }
 
     async fn differences(&self) -> Result<Vec<Difference>> {
-        let nodes = Reader::read_all(self.readers, self.scope).await?;
+        let nodes = match is_grpc(self.session) {
+            true => try_join_all(self.readers.iter().map(|reader| self.served_by_grpc(reader))).await?,
+            false => Reader::read_all(self.readers, self.scope).await?,
+        };
         let mut all = from_model(&nodes, self.expected);
-        all.extend(between(&nodes, true));
+        all.extend(between(&nodes, !is_grpc(self.session)));
         Ok(all)
+    }
+
+    async fn served_by_grpc(&self, reader: &Reader) -> Result<NodeContent> {
+        let mut content = NodeContent { address: reader.address().to_owned(), ..NodeContent::default() };
+        for service in self.expected.keys() {
+            let name = service.name.split_once("@@").map_or("", |(_, name)| name);
+            content.registry.insert(service.clone(), listed_by_grpc(&reader.0, name).await?);
+        }
+        Ok(content)
     }
 }
 
@@ -313,7 +338,7 @@ async fn lasting_differences(session: &Session<'_>, readers: &[Reader], watch: D
 async fn member_problems(readers: &[Reader]) -> Vec<String> {
     let mut problems = Vec::new();
     for _ in 0..5 {
-        let lists = futures::future::try_join_all(readers.iter().map(Reader::members)).await;
+        let lists = try_join_all(readers.iter().map(Reader::members)).await;
         problems = match &lists {
             Ok(lists) => {
                 let lists: Vec<(&str, &[Member])> =
@@ -332,80 +357,41 @@ async fn member_problems(readers: &[Reader]) -> Vec<String> {
 
 /// Deregisters all instances. If the nodes did not agree, every instance is deregistered at every node, because a
 /// single node may not know it.
-async fn clean_up(session: &Session<'_>, driven: &Driven, agreed: bool) {
-    let places = tokio::sync::Semaphore::new(8);
-    let remove = |(number, subject): (usize, &request::Subject)| {
-        let nodes = session.clients.len();
-        let asked: Vec<_> = match agreed {
-            true => session.clients.get(number % nodes.max(1)).into_iter().cloned().collect(),
-            false => session.clients.to_vec(),
-        };
-        let (places, subject) = (&places, subject.clone());
-        async move {
-            for client in asked {
-                let _place = places.acquire().await;
-                let _ = request::send(&client, &subject, &request::Action::Deregister).await;
-            }
-        }
-    };
-    futures::future::join_all(driven.subjects.iter().enumerate().map(remove)).await;
+async fn clean_up(session: &Session<'_>, scripts: impl Iterator<Item = &Script>, has_agreed: bool) {
+    let clients = session.clients;
+    let removals = scripts.enumerate().flat_map(|(number, script)| {
+        let asked = clients.iter().cycle().skip(number % clients.len().max(1));
+        asked.take(if has_agreed { 1 } else { clients.len() }).map(|it| Action::Deregister.send(it, &script.subject))
+    });
+    futures::stream::iter(removals).buffer_unordered(8).count().await;
 }
 
-fn round(
-    session: &Session<'_>,
-    plan: AgreementPlan,
-    driven: Driven,
-    verdict: Verdict,
-    members: Vec<String>,
-    pairs: pairs::Pairs,
-) -> Done {
+/// Completes a record with the verdict, and returns it with its row.
+fn record(session: &Session<'_>, counts: Agreement, verdict: Verdict) -> (Agreement, Observation) {
     let in_time = verdict.agreed_after.is_some_and(|it| it <= verdict.limit);
     let stays = verdict.breaks == 0;
-    let pairs_hold = pairs.checks.iter().all(|it| it.failed == 0);
+    let pairs_hold = counts.pairs.iter().all(|it| it.failed == 0);
     let outcome = match &verdict {
         it if it.unread.is_some() || it.stopped => Outcome::Error,
-        _ if in_time && stays && members.is_empty() && pairs_hold => Outcome::Pass,
+        _ if in_time && stays && counts.members.is_empty() && pairs_hold => Outcome::Pass,
         _ => Outcome::Fail,
     };
     let ms = |it: Duration| it.as_secs_f64() * 1000.0;
-    let mut notes = driven.notes;
-    verdict.unread.iter().for_each(|it| keep_first(&mut notes, it.clone()));
     let mut latency = Observation::new(NAME, "ms", Round::new());
     // Late agreement counts as a latency; missing or lost agreement does not.
-    match verdict.agreed_after.filter(|_| stays && verdict.unread.is_none()) {
-        Some(it) => latency.values.record_duration(it),
-        None => latency.errors = 1,
-    }
+    latency.record(verdict.agreed_after.filter(|_| stays && verdict.unread.is_none()));
     latency.notes.extend(verdict.differences.first().map(ToString::to_string));
-    let differing = verdict.differences.len() as u64;
-    let differences = verdict.differences.iter().take(DIFFERENCES_KEPT).map(ToString::to_string).collect();
-    let services = driven.expected.len() as u64;
-    let there = |it: &Vec<Option<_>>| it.iter().any(Option::is_some);
-    let instances = driven.expected.values().flat_map(|it| it.values()).filter(|it| there(it)).count() as u64;
     let agreement = Agreement {
         target: session.cluster.target.clone(),
         outcome,
         seed: session.seed,
-        planned: plan.operations as u64,
-        acknowledged: driven.acknowledged,
-        retried: driven.retried,
-        indefinite: driven.indefinite,
-        refused: driven.refused,
-        left_out: driven.left_out,
-        deletions_refused: driven.deletions_refused,
-        services,
-        instances,
         agreed_after_ms: verdict.agreed_after.map(ms),
         limit_ms: ms(verdict.limit),
         watched_ms: ms(verdict.watched),
         breaks: verdict.breaks,
-        differing,
-        differences,
-        members,
-        pairs: pairs.checks,
-        notes,
+        differing: verdict.differences.len() as u64,
+        differences: verdict.differences.iter().take(DIFFERENCES_KEPT).map(ToString::to_string).collect(),
+        ..counts
     };
-    let mut observations = vec![latency];
-    observations.extend(pairs.observations);
-    Done { agreement: Some(agreement), ..observations.into() }
+    (agreement, latency)
 }

@@ -1,31 +1,27 @@
 //! Follows every kind of change from every node to every other node, with every kind of node responsible for the
 //! service, and checks that the change arrives in time.
 //!
-//! Each pair has its own instances, and the names of all their services begin alike. So one request per node shows the
-//! state of all pairs. The clock of `unhealthy` and `expired` starts at the last acknowledged heartbeat.
+//! Each pair has its own instances, and one request per node shows them all. The clock of `unhealthy` and `expired` starts
+//! at the last acknowledged heartbeat. gRPC clients send none.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{join_all, join3};
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout_at};
-
-use super::has_all_namespaces;
-use super::plan::kept;
-use super::request::{Action, Outcome, Subject, send};
+use super::{has_all_namespaces, is_grpc};
 use crate::experiment::about::About;
 use crate::experiment::{Observation, Session, is_mixed, loopback};
+use crate::history::Outcome;
+use crate::history::updates::UpdateHistory;
 use crate::results::PairCheck;
 use crate::results::stats::Round;
-use crate::workload::replicas::content::{Metadata, Registered, Served, ServiceKey};
+use crate::workload::replicas::content::Metadata;
 use crate::workload::replicas::differ::Wanted;
-use crate::workload::replicas::read::Reader;
 use crate::workload::replicas::ring::service_of;
+use crate::workload::scripts::random::kept;
+use crate::workload::scripts::{Action, Awaited, Operation, Script, Source, Subject, Watch, shows};
 
 /// Name of the measurement.
-pub(super) const NAME: &str = "change-latency";
+const NAME: &str = "change-latency";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -39,9 +35,6 @@ pub(crate) const ABOUT: About = About {
     ..About::TIME
 };
 
-/// Pause between two reads of a node: the resolution of the times.
-const LOOK: Duration = Duration::from_millis(25);
-
 /// Limit for changes that travel by push, or by verify when the push is lost (`compat/spec/distro.md` §7.7, D25): twice
 /// the five seconds of a verify round.
 const SYNC_LIMIT: Duration = Duration::from_secs(10);
@@ -50,278 +43,193 @@ const SYNC_LIMIT: Duration = Duration::from_secs(10);
 /// until the other nodes know (`compat/spec/distro.md` D30, D31), each with some reserve for a busy machine.
 const TIMED_LIMIT: Duration = Duration::from_secs(25);
 
-/// Heartbeats before an instance stops sending them: interval and minimum number.
-const BEATS: (Duration, usize) = (Duration::from_millis(700), 3);
+/// Time between the last heartbeats of an instance.
+const BEAT_PAUSE: Duration = Duration::from_millis(700);
 
-/// Delay between the starts of two pairs.
+/// Delay between the starts of two pairs. Starting all at once would measure a burst instead of the latency between two nodes.
 const STAGGER: Duration = Duration::from_millis(150);
 
-/// Heartbeat timeout of an instance that becomes unhealthy or expires, ms.
-const BEAT_TIMEOUT_MS: u64 = 2000;
-
-/// Deletion timeout of an instance that expires, ms.
-const DELETE_TIMEOUT_MS: u64 = 3000;
+/// Attempts at the writer. An official node may refuse the first registration of a service while its consensus group has no
+/// quorum, and clients retry (`compat/spec/membership.md` M31).
+const ATTEMPTS: usize = 3;
 
 /// The changes, in the order of the report.
 const CHANGES: [&str; 5] = ["registered", "updated", "unhealthy", "deregistered", "expired"];
 
-/// The results of all pairs.
+/// The scripts of all pairs, and their observers.
 #[derive(Debug, Default)]
 pub(super) struct Pairs {
-    pub(super) checks: Vec<PairCheck>,
-    pub(super) observations: Vec<Observation>,
+    pub(super) scripts: Vec<Script>,
+    pub(super) watches: Vec<Watch>,
 }
 
-type View = Arc<BTreeMap<ServiceKey, Registered>>;
+/// Writes go to `from`, and reads to `to`.
+#[derive(Debug, Clone, Copy)]
+struct Direction {
+    from: usize,
+    to: usize,
+    begin: Duration,
+}
+
+impl Direction {
+    fn operation(self, actions: Vec<Action>, after: Option<Wanted>, limit: Duration) -> Operation {
+        let awaited = Some(Awaited { nodes: self.to..self.to + 1, has_pushes: false, limit });
+        Operation { due: self.begin, actions, nodes: vec![self.from; ATTEMPTS], after, awaited, ..Operation::default() }
+    }
+
+    fn register(self, record: Wanted) -> Operation {
+        self.operation(vec![Action::Register(record.clone())], Some(record), SYNC_LIMIT)
+    }
+
+    /// Registers, updates and deregisters an instance. A list for gRPC would hide a disabled one.
+    fn changes(self, is_grpc: bool) -> Vec<Operation> {
+        let version = |number: &str| Metadata::from([("v".into(), number.into())]);
+        let changes = [
+            ("registered", self.register(kept(1.0, true, version("1")))),
+            ("updated", self.register(kept(7.0, is_grpc, version("2")))),
+            ("deregistered", self.operation(vec![Action::Deregister], None, SYNC_LIMIT)),
+        ];
+        changes.map(|(change, operation)| Operation { change: Some(change), ..operation }).into()
+    }
+
+    /// Once the reader shows an instance, it gets short timeouts, and three last heartbeats.
+    fn stops_beating(self, change: &'static str) -> Vec<Operation> {
+        let lasting = kept(1.0, true, Metadata::new());
+        let mut brief = lasting.clone();
+        brief.metadata.insert("preserved.heart.beat.timeout".into(), "2000".into());
+        if change == "expired" {
+            brief.metadata.insert("preserved.ip.delete.timeout".into(), "3000".into());
+        }
+        let beats = [Action::BeatLight, Action::BeatFull(brief.clone()), Action::BeatLight];
+        let mut actions = vec![Action::Register(brief.clone())];
+        actions.extend(beats.into_iter().flat_map(|beat| [Action::Pause(BEAT_PAUSE), beat]));
+        let after = (change != "expired").then_some(Wanted { healthy: false, ..brief });
+        vec![self.register(lasting), Operation { change: Some(change), ..self.operation(actions, after, TIMED_LIMIT) }]
+    }
+}
+
+impl Pairs {
+    /// Plans every change along every pair. They take little more than [`TIMED_LIMIT`].
+    pub(super) fn plan(session: &Session<'_>, members: &[String]) -> Self {
+        let (part, is_grpc, nodes) = (format!("{}-pairs", session.tag), is_grpc(session), 0..session.clients.len());
+        let namespace = if has_all_namespaces(session) { &part } else { session.api().naming_namespace() };
+        let members: Vec<&str> = members.iter().map(String::as_str).collect();
+        let (mut scripts, mut begin) = (Vec::new(), Duration::ZERO);
+        for (from, to) in nodes.clone().flat_map(|from| nodes.clone().map(move |to| (from, to))).filter(|(a, b)| a != b)
+        {
+            // The responsible node: the writer, the reader, or a third node. If the members are unknown, it may be any.
+            let owners = [from, to].into_iter().chain(nodes.clone().find(|it| *it != from && *it != to));
+            for owner in owners.filter_map(|owner| session.clients.get(owner)) {
+                let direction = Direction { from, to, begin };
+                begin += STAGGER;
+                let timed =
+                    ["unhealthy", "expired"].into_iter().filter(|_| !is_grpc).map(|it| direction.stops_beating(it));
+                for operations in [direction.changes(is_grpc)].into_iter().chain(timed) {
+                    let (ip, own) = (loopback(2_000_000 + scripts.len()), format!("{part}-{}", scripts.len()));
+                    let name = if is_grpc { part.clone() } else { service_of(owner.address(), &own, &members) };
+                    let subject = Subject::new(namespace, "DEFAULT_GROUP", &name, ip, 80, "DEFAULT");
+                    scripts.push(Script { subject, operations });
+                }
+            }
+        }
+        let source = || match is_grpc {
+            true => Source::List(part.clone()),
+            false => Source::Catalog { namespace: namespace.to_owned(), part: part.clone() },
+        };
+        Pairs { scripts, watches: nodes.map(|node| Watch { node, source: source() }).collect() }
+    }
+
+    /// Creates a row per change, and in a mixed cluster also per change and direction. Checks are always per change and
+    /// direction.
+    pub(super) fn results(&self, session: &Session<'_>, history: &UpdateHistory) -> (Vec<PairCheck>, Vec<Observation>) {
+        let nodes = &session.cluster.nodes;
+        let kind = |node: usize| nodes.get(node).map_or("?", |it| it.kind.name());
+        let followed = followed(&self.scripts, history);
+        let (mut checks, mut rows) = (Vec::new(), Vec::new());
+        for change in CHANGES.into_iter().filter(|change| followed.iter().any(|it| it.change == *change)) {
+            let mut by_direction: BTreeMap<String, (Round, Vec<String>)> = BTreeMap::new();
+            for it in followed.iter().filter(|it| it.change == change) {
+                let direction = format!("{}→{}", kind(it.from), kind(it.to));
+                let (times, failures) = by_direction.entry(direction).or_insert_with(|| (Round::new(), Vec::new()));
+                match &it.result {
+                    Ok(time) => times.record_duration(*time),
+                    Err(problem) => failures.push(problem.clone()),
+                }
+            }
+            let mut whole = Observation::new(NAME, "ms", Round::new()).with("change", change);
+            for (direction, (times, failures)) in by_direction {
+                let (held, failed) = (times.len(), failures.len() as u64);
+                whole.values.merge(&times);
+                whole.errors += failed;
+                let row = Observation { errors: failed, ..Observation::new(NAME, "ms", times) };
+                rows.extend(is_mixed(nodes).then(|| row.with("change", change).with("direction", &direction)));
+                checks.push(PairCheck { change: change.to_owned(), direction, held, failed, failures });
+            }
+            rows.push(whole);
+        }
+        (checks, rows)
+    }
+}
 
 /// The result of a change along a pair.
-struct Followed {
+#[derive(Debug, PartialEq)]
+struct FollowedChange {
     change: &'static str,
-    direction: String,
+    from: usize,
+    to: usize,
     result: Result<Duration, String>,
 }
 
-/// Follows every change along every pair. The run takes little more than [`TIMED_LIMIT`].
-pub(super) async fn run(session: &Session<'_>, readers: &[Reader], members: &[String]) -> Pairs {
-    let (own, part) = (session.api().naming_namespace(), format!("{}-pairs", session.tag));
-    let namespace = if has_all_namespaces(session) { part.clone() } else { own.to_owned() };
-    let channels: Vec<_> = readers.iter().map(|_| watch::channel(View::default())).collect();
-    let looking = join_all(readers.iter().zip(&channels).map(|(it, (sender, _))| look(it, &namespace, &part, sender)));
-    let pairs: Vec<_> = pairs(session, readers.len(), members, &namespace);
-    let following = join_all(pairs.iter().map(|pair| {
-        let view = channels.get(pair.to).map(|(_, receiver)| receiver.clone());
-        async move {
-            match view {
-                Some(view) => pair.follow(session, view).await,
-                None => Vec::new(),
-            }
-        }
-    }));
-    let followed = tokio::select! {
-        _ = looking => Vec::new(),
-        followed = following => followed.into_iter().flatten().collect(),
+/// The time from each acknowledgement until the reader showed the change.
+fn followed(scripts: &[Script], history: &UpdateHistory) -> Vec<FollowedChange> {
+    let operations = scripts.iter().enumerate().flat_map(|(script, it)| {
+        it.operations.iter().enumerate().map(move |(position, operation)| (script, position, operation))
+    });
+    let follow = |(script, position, operation): (usize, usize, &Operation)| {
+        let (change, from, awaited) = (operation.change?, *operation.nodes.first()?, operation.awaited.as_ref()?);
+        let to = awaited.nodes.start;
+        let update =
+            history.updates.iter().find(|it| (it.script, it.operation, it.outcome) == (script, position, Outcome::Ok));
+        let time = update.and_then(|update| {
+            let mut later =
+                history.sights.iter().filter(|it| (it.script, it.node) == (script, to) && it.seen > update.sent);
+            let sight = later.find(|it| shows(it.listed.as_ref(), operation.after.as_ref()))?;
+            Some(Duration::from_micros(sight.seen.saturating_sub(update.done))).filter(|time| *time <= awaited.limit)
+        });
+        let failure = history.failures.iter().find(|it| it.0 == script).map(|it| it.1.clone());
+        Some(FollowedChange {
+            change,
+            from,
+            to,
+            result: time.ok_or(failure.unwrap_or_else(|| "not seen in time".into())),
+        })
     };
-    summary(followed, is_mixed(&session.cluster.nodes))
+    operations.filter_map(follow).collect()
 }
 
-async fn look(reader: &Reader, namespace: &str, part: &str, sender: &watch::Sender<View>) {
-    loop {
-        // Failed reads are skipped; the next read may succeed.
-        if let Ok(view) = reader.registry(namespace, part).await {
-            sender.send_replace(Arc::new(view));
-        }
-        sleep(LOOK).await;
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::updates::{ListedInstance, Sight, Update};
 
-/// A direction: writes go to `from`, reads to `to`. Each of the three instances belongs to a service with a given
-/// responsible node.
-struct Pair {
-    number: usize,
-    from: usize,
-    to: usize,
-    direction: String,
-    subjects: [Subject; 3],
-}
-
-fn pairs(session: &Session<'_>, nodes: usize, members: &[String], namespace: &str) -> Vec<Pair> {
-    let kind = |at: usize| session.cluster.nodes.get(at).map_or("?", |it| it.kind.name());
-    let members: Vec<&str> = members.iter().map(String::as_str).collect();
-    let mut pairs = Vec::new();
-    for (from, to) in (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))).filter(|(a, b)| a != b) {
-        // The responsible node: the writer, the reader, or a third node.
-        let third = (0..nodes).find(|it| *it != from && *it != to);
-        for owner in [Some(from), Some(to), third].into_iter().flatten() {
-            let number = pairs.len();
-            let subject = |part: usize| {
-                let address = session.clients.get(owner).map(|it| it.address()).unwrap_or_default();
-                // If the members are unknown, any node may be responsible.
-                let name = service_of(address, &format!("{}-pairs-{number}-{part}", session.tag), &members);
-                Subject::new(namespace, "DEFAULT_GROUP", &name, loopback(2_000_000 + number * 3 + part), 80, "DEFAULT")
+    #[test]
+    fn a_change_counts_when_the_reader_shows_it_after_the_write_and_in_time() {
+        let subject = Subject::new("public", "G", "s", "127.0.0.1".into(), 80, "DEFAULT");
+        let scripts =
+            [Script { subject, operations: Direction { from: 0, to: 1, begin: Duration::ZERO }.changes(false) }];
+        let removal = |sights: &[(usize, u64, bool)]| {
+            let sight = |&(node, seen, is_listed): &(usize, u64, bool)| {
+                let listed = is_listed.then_some(ListedInstance { is_healthy: true, record: None });
+                Sight { script: 0, node, is_pushed: false, not_before: 0, seen, listed }
             };
-            let direction = format!("{}→{}", kind(from), kind(to));
-            pairs.push(Pair { number, from, to, direction, subjects: [subject(0), subject(1), subject(2)] });
-        }
-    }
-    pairs
-}
-
-impl Pair {
-    async fn follow(&self, session: &Session<'_>, view: watch::Receiver<View>) -> Vec<Followed> {
-        // Pairs start one after the other. Starting all at once would measure a burst instead of the latency between
-        // two nodes.
-        sleep(STAGGER * self.number as u32).await;
-        let [kept, ill, expiring] = &self.subjects;
-        let (a, b, c) = join3(
-            self.changes(session, kept, view.clone()),
-            self.stops_beating(session, ill, "unhealthy", view.clone()),
-            self.stops_beating(session, expiring, "expired", view),
-        )
-        .await;
-        a.into_iter().chain([b, c]).collect()
-    }
-
-    /// Registers, updates and deregisters an instance.
-    async fn changes(
-        &self,
-        session: &Session<'_>,
-        subject: &Subject,
-        mut view: watch::Receiver<View>,
-    ) -> Vec<Followed> {
-        let first = kept(1.0, true, Metadata::from([("v".into(), "1".into())]));
-        let second = kept(7.5, false, Metadata::from([("v".into(), "2".into())]));
-        let steps = [
-            ("registered", Action::Register(first.clone()), Some(first)),
-            ("updated", Action::Register(second.clone()), Some(second)),
-            ("deregistered", Action::Deregister, None),
-        ];
-        let mut followed = Vec::new();
-        for (change, action, wanted) in steps {
-            let before = served(&view, subject).is_some();
-            let result = match self.send(session, subject, &action).await {
-                // A removal is only visible if the reader showed the instance before.
-                Ok(_) if wanted.is_none() && !before => Err("never seen there".to_owned()),
-                Ok(since) => {
-                    let right = |it: Option<&Served>| match (&wanted, it) {
-                        (Some(wanted), Some(it)) => shows(wanted, it),
-                        (None, it) => it.is_none(),
-                        _ => false,
-                    };
-                    self.wait(&mut view, subject, since, SYNC_LIMIT, right).await
-                }
-                Err(problem) => Err(problem),
-            };
-            followed.push(self.followed(change, result));
-        }
-        followed
-    }
-
-    /// Sends heartbeats to the writer until the reader shows the instance as healthy, then stops.
-    async fn stops_beating(
-        &self,
-        session: &Session<'_>,
-        subject: &Subject,
-        change: &'static str,
-        mut view: watch::Receiver<View>,
-    ) -> Followed {
-        let mut it = kept(1.0, true, Metadata::new());
-        it.metadata.insert("preserved.heart.beat.timeout".into(), BEAT_TIMEOUT_MS.to_string());
-        if change == "expired" {
-            it.metadata.insert("preserved.ip.delete.timeout".into(), DELETE_TIMEOUT_MS.to_string());
-        }
-        let result = async {
-            let mut last = self.send(session, subject, &Action::Register(it.clone())).await?;
-            let mut seen = false;
-            let mut beats = 0;
-            // Continue until the reader has shown the instance as healthy. Otherwise the later change would not be
-            // visible.
-            while beats < BEATS.1 || !seen {
-                sleep(BEATS.0).await;
-                let beat = if beats % 2 == 0 { Action::BeatLight } else { Action::BeatFull(it.clone()) };
-                last = self.send(session, subject, &beat).await?;
-                beats += 1;
-                seen = seen || served(&view, subject).is_some_and(|it| it.healthy);
-                if beats > 20 {
-                    return Err("never seen alive there".to_owned());
-                }
-            }
-            let right = |it: Option<&Served>| match change {
-                "expired" => it.is_none(),
-                _ => it.is_some_and(|it| !it.healthy),
-            };
-            self.wait(&mut view, subject, last, TIMED_LIMIT, right).await
+            let update = Update { script: 0, operation: 2, sent: 900, done: 1000, retries: 0, outcome: Outcome::Ok };
+            let sights = sights.iter().map(sight).collect();
+            let history = UpdateHistory { updates: vec![update], sights, ..UpdateHistory::default() };
+            followed(&scripts, &history).remove(2).result.ok()
         };
-        let result = result.await;
-        // Deregister in any case, so that no instance stays behind.
-        let _ = self.send(session, subject, &Action::Deregister).await;
-        self.followed(change, result)
+        assert_eq!(removal(&[(1, 0, false), (1, 500, true), (1, 3000, false)]), Some(Duration::from_millis(2)));
+        assert_eq!(removal(&[(1, 0, false)]), None, "it was never listed");
+        assert_eq!(removal(&[(1, 500, true), (0, 3000, false)]), None, "only the writer shows it");
+        assert_eq!(removal(&[(1, 500, true), (1, 11_000_000, false)]), None, "too late");
     }
-
-    /// Sends the action to the writer until it is acknowledged. An official node may refuse the first registration of a
-    /// service while its consensus group has no quorum, and clients retry (`compat/spec/membership.md` M31).
-    async fn send(&self, session: &Session<'_>, subject: &Subject, action: &Action) -> Result<Instant, String> {
-        let Some(client) = session.clients.get(self.from) else { return Err("no such node".to_owned()) };
-        let mut problem = String::new();
-        for attempt in 1..=3u32 {
-            let answer = send(client, subject, action).await;
-            if answer.outcome == Outcome::Done {
-                return Ok(Instant::now());
-            }
-            let status = answer.status.map_or_else(|| "no answer".to_owned(), |it| it.to_string());
-            problem = format!("{} was not acknowledged: {status}: {}", action.name(), answer.said);
-            sleep(Duration::from_millis(300) * attempt).await;
-        }
-        Err(problem)
-    }
-
-    async fn wait(
-        &self,
-        view: &mut watch::Receiver<View>,
-        subject: &Subject,
-        since: Instant,
-        limit: Duration,
-        right: impl Fn(Option<&Served>) -> bool,
-    ) -> Result<Duration, String> {
-        loop {
-            if right(served(view, subject).as_ref()) {
-                return Ok(since.elapsed());
-            }
-            if !matches!(timeout_at(since + limit, view.changed()).await, Ok(Ok(()))) {
-                let shown = served(view, subject).map_or_else(|| "absent".to_owned(), |it| format!("{it:?}"));
-                return Err(format!("{} not right after {} s: {shown}", subject.service, limit.as_secs()));
-            }
-        }
-    }
-
-    fn followed(&self, change: &'static str, result: Result<Duration, String>) -> Followed {
-        Followed { change, direction: self.direction.clone(), result }
-    }
-}
-
-fn shows(wanted: &Wanted, it: &Served) -> bool {
-    wanted.weight == it.weight && wanted.enabled == it.enabled && it.healthy && wanted.metadata == it.metadata
-}
-
-/// The state of an instance at the latest read.
-fn served(view: &watch::Receiver<View>, subject: &Subject) -> Option<Served> {
-    view.borrow().get(&subject.service)?.instances.get(&subject.instance).cloned()
-}
-
-/// Creates a row per change, and in a mixed cluster also per change and direction. Checks are always per change and
-/// direction.
-fn summary(followed: Vec<Followed>, mixed: bool) -> Pairs {
-    let mut all = Pairs::default();
-    for change in CHANGES {
-        let mut by_direction: BTreeMap<&str, (Round, PairCheck)> = BTreeMap::new();
-        for it in followed.iter().filter(|it| it.change == change) {
-            let (values, check) = by_direction.entry(&it.direction).or_insert_with(|| {
-                let check =
-                    PairCheck { change: change.to_owned(), direction: it.direction.clone(), ..PairCheck::default() };
-                (Round::new(), check)
-            });
-            match &it.result {
-                Ok(time) => {
-                    values.record_duration(*time);
-                    check.held += 1;
-                }
-                Err(problem) => {
-                    check.failed += 1;
-                    check.failures.push(problem.clone());
-                }
-            }
-        }
-        let mut whole = Observation::new(NAME, "ms", Round::new()).with("change", change);
-        for (direction, (values, check)) in by_direction {
-            whole.values.merge(&values);
-            whole.errors += check.failed;
-            if mixed {
-                let mut row = Observation::new(NAME, "ms", values).with("change", change).with("direction", direction);
-                row.errors = check.failed;
-                all.observations.push(row);
-            }
-            all.checks.push(check);
-        }
-        all.observations.push(whole);
-    }
-    all
 }

@@ -10,39 +10,39 @@
 //!
 //! - [`window`]: official times, and the verdict
 //! - [`track`]: the states of an instance that an observer has seen
-//! - `board`: all observers; `act`: heartbeats and ports of the instances
+//! - `schedule`: the scripts of the instances; `rows`: the times in their history
 //! - [`verdicts`]: all targets of a run, compared with the official one
 //! - `grpc`: the experiment for gRPC clients, which the engine of scenarios runs
 
-mod act;
-mod board;
 pub(crate) mod grpc;
+mod rows;
+mod schedule;
 pub mod track;
 pub mod verdicts;
 pub mod window;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
-use self::act::{Draw, act};
-use self::board::{Board, Subject};
+use self::rows::Placement;
 use self::track::Sighting;
 use self::window::{Moment, Seat, Via};
 use super::about::About;
 use super::visibility::{Wanted, seen_everywhere};
-use super::{Done, Experiment, Observation, Session, bulk, is_mixed, loopback};
+use super::{Done, Experiment, Observation, Session, bulk, loopback};
 use crate::client::{Call, Instance};
 use crate::cluster::NodeKind;
+use crate::history::Outcome;
+use crate::history::updates::UpdateHistory;
 use crate::results::stats::Round;
+use crate::workload::replicas::content::Metadata;
+use crate::workload::replicas::differ::Wanted as Record;
 use crate::workload::replicas::ring::service_of;
-
-pub use self::board::Group;
+use crate::workload::scripts::{Action, Script, Source, Subject, Watch, play};
 
 /// Name in the record.
 pub const NAME: &str = "expiry-latency";
@@ -63,8 +63,37 @@ pub(crate) const ABOUT: About = About {
 /// that, health does not reach other nodes. On a busy machine they came half a minute later.
 const REPORTS_LIMIT: Duration = Duration::from_secs(150);
 
-/// Time to wait for a change beyond the longest window.
-const GRACE: Duration = Duration::from_secs(6);
+named! {
+    /// Kinds of instances.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum Group {
+        /// Instances with the default timeouts of the server.
+        Default = "default timeouts",
+        /// Instances with timeouts in their metadata.
+        Own = "timeouts in metadata",
+        /// Instances whose heartbeats resume before the removal.
+        Revived = "beats again",
+        /// Persistent instances, checked by the server over TCP.
+        Checked = "checked over TCP",
+    }
+}
+
+impl Group {
+    /// Time without a heartbeat until unhealthy, and until removal.
+    fn timeouts(self) -> (Duration, Duration) {
+        match self {
+            Self::Own => (Duration::from_secs(4), Duration::from_secs(16)),
+            _ => (Duration::from_secs(15), Duration::from_secs(30)),
+        }
+    }
+
+    /// What its instances register.
+    fn record(self) -> Record {
+        let (beat, delete) = self.timeouts();
+        let metadata = if self == Self::Own { timeouts(beat, delete) } else { Metadata::new() };
+        Record { weight: 1.0, enabled: true, healthy: true, metadata }
+    }
+}
 
 /// The size of the experiment.
 #[derive(Debug, Clone, Copy)]
@@ -208,17 +237,21 @@ async fn run(session: &Session<'_>, plan: ExpiryPlan) -> Result<Seen> {
     let mut not_done = Vec::new();
     let checked = checkable(session, plan.checked, &mut not_done).await?;
     let probes = if session.clients.len() > 1 { reports_begin(session, &services).await? } else { Vec::new() };
-    let subjects = subjects(plan, &services, &checked).await?;
-    let board = Arc::new(Board::new(subjects));
-    watch(session, &board).await;
-    clean_up(session, &board, residents.into_iter().chain(probes).collect()).await?;
-    for problem in board.problems().into_iter().take(3) {
-        not_done.push(("an instance".to_owned(), problem));
-    }
+    let (scripts, placements) = scripts(session, plan, &services, &checked).await?;
+    let history = observe(session, &scripts, &services, &checked).await;
+    clean_up(session, &scripts, &placements, residents.into_iter().chain(probes).collect()).await?;
+    session.keep("expiry", |path| history.write(path))?;
+    // Any other failure shows in a row.
+    let is_measured = |script: usize| {
+        let first = scripts.get(script).and_then(|it| it.operations.iter().position(|it| it.change.is_some()));
+        history.updates.iter().any(|it| (it.script, Some(it.operation), it.outcome) == (script, first, Outcome::Ok))
+    };
+    let failures = history.failures.iter().filter(|it| !is_measured(it.0)).map(|it| &it.1);
+    not_done.extend(history.unwatched.iter().chain(failures).take(3).map(|it| ("an instance".to_owned(), it.clone())));
     Ok(Seen {
         target: session.cluster.target.clone(),
         is_real: session.cluster.nodes.iter().all(|it| it.kind == NodeKind::Nacos),
-        rows: rows(session, &board),
+        rows: rows::rows(&session.cluster.nodes, &scripts, &placements, &history),
         not_done,
     })
 }
@@ -257,7 +290,7 @@ async fn checkable(session: &Session<'_>, count: usize, not_done: &mut Vec<(Stri
 /// for this purpose.
 async fn reports_begin(session: &Session<'_>, services: &[String]) -> Result<Vec<Instance>> {
     let probe = |(index, service): (usize, &String)| Instance {
-        metadata: timeouts(Duration::from_secs(1), super::KEEP),
+        metadata: serde_json::json!(timeouts(Duration::from_secs(1), super::KEEP)).to_string(),
         ..session.instance(service, 62_000 + index)
     };
     let probes: Vec<Instance> = services.iter().enumerate().map(probe).collect();
@@ -289,38 +322,36 @@ async fn reports_begin(session: &Session<'_>, services: &[String]) -> Result<Vec
 }
 
 /// Metadata with timeouts of at least a second. Nacos 2.x refuses a timeout below the interval of heartbeats.
-fn timeouts(beat: Duration, delete: Duration) -> String {
-    let [beat, delete] = [beat, delete].map(|it| it.as_millis().to_string());
-    let metadata = serde_json::json!({
-        "preserved.heart.beat.interval": "1000", "preserved.heart.beat.timeout": beat,
-        "preserved.ip.delete.timeout": delete,
-    });
-    metadata.to_string()
+fn timeouts(beat: Duration, delete: Duration) -> Metadata {
+    let times =
+        [("heart.beat.interval", Duration::from_secs(1)), ("heart.beat.timeout", beat), ("ip.delete.timeout", delete)];
+    times.into_iter().map(|(key, time)| (format!("preserved.{key}"), time.as_millis().to_string())).collect()
 }
 
-/// Creates all instances, distributed over the services.
-async fn subjects(plan: ExpiryPlan, services: &[String], checked: &[String]) -> Result<Vec<Subject>> {
-    let mut subjects = Vec::new();
-    let groups = [(Group::Default, plan.instances), (Group::Own, plan.instances), (Group::Revived, plan.revived)];
-    for (group, count) in groups {
-        for number in 0..count {
-            let index = subjects.len();
-            let owner = number % services.len().max(1);
-            let service = services.get(owner).context("a cluster without nodes")?;
-            let (beat, delete) = group.timeouts();
-            let metadata = if group == Group::Own { timeouts(beat, delete) } else { String::new() };
-            let instance = Instance { service: service.clone(), ip: loopback(index), port: 9000, metadata };
-            subjects.push(Subject { instance, group, owner });
+/// Plans all instances, distributed over the services.
+async fn scripts(
+    session: &Session<'_>,
+    plan: ExpiryPlan,
+    services: &[String],
+    checked: &[String],
+) -> Result<(Vec<Script>, Vec<Placement>)> {
+    let (mut scripts, mut placements, mut random) = (Vec::new(), Vec::new(), session.random(NAME));
+    for (group, count) in Group::ALL.into_iter().zip([plan.instances, plan.instances, plan.revived, plan.checked]) {
+        let services = if group == Group::Checked { checked } else { services };
+        for (owner, service) in services.iter().enumerate().cycle().take(count) {
+            // Each checked instance has its own cluster, because one task checks all instances of a cluster, and a failing
+            // instance slows the checks of all (health-and-push.md §4.1).
+            let (ip, port, cluster) = match group {
+                Group::Checked => ("127.0.0.1".to_owned(), free_port().await?, format!("c{}", scripts.len())),
+                _ => (loopback(scripts.len()), 9000, "DEFAULT".to_owned()),
+            };
+            let subject =
+                Subject::new(session.api().naming_namespace(), "DEFAULT_GROUP", service, ip, port.into(), &cluster);
+            scripts.push(Script { subject, operations: schedule::operations(group, services.len(), &mut random) });
+            placements.push((group, owner));
         }
     }
-    for number in 0..if checked.is_empty() { 0 } else { plan.checked } {
-        let owner = number % checked.len();
-        let service = checked.get(owner).context("a cluster without nodes")?.clone();
-        let port = free_port().await?;
-        let instance = Instance { service, ip: "127.0.0.1".to_owned(), port, metadata: String::new() };
-        subjects.push(Subject { instance, group: Group::Checked, owner });
-    }
-    Ok(subjects)
+    Ok((scripts, placements))
 }
 
 /// An unused port. If another process takes the port before its use, the experiment fails with an error.
@@ -329,105 +360,38 @@ async fn free_port() -> Result<u16> {
     Ok(listener.local_addr().context("a free port")?.port())
 }
 
-/// Observes every node while the instances change, until all expected changes were seen or are overdue.
-async fn watch(session: &Session<'_>, board: &Arc<Board>) {
-    let clients: Arc<[_]> = session.clients.to_vec().into();
-    let mut observers = JoinSet::new();
-    let mut services: Vec<&String> = board.subjects.iter().map(|it| &it.instance.service).collect();
-    services.sort_unstable();
-    services.dedup();
-    let beating = |service: &&&String| {
-        board.subjects.iter().any(|it| it.instance.service == ***service && it.group != Group::Checked)
+/// Runs the scripts while every node is read and has a subscriber, at most until the session's deadline.
+async fn observe(session: &Session<'_>, scripts: &[Script], services: &[String], checked: &[String]) -> UpdateHistory {
+    let at_node = |node: usize| {
+        let reads = services.iter().chain(checked).cloned().map(Source::Statuses);
+        reads.chain(services.iter().cloned().map(Source::Pushes)).map(move |source| Watch { node, source })
     };
-    for (node, client) in clients.iter().enumerate() {
-        for service in &services {
-            observers.spawn(board::read(board.clone(), client.clone(), node, (*service).clone()));
-        }
-        let pushed = services.iter().filter(beating).map(|it| (*it).clone()).collect();
-        observers.spawn(board::listen(board.clone(), client.clone(), node, pushed));
+    let watches: Vec<Watch> = (0..session.clients.len()).flat_map(at_node).collect();
+    session.progress.status(&format!("{NAME} at {}: {} instances", session.cluster.target, scripts.len()));
+    let stop = session.stop.child_token();
+    let mut playing = std::pin::pin!(play(session.clients, scripts, &watches, &stop));
+    tokio::select! {
+        (history, _) = &mut playing => return history,
+        () = sleep_until(session.deadline) => stop.cancel(),
     }
-    let mut random = session.random(NAME);
-    let mut actors = JoinSet::new();
-    for index in 0..board.subjects.len() {
-        let draw = Draw::of(&mut random, clients.len());
-        actors.spawn(act(board.clone(), clients.clone(), index, draw));
-    }
-    loop {
-        while actors.try_join_next().is_some() {}
-        let due = due(session, board);
-        let done = due.iter().filter(|it| it.is_seen).count();
-        session.show(NAME, done, due.len());
-        let longest = window::official(Moment::Gone, Seat::Other, Via::Push, Group::Default.timeouts()).at_most_ms;
-        let over = board.last_origin() + Duration::from_secs_f64(longest / 1000.0) + GRACE;
-        let is_overdue = board.now() > over && actors.is_empty();
-        if session.is_over() || (actors.is_empty() && (done == due.len() || is_overdue)) {
-            break;
-        }
-        sleep(Duration::from_millis(200)).await;
-    }
-}
-
-/// A change that an observer must see.
-struct Due {
-    key: Key,
-    subject: usize,
-    node: usize,
-    is_seen: bool,
-}
-
-/// All changes that have begun, per observer.
-fn due(session: &Session<'_>, board: &Board) -> Vec<Due> {
-    let nodes = &session.cluster.nodes;
-    let mixed = is_mixed(nodes);
-    let mut all = Vec::new();
-    for (subject, it) in board.subjects.iter().enumerate() {
-        let vias: &[Via] = if it.group == Group::Checked { &[Via::Read] } else { &[Via::Read, Via::Push] };
-        for moment in it.group.moments().iter().filter(|moment| board.origin(subject, **moment).is_some()) {
-            for node in 0..nodes.len() {
-                let seat = if node == it.owner { Seat::Owner } else { Seat::Other };
-                let kinds = nodes.get(it.owner).zip(nodes.get(node)).filter(|_| mixed);
-                let path = kinds.map(|(owner, at)| Path { owner: owner.kind.name(), observer: at.kind.name() });
-                for via in vias {
-                    if !board.can_show(subject, node, *via, *moment) {
-                        continue;
-                    }
-                    let key = Key { moment: *moment, group: it.group, seat, via: *via, path };
-                    let is_seen = board.change(subject, node, *via, *moment).is_some();
-                    all.push(Due { key, subject, node, is_seen });
-                }
-            }
-        }
-    }
-    all
-}
-
-fn rows(session: &Session<'_>, board: &Board) -> BTreeMap<Key, Row> {
-    let mut rows: BTreeMap<Key, Row> = BTreeMap::new();
-    for due in due(session, board) {
-        let change = board.change(due.subject, due.node, due.key.via, due.key.moment);
-        let origin = board.origin(due.subject, due.key.moment);
-        let is_gone = due.key.moment == Moment::Gone;
-        let flickers = if is_gone { board.flickers(due.subject, due.node, due.key.via) } else { 0 };
-        let row = rows.entry(due.key).or_default();
-        row.flickers += u64::from(flickers > 0);
-        match change.zip(origin) {
-            Some((change, origin)) => row.sightings.push(Sighting::of(change, origin)),
-            None => row.missing += 1,
-        }
-    }
-    rows
+    playing.await.0
 }
 
 /// Removes all instances that may be left.
-async fn clean_up(session: &Session<'_>, board: &Board, mut left: Vec<Instance>) -> Result<()> {
-    let beating = board.subjects.iter().filter(|it| it.group != Group::Checked);
-    left.extend(beating.map(|it| it.instance.clone()));
+async fn clean_up(
+    session: &Session<'_>,
+    scripts: &[Script],
+    placements: &[Placement],
+    mut left: Vec<Instance>,
+) -> Result<()> {
+    let (checked, beating): (Vec<_>, Vec<_>) = scripts.iter().zip(placements).partition(|it| it.1.0 == Group::Checked);
+    left.extend(beating.iter().map(|it| it.0.subject.with_metadata(String::new())));
     let removed = bulk::deregister(session, &left).await?;
     ensure!(removed.failed == 0, "{} instances could not be removed: {}", removed.failed, removed.first_error());
     let Some(client) = session.clients.first() else { return Ok(()) };
-    for (index, it) in board.subjects.iter().enumerate().filter(|(_, it)| it.group == Group::Checked) {
-        let call = Call::deregister_checked(session.context(), &it.instance, &act::cluster(index))?;
-        client.send(&session.api().scoped(call)?).await.context("removing a persistent instance")?;
+    for (script, _) in checked {
+        let result = Action::DeregisterChecked.send(client, &script.subject).await;
+        ensure!(result.outcome == Outcome::Ok, "a persistent instance could not be removed: {}", result.text);
     }
     Ok(())
 }

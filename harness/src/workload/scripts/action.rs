@@ -1,12 +1,13 @@
-//! The requests of this experiment and the interpretation of their answers.
+//! What a script can do with an instance, as requests in each protocol, and the meaning of their answers.
 
 use std::time::Duration;
 
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use http::Method;
 use serde_json::json;
 
 use crate::client::call::Expect;
-use crate::client::{Call, ClientError, NacosClient};
+use crate::client::{Api, Call, ClientError, Instance, NacosClient, Protocol};
+use crate::history::Outcome;
 use crate::workload::replicas::content::{InstanceKey, Metadata, ServiceKey};
 use crate::workload::replicas::differ::Wanted;
 
@@ -15,28 +16,43 @@ const ANSWER_CHARS: usize = 200;
 
 /// The identity of an instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Subject {
-    pub(super) service: ServiceKey,
-    pub(super) instance: InstanceKey,
+pub(crate) struct Subject {
+    pub(crate) service: ServiceKey,
+    pub(crate) instance: InstanceKey,
 }
 
 impl Subject {
     /// Creates the identity of an instance of `group@@name` in the cluster `cluster`.
-    pub(super) fn new(namespace: &str, group: &str, name: &str, ip: String, port: i64, cluster: &str) -> Self {
+    pub(crate) fn new(namespace: &str, group: &str, name: &str, ip: String, port: i64, cluster: &str) -> Self {
         let service = ServiceKey { namespace: namespace.to_owned(), name: format!("{group}@@{name}") };
         Self { service, instance: InstanceKey { ip, port, cluster: cluster.to_owned() } }
     }
+
+    /// The group and the name of its service.
+    pub(crate) fn names(&self) -> (&str, &str) {
+        self.service.name.split_once("@@").unwrap_or(("DEFAULT_GROUP", &self.service.name))
+    }
+
+    /// The instance for the requests of [`Api`], which know only the default group and cluster.
+    pub(crate) fn with_metadata(&self, metadata: String) -> Instance {
+        let (ip, port) = (self.instance.ip.clone(), u16::try_from(self.instance.port).unwrap_or_default());
+        Instance { service: self.names().1.to_owned(), ip, port, metadata }
+    }
 }
 
-/// A request of a client.
+/// A step of an operation. Of the requests, gRPC has only `Register` and `Deregister`.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Action {
+pub(crate) enum Action {
     /// `POST /instance`: replaces the whole record.
     Register(Wanted),
     /// `PUT /instance`: replaces the record of an existing instance.
     Update(Wanted),
     /// `PATCH /instance`: changes the given fields.
-    Patch { weight: Option<f64>, enabled: Option<bool>, metadata: Option<Metadata> },
+    Patch {
+        weight: Option<f64>,
+        enabled: Option<bool>,
+        metadata: Option<Metadata>,
+    },
     /// `PUT /instance/metadata/batch`: adds and replaces keys.
     MetadataPut(Metadata),
     /// `DELETE /instance/metadata/batch`: removes a key.
@@ -49,13 +65,19 @@ pub(super) enum Action {
     Deregister,
     /// `DELETE /service`.
     DeleteService,
+    /// Registers a persistent instance whose port the servers check, and deregisters it.
+    RegisterChecked,
+    DeregisterChecked,
+    /// Listens on the port of the instance, and ends that.
+    OpenPort,
+    ClosePort,
     /// A pause between two requests.
     Pause(Duration),
 }
 
 impl Action {
     /// Name in the history.
-    pub(super) fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::Register(_) => "register",
             Self::Update(_) => "update",
@@ -66,16 +88,22 @@ impl Action {
             Self::BeatFull(_) => "beat-full",
             Self::Deregister => "deregister",
             Self::DeleteService => "delete-service",
+            Self::RegisterChecked => "register-checked",
+            Self::DeregisterChecked => "deregister-checked",
+            Self::OpenPort => "open-port",
+            Self::ClosePort => "close-port",
             Self::Pause(_) => "pause",
         }
     }
 
-    fn method(&self) -> &'static str {
+    fn method(&self) -> Method {
         match self {
-            Self::Register(_) => "POST",
-            Self::Patch { .. } => "PATCH",
-            Self::Deregister | Self::DeleteService | Self::MetadataDelete(_) => "DELETE",
-            _ => "PUT",
+            Self::Register(_) | Self::RegisterChecked => Method::POST,
+            Self::Patch { .. } => Method::PATCH,
+            Self::Deregister | Self::DeleteService | Self::DeregisterChecked | Self::MetadataDelete(_) => {
+                Method::DELETE
+            }
+            _ => Method::PUT,
         }
     }
 
@@ -88,9 +116,18 @@ impl Action {
         }
     }
 
-    /// Method and target of the request for an instance.
-    pub(super) fn request(&self, context: &str, subject: &Subject) -> (&'static str, String) {
-        let (group, name) = subject.service.name.split_once("@@").unwrap_or(("DEFAULT_GROUP", &subject.service.name));
+    fn call(&self, api: &Api, subject: &Subject) -> Result<Call, ClientError> {
+        match self {
+            _ if api.protocol != Protocol::Grpc => self.over_http(&api.context, subject),
+            Self::Register(it) => {
+                api.register(&subject.with_metadata(json!(it.metadata).to_string()), it.weight as u32)
+            }
+            _ => api.deregister(&subject.with_metadata(String::new())),
+        }
+    }
+
+    fn over_http(&self, context: &str, subject: &Subject) -> Result<Call, ClientError> {
+        let (group, name) = subject.names();
         let InstanceKey { ip, port, cluster } = &subject.instance;
         let mut query = vec![
             ("serviceName", name.to_owned()),
@@ -103,7 +140,7 @@ impl Action {
                 let list = json!([{ "ip": ip, "port": port, "clusterName": cluster, "ephemeral": true }]);
                 query.push(("instances", list.to_string()));
             }
-            Self::DeleteService | Self::Pause(_) => {}
+            Self::DeleteService => {}
             _ => query.extend(own),
         }
         match self {
@@ -128,13 +165,11 @@ impl Action {
                 query.push(("beat", beat.to_string()));
             }
             Self::Deregister => query.push(("ephemeral", "true".to_owned())),
-            Self::BeatLight | Self::DeleteService | Self::Pause(_) => {}
+            Self::RegisterChecked | Self::DeregisterChecked => query.push(("ephemeral", "false".to_owned())),
+            _ => {}
         }
-        let query: Vec<_> = query
-            .into_iter()
-            .map(|(name, value)| format!("{name}={}", utf8_percent_encode(&value, NON_ALPHANUMERIC)))
-            .collect();
-        (self.method(), format!("{context}{}?{}", self.path(), query.join("&")))
+        let query: Vec<_> = query.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        Call::new(self.method(), context, self.path(), &query, Expect::Any)
     }
 
     fn succeeded(&self, body: &[u8], subject: &Subject) -> bool {
@@ -147,53 +182,42 @@ impl Action {
             _ => text == "ok",
         }
     }
-}
 
-named! {
-    /// The result of a request.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub(super) enum Outcome {
-        /// Acknowledged.
-        Done = "ok",
-        /// Certainly not applied.
-        Refused = "failed",
-        /// The request may or may not have been applied.
-        Indefinite = "indefinite",
-    }
-}
-
-/// The answer to a request.
-#[derive(Debug, Clone)]
-pub(super) struct Answer {
-    pub(super) outcome: Outcome,
-    /// HTTP status; absent without an answer.
-    pub(super) status: Option<u32>,
-    /// The start of the body, or the error if there is no answer.
-    pub(super) said: String,
-}
-
-/// Sends a request to a node as an official client would.
-pub(super) async fn send(client: &NacosClient, subject: &Subject, action: &Action) -> Answer {
-    let (method, target) = action.request(client.context(), subject);
-    let sent =
-        async { client.send(&Call::new(method.parse().unwrap_or_default(), "", &target, &[], Expect::Any)?).await };
-    match sent.await {
-        Ok(reply) => {
-            let outcome = if action.succeeded(&reply.body, subject) { Outcome::Done } else { Outcome::Refused };
-            let said = String::from_utf8_lossy(&reply.body).chars().take(ANSWER_CHARS).collect();
-            Answer { outcome, status: Some(reply.status.into()), said }
-        }
-        Err(error) => {
-            // A status that is not HTTP is indefinite, too: official nodes send 40302 (`compat/spec/naming-api.md` §1.3).
-            let outcome = if error.is_indefinite() { Outcome::Indefinite } else { Outcome::Refused };
-            match error {
-                ClientError::Refused { status, body, .. } => {
-                    Answer { outcome, status: Some(status.into()), said: body }
+    /// Sends the request to a node as an official client would.
+    pub(crate) async fn send(&self, client: &NacosClient, subject: &Subject) -> ActionResult {
+        let call = self.call(client.api(), subject);
+        let request = call.as_ref().map(|call| format!("{} {}", call.method, call.target)).unwrap_or_default();
+        match async { client.send(&call?).await }.await {
+            Ok(reply) => {
+                let is_done = client.api().protocol == Protocol::Grpc || self.succeeded(&reply.body, subject);
+                let outcome = if is_done { Outcome::Ok } else { Outcome::Failed };
+                let text = String::from_utf8_lossy(&reply.body).chars().take(ANSWER_CHARS).collect();
+                ActionResult { request, outcome, status: Some(reply.status), text }
+            }
+            Err(error) => {
+                // A status that is not HTTP is indefinite, too: official nodes send 40302 (`compat/spec/naming-api.md` §1.3).
+                let outcome = if error.is_indefinite() { Outcome::Indefinite } else { Outcome::Failed };
+                match error {
+                    ClientError::Refused { status, body, .. } => {
+                        ActionResult { request, outcome, status: Some(status), text: body }
+                    }
+                    error => ActionResult { request, outcome, status: None, text: error.to_string() },
                 }
-                error => Answer { outcome, status: None, said: error.to_string() },
             }
         }
     }
+}
+
+/// A request with its answer.
+#[derive(Debug)]
+pub(crate) struct ActionResult {
+    /// The request line without the version.
+    pub(super) request: String,
+    pub(crate) outcome: Outcome,
+    /// HTTP status; absent without an answer.
+    pub(super) status: Option<u16>,
+    /// The start of the body, or the error if there is no answer.
+    pub(crate) text: String,
 }
 
 #[cfg(test)]
@@ -205,14 +229,14 @@ mod tests {
         let subject = Subject::new("ns", "g", "s", "127.0.0.1".into(), 80, "c1");
         let wanted =
             Wanted { weight: 0.5, enabled: false, healthy: true, metadata: [("a".into(), "中&".into())].into() };
-        let (method, target) = Action::Register(wanted).request("/nacos", &subject);
-        assert_eq!(method, "POST");
+        let call = Action::Register(wanted).over_http("/nacos", &subject).unwrap();
+        assert_eq!(call.method, "POST");
         assert_eq!(
-            target,
-            "/nacos/v1/ns/instance?serviceName=s&groupName=g&namespaceId=ns&ip=127%2E0%2E0%2E1&port=80&clusterName=c1\
-             &weight=0%2E5&enabled=false&metadata=%7B%22a%22%3A%22%E4%B8%AD%26%22%7D&ephemeral=true"
+            call.target,
+            "/nacos/v1/ns/instance?serviceName=s&groupName=g&namespaceId=ns&ip=127.0.0.1&port=80&clusterName=c1\
+             &weight=0.5&enabled=false&metadata=%7B%22a%22%3A%22%E4%B8%AD%26%22%7D&ephemeral=true"
         );
-        let (_, target) = Action::DeleteService.request("/nacos", &subject);
-        assert_eq!(target, "/nacos/v1/ns/service?serviceName=s&groupName=g&namespaceId=ns");
+        let call = Action::DeleteService.over_http("/nacos", &subject).unwrap();
+        assert_eq!(call.target, "/nacos/v1/ns/service?serviceName=s&groupName=g&namespaceId=ns");
     }
 }
