@@ -46,7 +46,8 @@ pub(crate) fn is_later(version: &str) -> bool {
 impl Members {
     /// A sentence about a member that runs Nacos 2.x or later, with the way out.
     pub fn later_nacos(&self) -> Option<String> {
-        let peer = self.peers().into_iter().find(Member::speaks_nacos_2).filter(|_| !self.is_of_nacos_2())?;
+        let own = self.own()?;
+        let peer = self.peers().into_iter().find(|peer| peer.speaks_nacos_2() && !own.speaks_nacos_2())?;
         Some(format!(
             "the member {} is of a cluster of Nacos {}, and this node is not: instances would not be replicated. To \
              join that cluster, start this node with an empty data folder and {MEMBER_KEY} set to that version \

@@ -3,32 +3,33 @@
 //! another cluster moves its instance there.
 
 use tandem_common::clock::now_ms;
-use tandem_common::compat::Behaviour;
 use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 
 use crate::NamingService;
+use crate::rules::RequestRules;
 
 impl NamingService {
-    /// Whether this node knows HTTP clients as Nacos 2.x does. Other members must be able to follow.
-    pub(crate) fn goes_by_address(&self) -> bool {
-        self.compat.has(Behaviour::InstancePerAddress) && self.has_later_rules()
-    }
-
     /// Notes a heartbeat that did not reach the owner of its address. Official members take seconds to agree on a new
     /// owner, and this node tells them meanwhile that the client is alive.
     pub fn note_undelivered_beat(&self, id: &ServiceId, key: &InstanceKey) {
         let registry = &self.parts.registry;
         if let (true, Some(service), Some(key)) =
-            (self.parts.members.owns_by_address(), registry.get(id), self.beating(id, key))
+            (self.parts.members.owns_by_address(), registry.get(id), self.beating(&self.rules(), id, key))
         {
             registry.update(&service, |state| (state.ephemeral.beat(&key, now_ms()).is_some(), Change::default()));
         }
     }
 
     /// The instances that the same client has in other clusters. None by the rules of Nacos 1.4.
-    pub(crate) fn in_other_clusters(&self, id: &ServiceId, key: &InstanceKey, ephemeral: bool) -> Vec<InstanceKey> {
-        let Some(service) = self.goes_by_address().then(|| self.parts.registry.get(id)).flatten() else {
+    pub(crate) fn in_other_clusters(
+        &self,
+        rules: &RequestRules,
+        id: &ServiceId,
+        key: &InstanceKey,
+        ephemeral: bool,
+    ) -> Vec<InstanceKey> {
+        let Some(service) = rules.knows_clients_by_address().then(|| self.parts.registry.get(id)).flatten() else {
             return Vec::new();
         };
         let state = service.read();
@@ -39,8 +40,8 @@ impl NamingService {
     }
 
     /// The ephemeral instance for which a heartbeat counts, by the rules of Nacos 2.x.
-    pub(crate) fn beating(&self, id: &ServiceId, key: &InstanceKey) -> Option<InstanceKey> {
+    pub(crate) fn beating(&self, rules: &RequestRules, id: &ServiceId, key: &InstanceKey) -> Option<InstanceKey> {
         let is_known = self.parts.registry.get(id)?.read().ephemeral.contains_key(key);
-        if is_known { Some(key.clone()) } else { self.in_other_clusters(id, key, true).pop() }
+        if is_known { Some(key.clone()) } else { self.in_other_clusters(rules, id, key, true).pop() }
     }
 }

@@ -12,6 +12,7 @@ use tandem_naming::write::consistency::{Consistency, Subject};
 use tandem_naming::write::instances;
 
 use crate::audited::{self, INSTANCE_DEREGISTER, INSTANCE_REGISTER, INSTANCE_UPDATE};
+use crate::rules::RequestRules;
 use crate::{NamingService, Parts};
 
 impl NamingService {
@@ -53,8 +54,9 @@ impl NamingService {
 
     /// Notes a heartbeat. Returns `None` for an unknown instance.
     pub fn beat_here(&self, id: &ServiceId, key: &InstanceKey) -> Option<BeatAnswer> {
-        let refresh = |key| beat::refresh(&self.parts.registry, id, key, now_ms());
-        if self.goes_by_address() { refresh(&self.beating(id, key)?) } else { refresh(key) }
+        let refresh = |key: &InstanceKey| beat::refresh(&self.parts.registry, id, key, now_ms());
+        let rules = self.rules();
+        if rules.knows_clients_by_address() { refresh(&self.beating(&rules, id, key)?) } else { refresh(key) }
     }
 
     /// Sets the health of an instance by hand.
@@ -71,21 +73,27 @@ impl NamingService {
     /// # Errors
     /// When the name of the cluster is invalid, or the group does not commit the write.
     pub async fn deregister_here(&self, id: &ServiceId, key: &InstanceKey, ephemeral: bool) -> Result<(), NamingError> {
-        let others = self.in_other_clusters(id, key, ephemeral);
+        let rules = self.rules();
+        let others = self.in_other_clusters(&rules, id, key, ephemeral);
         for other in &others {
-            self.remove_here(id, other, ephemeral).await?;
+            self.remove_here(&rules, id, other, ephemeral).await?;
         }
         // Nacos 1.4 creates the named cluster, and refuses an invalid name.
         let may_exist = || match others.is_empty() {
             true => validate::cluster_name_syntax(&key.cluster).is_ok(),
             false => self.is_registered(id, key),
         };
-        if self.goes_by_address() && !may_exist() { Ok(()) } else { self.remove_here(id, key, ephemeral).await }
+        if rules.knows_clients_by_address() && !may_exist() {
+            Ok(())
+        } else {
+            self.remove_here(&rules, id, key, ephemeral).await
+        }
     }
 
     /// Removes the instance with exactly this key.
     pub(crate) async fn remove_here(
         &self,
+        rules: &RequestRules,
         id: &ServiceId,
         key: &InstanceKey,
         ephemeral: bool,
@@ -97,7 +105,7 @@ impl NamingService {
         let is_held =
             |service: Arc<Service>| service.read().ephemeral.get(key).is_some_and(|it| it.connection().is_some());
         match ephemeral {
-            true if registry.get(id).is_some_and(is_held) && self.has_later_rules() => Ok(()),
+            true if registry.get(id).is_some_and(is_held) && rules.is_v2() => Ok(()),
             true => deregister(registry, consistency),
             false => {
                 let write = consistency.write_instance(registry, id, key, &deregister);

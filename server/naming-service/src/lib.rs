@@ -4,7 +4,8 @@
 //!
 //! # Layout
 //! - `route`: where a write is applied; [`write`](mod@write): writes that go there, for adapters that have parsed their request
-//! - [`rules`]: what gRPC, `/v2` and `/v3` may register; `registrations`: their writes
+//! - [`rules`]: whether a request follows Nacos 1.4 or 2.x; `validator`: what it may then register
+//! - `registrations`: the writes of gRPC, `/v2` and `/v3`
 //! - `addresses`: which instance an HTTP client means
 //! - [`sessions`]: connections of clients, with their instances
 //! - [`overrides`]: an operator's changes to instances
@@ -25,11 +26,13 @@ mod here;
 pub mod overrides;
 pub mod permitted;
 mod registrations;
+mod released;
 mod route;
 pub mod rules;
 pub mod services;
 pub mod sessions;
 pub mod v1;
+mod validator;
 pub mod write;
 
 use std::sync::{Arc, OnceLock};

@@ -18,13 +18,13 @@ use tandem_naming::write::{instances, registrations};
 use crate::audited::{self, INSTANCE_REGISTER, INSTANCE_UPDATE};
 use crate::forward::Effect;
 use crate::route::accepted;
-use crate::rules::Rejection;
+use crate::rules::{Rejection, RequestRules};
 use crate::v1::QUERY_BYTES_MAX;
-use crate::write::checked;
+use crate::validator::checked;
 use crate::{NamingService, Parts};
 
 impl NamingService {
-    /// Replaces what one client has at one address by [`Self::admitted`] instances.
+    /// Replaces what one client has at one address by instances that have passed [`Self::check_registration`].
     ///
     /// # Errors
     /// As [`Self::register`].
@@ -32,44 +32,50 @@ impl NamingService {
         let Some(last) = given.last() else { return Ok(()) };
         let Parts { registry, consistency, .. } = &self.parts;
         self.started().await?;
-        match self.route(id, last, last.ephemeral) {
-            owner if !self.takes_typed(owner.as_deref()) => {
+        let rules = self.rules();
+        match self.route(&rules, id, last, last.ephemeral) {
+            owner if !self.takes_typed(&rules, owner.as_deref()) => {
                 self.register(id, checked(id, last.clone(), last.ephemeral)?).await
             }
-            Some(_) => self.act(id, Action::Register(given.to_vec())).await,
-            None if last.ephemeral => self.register_ephemeral_here(id, given),
+            Some(_) => self.act(&rules, id, Action::Register(given.to_vec())).await,
+            None if last.ephemeral => self.register_ephemeral_here(&rules, id, given),
             None => {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
                 let key = last.key();
                 let write = consistency.write_instance(registry, id, &key, &write);
                 Box::pin(audit::change(INSTANCE_REGISTER, audited::instance(id, &key), write)).await?;
-                for former in self.in_other_clusters(id, &key, false) {
-                    self.remove_here(id, &former, false).await?;
+                for former in self.in_other_clusters(&rules, id, &key, false) {
+                    self.remove_here(&rules, id, &former, false).await?;
                 }
                 Ok(())
             }
         }
     }
 
-    fn register_ephemeral_here(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
+    fn register_ephemeral_here(
+        &self,
+        rules: &RequestRules,
+        id: &ServiceId,
+        given: &[Instance],
+    ) -> Result<(), NamingError> {
         let Parts { registry, consistency, .. } = &self.parts;
         registrations::register(registry, consistency, id, given)?;
         let of_http = given.first().filter(|it| it.connection().is_none());
-        let mut former = of_http.into_iter().flat_map(|it| self.in_other_clusters(id, &it.key(), true));
+        let mut former = of_http.into_iter().flat_map(|it| self.in_other_clusters(rules, id, &it.key(), true));
         former.try_for_each(|key| instances::deregister(registry, consistency, id, &key, true))
     }
 
     /// Takes a heartbeat. If the instance is unknown, a heartbeat that `is_full` registers it, and another returns `None`.
     ///
     /// # Errors
-    /// As [`Self::admitted`] and [`Self::register`].
+    /// As [`Self::check_registration`] and [`Self::register`].
     pub async fn beat_or_register(
         &self,
         id: &ServiceId,
         given: Instance,
         is_full: bool,
     ) -> Result<Option<BeatAnswer>, Rejection> {
-        let at_once = match self.route(id, &given, true) {
+        let at_once = match self.route(&self.rules(), id, &given, true) {
             Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), given.key()),
             None => self.beat_here(id, &given.key()),
         };
@@ -80,7 +86,7 @@ impl NamingService {
         Box::pin(async {
             match self.beat_at_owner(id, &Instance { ephemeral: true, ..given.clone() }).await? {
                 None if is_full => {
-                    let instance = self.admitted_by_heartbeat(id, given)?;
+                    let instance = self.check_heartbeat_registration(id, given)?;
                     let answer = BeatAnswer::of(&instance);
                     Ok(self.register_all(id, &[instance]).await.map(|()| Some(answer))?)
                 }
@@ -96,12 +102,12 @@ impl NamingService {
     /// As [`Self::register`].
     pub async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
         self.started().await?;
-        let owner = self.other_owner(&id.name);
-        let Some(connection) = given.connection().filter(|_| self.takes_typed(owner.as_deref())) else {
+        let (rules, owner) = (self.rules(), self.other_owner(&id.name));
+        let Some(connection) = given.connection().filter(|_| self.takes_typed(&rules, owner.as_deref())) else {
             return self.deregister(id, given).await;
         };
         let action = Action::Deregister { key: given.key(), connection: connection.clone(), is_asking };
-        self.act(id, action).await
+        self.act(&rules, id, action).await
     }
 
     /// Sets the health of an instance whose cluster has no health check.
@@ -110,11 +116,11 @@ impl NamingService {
     /// As [`Self::register`], when the cluster has a check, and when the owner follows the rules of Nacos 1.4.
     pub async fn set_health(&self, id: &ServiceId, key: InstanceKey, healthy: bool) -> Result<(), Rejection> {
         self.started().await?;
-        let owner = self.other_owner(&id.name);
+        let (rules, owner) = (self.rules(), self.other_owner(&id.name));
         if owner.as_ref().is_some_and(|owner| !self.parts.distro.takes_typed(owner)) {
-            self.need_later_rules("set the health by /v1/ns/health/instance")?;
+            rules.require_v2("set the health by /v1/ns/health/instance")?;
         }
-        self.act(id, Action::Health { key: key.clone(), healthy }).await?;
+        self.act(&rules, id, Action::Health { key: key.clone(), healthy }).await?;
         Ok(audit::change(INSTANCE_UPDATE, audited::instance(id, &key), self.keep_health(id, &key, healthy)).await?)
     }
 
@@ -136,34 +142,32 @@ impl NamingService {
     /// # Errors
     /// When the write is invalid.
     pub fn apply(&self, typed: Typed) -> Result<(), NamingError> {
-        self.act_here(&ServiceId::new(typed.namespace, typed.name), typed.action)
+        self.act_here(&self.rules(), &ServiceId::new(typed.namespace, typed.name), typed.action)
     }
 
-    fn takes_typed(&self, owner: Option<&str>) -> bool {
-        // Every member of a cluster from Nacos 2.x has these rules, also one that has not reported yet.
-        let is_able = |owner| self.parts.distro.takes_typed(owner) || self.parts.members.is_of_nacos_2();
-        self.has_later_rules() && owner.is_none_or(is_able)
+    fn takes_typed(&self, rules: &RequestRules, owner: Option<&str>) -> bool {
+        rules.is_v2() && owner.is_none_or(|owner| self.parts.members.is_known_to_have_later_rules(owner))
     }
 
-    async fn act(&self, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+    async fn act(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
         let effect = || {
             let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
             Effect { service: Some(id.clone()), is_persistent: false, removed }
         };
         let route = || match &action {
-            Action::Register(given) => self.route(id, given.last()?, true),
+            Action::Register(given) => self.route(rules, id, given.last()?, true),
             Action::Deregister { .. } | Action::Health { .. } => self.other_owner(&id.name),
         };
         match accepted(self.search_owner(route, effect, |owner| self.send_typed(owner, id, &action)).await)? {
             Some(_) => Ok(()),
-            None => self.act_here(id, action),
+            None => self.act_here(rules, id, action),
         }
     }
 
-    fn act_here(&self, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+    fn act_here(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
         let registry = &self.parts.registry;
         match action {
-            Action::Register(given) => self.register_ephemeral_here(id, &given),
+            Action::Register(given) => self.register_ephemeral_here(rules, id, &given),
             Action::Deregister { key, connection, is_asking } => {
                 registrations::deregister(registry, id, &key, &connection, is_asking)
             }

@@ -14,12 +14,19 @@ use tandem_naming::model::{Instance, ServiceId};
 
 use crate::NamingService;
 use crate::forward::{Effect, Forwarded, MISDIRECTED_STATUS, Search};
+use crate::rules::RequestRules;
 
 impl NamingService {
     /// Follows the table of this module. `None` stands for this node.
-    pub(crate) fn route(&self, id: &ServiceId, instance: &Instance, is_ephemeral: bool) -> Option<SmolStr> {
+    pub(crate) fn route(
+        &self,
+        rules: &RequestRules,
+        id: &ServiceId,
+        instance: &Instance,
+        is_ephemeral: bool,
+    ) -> Option<SmolStr> {
         match is_ephemeral {
-            false if self.has_later_rules() => None,
+            false if rules.is_v2() => None,
             true if self.parts.members.owns_by_address() => self.other_owner_of_address(&instance.ip, instance.port),
             _ => self.other_owner(&id.name),
         }

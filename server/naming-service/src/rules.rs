@@ -1,4 +1,4 @@
-//! Validates what comes by gRPC, `/v2` and `/v3`, by the rules of Nacos 2.x (compat/spec/grpc.md §4). Which of the two
+//! The rules of a request. Those of Nacos 2.x hold for gRPC, `/v2` and `/v3` (compat/spec/grpc.md §4). Which of the two
 //! columns holds for `/v1` depends on [`tandem_common::compat`], which may also narrow the alphabets.
 //!
 //! | | Nacos 1.4 | Nacos 2.x |
@@ -15,27 +15,15 @@
 //! Official 1.4 members and earlier Tandem nodes cannot hold the right column. While the cluster has one, the left column
 //! applies, and a request that it would reject names that member.
 
-use std::sync::Arc;
-
-use smol_str::{SmolStr, format_smolstr};
-use tandem_common::clock::next_ms;
-use tandem_common::compat::{Behaviour, Parameter};
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_naming::error::NamingError;
-use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
-use tandem_naming::model::origin::REGISTRATIONS_MAX;
-use tandem_naming::model::validate::{self, illegal_characters};
-use tandem_naming::model::{
-    DEFAULT_CLUSTER, INSTANCE_ID_GENERATOR, Instance, InstanceId, Metadata, Origin, ServiceId, USUAL_ID,
-};
 
 use crate::NamingService;
-use crate::write::checked;
+pub use crate::validator::by_address;
 
 /// The official message for an invalid port.
 pub const ILLEGAL_PORT: &str = "Param 'port' is illegal, the value should be between 0 and 65535.";
-/// Maximum length of an id that a client chooses, bytes.
-const ID_BYTES_MAX: usize = 4096;
 
 /// Why a request is rejected. Each protocol renders the kinds in its own way.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -57,10 +45,6 @@ pub enum Rejection {
     Failed(#[from] NamingError),
 }
 
-fn parameter(error: NamingError) -> Rejection {
-    Rejection::Parameter(error.to_string())
-}
-
 /// The namespace that a client means by a text.
 pub fn namespace(text: &str) -> &str {
     if java::is_blank(text) { "public" } else { java::trim(text) }
@@ -71,252 +55,41 @@ pub fn group(text: &str) -> &str {
     if java::is_blank(text) { "DEFAULT_GROUP" } else { java::trim(text) }
 }
 
-/// An instance with its address trimmed, and in the default cluster if it names none.
-pub(crate) fn with_usual_address(given: Instance) -> Instance {
-    let cluster_name = if java::is_blank(&given.cluster_name) { DEFAULT_CLUSTER.into() } else { given.cluster_name };
-    Instance { ip: java::trim(&given.ip).into(), cluster_name, ..given }
+/// What the members and this node's settings allow. A write takes it once, so that all its steps follow the same column.
+#[derive(Debug)]
+pub(crate) struct RequestRules {
+    /// A member that can hold instances only by the rules of Nacos 1.4.
+    member_of_v1: Option<String>,
+    responds_by_address: bool,
 }
 
-/// The record of an instance, with only the fields that its client may choose by any rules.
-pub(crate) fn record(id: &ServiceId, given: Instance) -> Instance {
-    let Instance { ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } = given;
-    Instance {
-        ip,
-        port,
-        weight,
-        healthy,
-        enabled,
-        ephemeral,
-        cluster_name,
-        service_name: Arc::clone(&id.name).into(),
-        metadata: Some(metadata.filter(|metadata| !metadata.is_empty()).unwrap_or_default()),
-        app: Some("DEFAULT".into()),
-        ..Instance::default()
-    }
-}
-
-/// Whether Nacos 2.x rejects a character in the name of a service and in an address.
-fn is_excluded(character: char) -> bool {
-    character.is_whitespace() || ('\u{4e00}'..='\u{9fa5}').contains(&character)
-}
-
-impl NamingService {
-    /// Whether all members can hold instances by the rules of Nacos 2.x.
-    pub fn has_later_rules(&self) -> bool {
-        self.is_standalone || self.parts.members.lacking_later_rules().is_none()
+impl RequestRules {
+    /// Whether the rules of Nacos 2.x hold.
+    pub(crate) fn is_v2(&self) -> bool {
+        self.member_of_v1.is_none()
     }
 
-    /// Rejects `what` unless all members follow the rules of Nacos 2.x.
-    pub(crate) fn need_later_rules(&self, what: impl std::fmt::Display) -> Result<(), Rejection> {
-        let Some(member) = self.parts.members.lacking_later_rules().filter(|_| !self.is_standalone) else {
-            return Ok(());
-        };
+    /// Rejects `what` unless they do.
+    pub(crate) fn require_v2(&self, what: impl std::fmt::Display) -> Result<(), Rejection> {
+        let Some(member) = &self.member_of_v1 else { return Ok(()) };
         Err(Rejection::MixedCluster(format!("the member {member} follows the rules of Nacos 1.4: {what}")))
     }
 
-    fn check(&self, name: &str, is_legal: impl FnOnce() -> bool) -> Result<(), Rejection> {
-        match !self.settings.checks_parameters || is_legal() {
-            true => Ok(()),
-            false => Err(Rejection::Parameter(illegal_characters(name))),
-        }
-    }
-
-    /// Validates a parameter, if the version that this node stands in for does.
-    ///
-    /// # Errors
-    /// When it is invalid.
-    pub fn check_parameter(&self, parameter: Parameter, text: &str) -> Result<(), Rejection> {
-        self.compat.check(parameter, text).map_err(Rejection::Parameter)
-    }
-
-    /// As [`Self::check_parameter`], for metadata.
-    ///
-    /// # Errors
-    /// When it is too long.
-    pub fn check_metadata(&self, metadata: Option<&Metadata>) -> Result<(), Rejection> {
-        let entries = metadata.into_iter().flat_map(|metadata| metadata.iter());
-        self.compat
-            .check_metadata(entries.flat_map(|(name, value)| [name.as_str(), value]))
-            .map_err(Rejection::Parameter)
-    }
-
-    /// The service with these names. A blank namespace or group is the default one.
-    ///
-    /// # Errors
-    /// When a name is invalid.
-    pub fn service(&self, space: &str, group_name: &str, name: &str) -> Result<ServiceId, Rejection> {
-        let (space, group, name) = (namespace(space), group(group_name), java::trim(name));
-        self.check_parameter(Parameter::Namespace, space)?;
-        self.check_parameter(Parameter::Service, name)?;
-        self.check_parameter(Parameter::Group, group)?;
-        self.check("namespaceId/tenant", || !space.contains(char::is_whitespace))?;
-        self.check("serviceName", || !name.chars().skip(1).any(is_excluded))?;
-        self.check("group", || group.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_:.".contains(&byte)))?;
-        if group.contains('@') {
-            return Err(Rejection::Parameter(illegal_characters("group")));
-        }
-        let id = ServiceId::new(space, [group, validate::SPLITTER, name].concat());
-        validate::later_service(&id).map_err(parameter)?;
-        Ok(id)
-    }
-
-    /// Validates a service that an operator creates.
-    ///
-    /// # Errors
-    /// When a member could not hold its name.
-    pub fn check_new_service(&self, id: &ServiceId) -> Result<(), Rejection> {
-        validate::service(id).or_else(|error| self.need_later_rules(error))
-    }
-
-    /// Validates the address of an instance, and gives it the default cluster if it has none.
-    ///
-    /// # Errors
-    /// When a part of the address is invalid.
-    pub fn addressed(&self, given: Instance) -> Result<Instance, Rejection> {
-        let instance = with_usual_address(given);
-        let Instance { ip, port, cluster_name, .. } = &instance;
-        self.check_parameter(Parameter::Cluster, cluster_name)?;
-        self.check_parameter(Parameter::Ip, ip)?;
-        self.check("cluster", || {
-            cluster_name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-        })?;
-        self.check("ip", || !ip.contains(is_excluded))?;
-        if self.settings.checks_parameters && u16::try_from(*port).is_err() {
-            return Err(Rejection::Parameter(ILLEGAL_PORT.to_owned()));
-        }
-        if ip.is_empty() {
-            return Err(Rejection::Parameter("Param 'ip' is required.".to_owned()));
-        }
-        validate::size(&instance).map_err(parameter)?;
-        Ok(instance)
-    }
-
-    /// As [`Self::addressed`], and validates the data of the instance as well.
-    ///
-    /// # Errors
-    /// When the instance is invalid.
-    pub fn described(&self, given: Instance) -> Result<Instance, Rejection> {
-        self.check_metadata(given.metadata.as_ref())?;
-        self.described_by_heartbeat(given)
-    }
-
-    /// Nacos does not limit the metadata in a heartbeat.
-    fn described_by_heartbeat(&self, given: Instance) -> Result<Instance, Rejection> {
-        let instance = self.addressed(given)?;
-        let interval = heart_beat_interval(&instance);
-        if heart_beat_timeout(&instance) < interval || ip_delete_timeout(&instance) < interval {
-            let message = "Instance 'heart beat interval' must less than 'heart beat timeout' and 'ip delete timeout'.";
-            return Err(Rejection::Instance(message.to_owned()));
-        }
-        if validate::cluster_name_syntax(&instance.cluster_name).is_err() {
-            return Err(Rejection::Instance(format!(
-                "Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {})",
-                instance.cluster_name
-            )));
-        }
-        Ok(instance)
-    }
-
-    /// Validates an instance, and returns the registration to write. `connection` is the id of the gRPC connection that
-    /// will hold it, or empty. An instance without an id keeps none.
-    ///
-    /// # Errors
-    /// When the instance is invalid, or does not fit its service or the members.
-    pub fn admitted(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
-        self.registration(id, self.described(given)?, connection)
-    }
-
-    /// As [`Self::admitted`], for the instance in a heartbeat.
-    pub(crate) fn admitted_by_heartbeat(&self, id: &ServiceId, given: Instance) -> Result<Instance, Rejection> {
-        self.registration(id, self.described_by_heartbeat(given)?, &SmolStr::default())
-    }
-
-    fn registration(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
-        let (ephemeral, stays_unhealthy) = (given.ephemeral, !given.healthy && !connection.is_empty());
-        let origin = Some(Arc::new(Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() }));
-        let mut instance = Instance { instance_id: given.instance_id.clone(), origin, ..record(id, given) };
-        if self.compat.has(Behaviour::ParameterCheck) && instance.instance_id == InstanceId::Usual {
-            check_generator(&instance)?;
-        }
-        instance.instance_id = own_id(&instance)?;
-        if self.has_later_rules() {
-            self.check_kind(id, ephemeral, false)?;
-        } else if let Err(error) = checked(id, instance.clone(), ephemeral) {
-            self.need_later_rules(error)?;
-        }
-        Ok(instance)
-    }
-
-    /// Validates a persistent registration in a service in which a connection of this node has an instance. That instance
-    /// went to the owner, so the registry of this node may not show it yet.
-    ///
-    /// # Errors
-    /// When the service is ephemeral.
-    #[doc(hidden)]
-    pub fn check_persistent_beside_connected(&self, id: &ServiceId) -> Result<(), Rejection> {
-        if self.has_later_rules() { self.check_kind(id, false, true) } else { Ok(()) }
-    }
-
-    /// `has_others` says that the service has an instance of the other kind, whatever the registry shows.
-    fn check_kind(&self, id: &ServiceId, is_ephemeral: bool, has_others: bool) -> Result<(), Rejection> {
-        let is_of_other_kind = self.parts.registry.get(id).map_or(has_others, |service| {
-            let state = service.read();
-            let has = |kind| state.has_instances(kind);
-            // Clients of 1.x may have given the service both kinds.
-            let has_only_others = || !has(is_ephemeral) && (has_others || has(!is_ephemeral));
-            state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral)
-        });
-        if !is_of_other_kind {
-            return Ok(());
-        }
-        let (kind, other) = if is_ephemeral { ("ephemeral", "persistent") } else { ("persistent", "ephemeral") };
-        Err(Rejection::Kind(format!("Current service {} is {other} service, can't register {kind} instance.", id.name)))
+    /// Whether an HTTP client is known by its address alone, whatever cluster it names.
+    pub(crate) fn knows_clients_by_address(&self) -> bool {
+        self.responds_by_address && self.is_v2()
     }
 }
 
-/// Groups the registrations of a batch by their addresses. Equal ones count once.
-///
-/// # Errors
-/// When an address has too many.
-pub fn by_address(batch: Vec<Instance>) -> Result<Vec<Arc<[Instance]>>, Rejection> {
-    let mut addresses = indexmap::IndexMap::<_, Vec<Instance>>::with_capacity(batch.len());
-    for instance in batch {
-        let known = addresses.entry(instance.key()).or_insert_with(|| Vec::with_capacity(1));
-        if !known.iter().any(|one| one.has_data_of(&instance)) {
-            known.push(instance);
-        }
-        if known.len() > REGISTRATIONS_MAX {
-            return Err(Rejection::Parameter(format!("an address may have {REGISTRATIONS_MAX} different instances")));
-        }
+impl NamingService {
+    /// The rules for a request that begins now.
+    pub(crate) fn rules(&self) -> RequestRules {
+        let member_of_v1 = if self.is_standalone { None } else { self.parts.members.lacking_later_rules() };
+        RequestRules { member_of_v1, responds_by_address: self.compat.has(Behaviour::InstancePerAddress) }
     }
-    Ok(addresses.into_values().map(Arc::from).collect())
-}
 
-/// Validates the generator that the metadata names for the id.
-fn check_generator(instance: &Instance) -> Result<(), Rejection> {
-    match instance.meta(INSTANCE_ID_GENERATOR) {
-        Some(name) if !java::is_blank(name) && name != "simple" && name != "snowflake" => {
-            Err(Rejection::Instance("The InstanceIdGenerator type is not found".to_owned()))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// The id of a registration, in the form that lists store. [`InstanceId::Usual`] asks the server to make one.
-fn own_id(instance: &Instance) -> Result<InstanceId, Rejection> {
-    let is_snowflake = || instance.meta(INSTANCE_ID_GENERATOR).is_some_and(|it| it.eq_ignore_ascii_case("snowflake"));
-    match &instance.instance_id {
-        InstanceId::Other(text) if text.len() > ID_BYTES_MAX => {
-            Err(Rejection::Parameter(format!("Param 'instanceId' has more than {ID_BYTES_MAX} bytes")))
-        }
-        InstanceId::Other(text) if text == USUAL_ID || instance.is_usual_id(text) => Ok(InstanceId::Usual),
-        InstanceId::Usual if is_snowflake() => {
-            /// The start of time in official ids, ms since the epoch.
-            const EPOCH_MS: i64 = 1_533_429_240_000;
-            // Random bits stand for the number of the node and its sequence.
-            let number = (next_ms() - EPOCH_MS) << 22 | rand::random_range(0..1 << 22);
-            Ok(format_smolstr!("{number}#{}#{}", instance.cluster_name, instance.service_name).into())
-        }
-        other => Ok(other.clone()),
+    /// Whether all members can hold instances by the rules of Nacos 2.x.
+    pub fn has_later_rules(&self) -> bool {
+        self.rules().is_v2()
     }
 }

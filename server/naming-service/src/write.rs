@@ -6,32 +6,14 @@ use tandem_common::clock::now_ms;
 use tandem_common::telemetry::audit;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Instance, InstanceKey, ServiceId, validate};
+use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::write::beat::BeatAnswer;
 
 use crate::audited::{self, INSTANCE_DEREGISTER, INSTANCE_REGISTER};
 use crate::forward::Effect;
 use crate::route::accepted;
-use crate::rules::{record, with_usual_address};
+pub use crate::validator::checked;
 use crate::{NamingService, v1};
-
-/// Validates an instance as its owner will, and returns the record to register. The fields that a server assigns, such as
-/// the id, are not taken from the client.
-///
-/// # Errors
-/// When the owner would refuse the service or the instance.
-pub fn checked(id: &ServiceId, given: Instance, ephemeral: bool) -> Result<Instance, NamingError> {
-    let instance = Instance { ephemeral, ..record(id, with_usual_address(given)) };
-    if instance.ip.is_empty() {
-        return Err(NamingError::illegal("Param 'ip' is required."));
-    }
-    validate::service(id)?;
-    validate::storable_namespace(id)?;
-    validate::cluster_name_syntax(&instance.cluster_name)?;
-    validate::instance(&instance)?;
-    validate::size(&instance)?;
-    Ok(instance)
-}
 
 impl NamingService {
     /// Registers a [`checked`] instance.
@@ -95,7 +77,9 @@ impl NamingService {
             removed: (kind == Kind::Deregister && instance.ephemeral).then(|| instance.key()),
         };
         let send = |owner: SmolStr| async move { self.send(&owner, kind, id, instance).await };
-        let body = accepted(self.search_owner(|| self.route(id, instance, instance.ephemeral), effect, send).await)?;
+        let rules = self.rules();
+        let body =
+            accepted(self.search_owner(|| self.route(&rules, id, instance, instance.ephemeral), effect, send).await)?;
         if body.is_some() && !instance.ephemeral && kind != Kind::Beat {
             let action = if kind == Kind::Deregister { INSTANCE_DEREGISTER } else { INSTANCE_REGISTER };
             audit::done(action, audited::instance(id, &instance.key()));
@@ -108,36 +92,6 @@ impl NamingService {
         match self.wait_started().await {
             true => Ok(()),
             false => Err(NamingError::Nacos(503, "this node still starts".to_owned())),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_client_cannot_set_the_fields_of_the_server() {
-        let id = ServiceId::new("public", "g@@web");
-        let given = Instance { ip: " 10.0.0.1 ".into(), port: 80, cluster_name: "".into(), ..Instance::default() };
-        let forged =
-            Instance { instance_id: "mine".into(), marked: true, service_name: "other".into(), ..given.clone() };
-        let record = checked(&id, forged, false).unwrap();
-        assert_eq!(record, checked(&id, given, false).unwrap());
-        assert_eq!((&*record.ip, &*record.cluster_name, &*record.service_name), ("10.0.0.1", "DEFAULT", "g@@web"));
-        assert!(!record.ephemeral && !record.marked);
-    }
-
-    #[test]
-    fn what_the_owner_would_refuse_is_refused_at_once() {
-        let valid = Instance { ip: "10.0.0.1".into(), ..Instance::default() };
-        for (name, instance) in [
-            ("g@@web", Instance { ip: " ".into(), ..valid.clone() }),
-            ("g@@web", Instance { weight: -1.0, ..valid.clone() }),
-            ("g@@web", Instance { cluster_name: "a b".into(), ..valid.clone() }),
-            ("g@@w b", valid),
-        ] {
-            assert!(checked(&ServiceId::new("public", name), instance.clone(), true).is_err(), "{name}: {instance:?}");
         }
     }
 }

@@ -30,6 +30,13 @@ impl Members {
         }
     }
 
+    /// Whether a member holds instances by the rules of Nacos 2.x: by its own report, as the owner of addresses, or by the
+    /// word of the others.
+    pub fn is_known_to_have_later_rules(&self, address: &str) -> bool {
+        let is_vouched_for = || self.list.read().values().any(|it| it.extend_info.contains_key(ALL_STREAM));
+        self.can(address, Ability::LaterRules) || self.owns_by_address() || is_vouched_for()
+    }
+
     /// Notes that an official node starts at the address of a member. Such a node sends no report before it serves.
     pub fn note_official(&self, address: &str) {
         let mut list = self.list.write();

@@ -78,7 +78,7 @@ impl Sessions {
     /// # Errors
     /// When the instance is invalid, the service is ephemeral, or the Raft group does not commit the write.
     pub async fn register_persistent(&self, id: &ServiceId, given: Instance) -> Result<(), Rejection> {
-        let instance = self.naming.admitted(id, session::asked(given, false), &SmolStr::default())?;
+        let instance = self.naming.check_registration(id, session::asked(given, false), &SmolStr::default())?;
         if self.stand_in.has_service(id) {
             self.naming.check_persistent_beside_connected(id)?;
         }

@@ -86,7 +86,7 @@ impl Session {
     /// # Errors
     /// When one of them is invalid. Nothing changes then.
     pub async fn register(&self, id: ServiceId, given: Vec<Instance>) -> Result<(), Rejection> {
-        let admitted = |one| self.sessions.naming.admitted(&id, asked(one, true), &self.id);
+        let admitted = |one| self.sessions.naming.check_registration(&id, asked(one, true), &self.id);
         let mut instances = given.into_iter().map(admitted).collect::<Result<Vec<_>, _>>()?;
         let id = self.clients().share(id, &mut instances);
         self.publish(id, rules::by_address(instances)?.into(), None).await;
@@ -95,7 +95,7 @@ impl Session {
 
     /// Removes the instances of the connection in a service, whichever one the client has `named`.
     pub async fn deregister(&self, id: ServiceId, named: Option<Instance>) {
-        let named = named.and_then(|named| self.sessions.naming.addressed(named).ok());
+        let named = named.and_then(|named| self.sessions.naming.check_address(named).ok());
         self.publish(id, Box::default(), named.as_ref().map(Instance::key)).await;
     }
 

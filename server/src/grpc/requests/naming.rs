@@ -113,7 +113,7 @@ pub(super) async fn persistent(request: Request<'_>) -> Answer {
     let (naming, given) = (&request.client.node.naming, fields.instance.unwrap_or_default());
     match fields.kind.as_str() {
         REGISTER => request.client.node.sessions().register_persistent(&id, given).await?,
-        DEREGISTER => naming.deregister(&id, &naming.addressed(Instance { ephemeral: false, ..given })?).await?,
+        DEREGISTER => naming.deregister(&id, &naming.check_address(Instance { ephemeral: false, ..given })?).await?,
         other => return Err(unsupported(other)),
     }
     Ok(answer_with_type(&fields.kind))

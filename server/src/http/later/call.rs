@@ -119,13 +119,13 @@ impl<'a> Call<'a> {
         let port = port.parse().map_err(|_| Failure::Parameter(rules::ILLEGAL_PORT.to_owned()))?;
         let instance =
             Instance { ip, port, ephemeral, cluster_name: self.text("clusterName").into(), ..Instance::default() };
-        Ok(self.node.naming.addressed(instance)?)
+        Ok(self.node.naming.check_address(instance)?)
     }
 
     /// A whole instance.
     pub(super) fn instance(self) -> Result<Instance, Failure> {
         let address = self.address()?;
-        Ok(self.node.naming.described(Instance {
+        Ok(self.node.naming.check_instance(Instance {
             weight: self.weight()?.unwrap_or(1.0),
             healthy: self.flag("healthy")?.unwrap_or(true),
             enabled: self.flag("enabled")?.unwrap_or(true),

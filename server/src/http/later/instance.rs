@@ -30,7 +30,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn register(call: Call<'_>) -> Outcome {
     let (naming, id) = (&call.node.naming, call.service()?);
-    naming.register_all(&id, &[naming.admitted(&id, call.instance()?, &SmolStr::default())?]).await?;
+    naming.register_all(&id, &[naming.check_registration(&id, call.instance()?, &SmolStr::default())?]).await?;
     ok("ok")
 }
 
@@ -83,6 +83,6 @@ async fn beat(call: Call<'_>) -> Outcome {
         Some(full) => full,
         None => call.address()?,
     };
-    let instance = call.node.naming.addressed(Instance { instance_id: InstanceId::Usual, ..instance })?;
+    let instance = call.node.naming.check_address(Instance { instance_id: InstanceId::Usual, ..instance })?;
     bare(&Beat::of(call.node, call.node.naming.beat_or_register(&id, instance, is_full).await?))
 }

@@ -49,7 +49,7 @@ fn check_owner(node: &Node, request: &Request, instance: Instance) -> Result<Ins
 
 pub(super) async fn register(node: &Node, request: &Request) -> Result<Response, ApiError> {
     let id = service_of(node, request, Write)?;
-    let admitted = node.naming.admitted(&id, instance(node, request)?, &SmolStr::default())?;
+    let admitted = node.naming.check_registration(&id, instance(node, request)?, &SmolStr::default())?;
     node.naming.register_all(&id, &[check_owner(node, request, admitted)?]).await?;
     Ok(Response::text("ok"))
 }
@@ -85,7 +85,7 @@ fn own_interval(node: &Node, id: &ServiceId, key: &InstanceKey) -> Option<i64> {
 }
 
 pub(super) async fn update(node: &Node, request: &Request) -> Result<Response, ApiError> {
-    let (id, given) = (service_of(node, request, Write)?, node.naming.described(instance(node, request)?)?);
+    let (id, given) = (service_of(node, request, Write)?, node.naming.check_instance(instance(node, request)?)?);
     if !node.naming.comes_to_know(&id, None).await {
         return Err(ApiError::internal(no_service(&id, given.ephemeral)));
     }
