@@ -60,3 +60,29 @@ pub(super) fn tally(scripts: &[Script], history: &UpdateHistory) -> Tally {
     counts.services = tally.expected.len() as u64;
     tally
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::updates::Update;
+    use crate::workload::scripts::random::kept;
+    use crate::workload::scripts::{Operation, Subject};
+
+    #[test]
+    fn only_an_operation_without_a_clear_answer_allows_several_states() {
+        let record = |weight| Some(kept(weight, true, Default::default()));
+        let operations = [1.0, 2.0, 3.0].map(|weight| Operation { after: record(weight), ..Operation::default() });
+        let subject = Subject::new("public", "G", "s", "127.0.0.1".into(), 80, "DEFAULT");
+        let scripts = [Script { subject: subject.clone(), operations: operations.into() }];
+        let after = |second| {
+            let update = |operation, outcome| Update { script: 0, operation, sent: 0, done: 0, retries: 0, outcome };
+            let history =
+                UpdateHistory { updates: vec![update(0, Outcome::Ok), update(1, second)], ..Default::default() };
+            let tally = tally(&scripts, &history);
+            (tally.expected[&subject.service][&subject.instance].clone(), tally.counts.left_out)
+        };
+        assert_eq!(after(Outcome::Ok), (vec![record(2.0)], 0));
+        assert_eq!(after(Outcome::Failed), (vec![record(1.0)], 1));
+        assert_eq!(after(Outcome::Indefinite), (vec![record(1.0), record(2.0), None], 1));
+    }
+}
