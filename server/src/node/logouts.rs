@@ -41,11 +41,13 @@ pub(crate) struct SharedLogouts {
     node: Weak<Node>,
     file: PathBuf,
     list: Mutex<LogoutList>,
+    /// The hash of the list, empty before the first merge. Locked after the list.
+    hash: Mutex<String>,
 }
 
 impl SharedLogouts {
     pub(super) fn new(node: Weak<Node>, home: &std::path::Path) -> Arc<Self> {
-        Arc::new(SharedLogouts { node, file: home.join(FILE), list: Mutex::default() })
+        Arc::new(SharedLogouts { node, file: home.join(FILE), list: Mutex::default(), hash: Mutex::default() })
     }
 
     /// Reads the list of the last run, and keeps it like those of the members from now on. Blocks.
@@ -55,7 +57,7 @@ impl SharedLogouts {
             json => json.and_then(|json| Ok(serde_json::from_slice(&json)?)),
         };
         let failed = |error: &_| tracing::warn!(%error, "the logouts in {} are not read", self.file.display());
-        self.merge(stored.inspect_err(failed).unwrap_or_default());
+        self.update(stored.inspect_err(failed).unwrap_or_default());
         let this = Arc::clone(self);
         node.tasks.keep("logouts", async move {
             loop {
@@ -65,38 +67,50 @@ impl SharedLogouts {
         });
     }
 
-    /// Adds these logouts, drops the expired ones, and returns the whole list. Blocks.
+    /// As [`Self::update`], and returns the whole list.
     pub(crate) fn merge(&self, given: LogoutList) -> LogoutList {
-        let mut list = self.list.lock();
-        let before = list.clone();
-        list.extend(given.into_iter().filter(|(login, _)| login.len() <= LOGIN_BYTES_MAX).take(LOGOUTS_MAX));
-        list.retain(|_, expires_s| *expires_s >= now_ms() / 1000);
+        self.update(given);
+        self.list.lock().clone()
+    }
+
+    /// Adds these logouts, and drops the expired ones. Blocks.
+    fn update(&self, given: LogoutList) {
+        let (mut list, now_s) = (self.list.lock(), now_ms() / 1000);
+        let count = list.len();
+        list.retain(|_, expires_s| *expires_s >= now_s);
+        let mut has_changed = list.len() != count;
+        let valid =
+            given.into_iter().filter(|(login, expires_s)| login.len() <= LOGIN_BYTES_MAX && *expires_s >= now_s);
+        for (login, expires_s) in valid.take(LOGOUTS_MAX) {
+            has_changed |= list.insert(login, expires_s) != Some(expires_s);
+        }
         while list.len() > LOGOUTS_MAX {
             list.pop_last();
         }
-        let save = || tandem_raft::private::replace(&self.file, &serde_json::to_vec(&*list)?);
-        if *list != before
-            && let Err(error) = tasks::wait(save)
-        {
+        if !has_changed && !self.hash.lock().is_empty() {
+            return;
+        }
+        let json = serde_json::to_vec(&*list).unwrap_or_default();
+        *self.hash.lock() = tandem_config::releases::md5(&json).to_string();
+        if has_changed && let Err(error) = tasks::wait(|| tandem_raft::private::replace(&self.file, &json)) {
             tracing::warn!(%error, "{} cannot be written, so a restart may undo logouts", self.file.display());
         }
-        list.clone()
     }
 
     /// Merges lists with each member that reports another hash.
     async fn exchange(&self) {
         let Some(node) = self.node.upgrade().filter(|node| !node.settings.standalone) else { return };
-        let json = serde_json::to_vec(&self.merge(LogoutList::new())).unwrap_or_default();
-        let hash = tandem_config::releases::md5(&json).to_string();
+        self.update(LogoutList::new());
+        let hash = self.hash.lock().clone();
         if node.members.own().is_some_and(|own| own.extend_text(REPORTED) != Some(&hash)) {
             node.members.say(REPORTED, hash.as_str().into());
         }
         let mut peers = node.members.peers();
         peers.retain(|it| it.state == MemberState::Up && it.extend_text(REPORTED).is_some_and(|theirs| theirs != hash));
         let client = node.distro.client();
-        let calls =
-            peers.iter().map(|it| tokio::time::timeout(PERIOD, client.clients(&it.address, ROUTE, json.clone())));
-        join_all(calls).await.into_iter().flatten().flatten().for_each(|theirs| drop(self.merge(theirs)));
+        let json = || serde_json::to_vec(&*self.list.lock()).unwrap_or_default();
+        let calls = peers.iter().map(|it| tokio::time::timeout(PERIOD, client.clients(&it.address, ROUTE, json())));
+        join_all(calls).await.into_iter().flatten().flatten().for_each(|theirs| self.update(theirs));
     }
 
     fn notes(&self) -> Option<Arc<Writer>> {
@@ -131,7 +145,7 @@ impl Logouts for SharedLogouts {
             if self.list.lock().len() >= LOGOUTS_MAX {
                 return Err(format!("there are {LOGOUTS_MAX} logouts already"));
             }
-            self.merge([(login.to_owned(), expires_s)].into());
+            self.update([(login.to_owned(), expires_s)].into());
             self.exchange().await;
             Ok(())
         })
