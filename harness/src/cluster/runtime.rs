@@ -99,7 +99,7 @@ pub(crate) trait Runtime: fmt::Debug + Send + Sync {
 
     /// Whether the kernel has stopped the server; `None` if that is unknown.
     fn is_frozen(&self) -> BoxFuture<'_, Option<bool>> {
-        ready(self.pid().and_then(procfs::state).map(|state| state == "T")).boxed()
+        ready(self.pid().and_then(procfs::state).map(|state| state == 'T')).boxed()
     }
 
     /// CPU time of the present life in seconds; `None` if no server runs.

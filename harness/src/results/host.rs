@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use procfs::{CpuInfo, Current as _, Meminfo};
+
 use crate::results::{Host, MachineLoad};
 
 /// Clock ticks per second of `/proc`; the kernel shows user space 100 on every architecture Linux runs on
@@ -12,17 +14,11 @@ pub(crate) const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Describes this machine; unreadable values are `unknown` or zero.
 pub fn describe() -> Host {
-    let cpuinfo = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let model = cpuinfo.lines().find_map(|it| it.strip_prefix("model name")?.split_once(':'));
-    let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let memory = meminfo.lines().find_map(|it| {
-        let kib: u64 = it.strip_prefix("MemTotal:")?.trim().strip_suffix("kB")?.trim().parse().ok()?;
-        Some(kib * 1024)
-    });
+    let cpus = CpuInfo::current().ok();
     Host {
-        cpu: model.map_or("unknown", |(_, name)| name.trim()).to_owned(),
+        cpu: cpus.as_ref().and_then(|it| it.model_name(0)).unwrap_or("unknown").to_owned(),
         cores: std::thread::available_parallelism().map_or(0, usize::from),
-        memory_bytes: memory.unwrap_or(0),
+        memory_bytes: Meminfo::current().map_or(0, |it| it.mem_total),
         kernel: std::fs::read_to_string("/proc/sys/kernel/osrelease")
             .map_or_else(|_| "unknown".to_owned(), |it| it.trim().to_owned()),
     }

@@ -232,7 +232,7 @@ impl Runtime for Pod {
     }
 
     fn is_frozen(&self) -> BoxFuture<'_, Option<bool>> {
-        let is_frozen = |stat: &String| procfs::state_and_cpu_seconds(stat).is_some_and(|it| it.0 == "T");
+        let is_frozen = |stat: &String| procfs::state_and_cpu_seconds(stat).is_some_and(|it| it.0 == 'T');
         Box::pin(async move { Some(self.stats().await?.iter().all(is_frozen)) })
     }
 

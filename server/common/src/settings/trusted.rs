@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
+
 /// Callers that are trusted like members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trusted {
@@ -31,36 +33,18 @@ impl Trusted {
     pub fn contains(&self, address: IpAddr) -> bool {
         match self {
             Trusted::All => true,
-            Trusted::Networks(networks) => networks.iter().any(|network| network.contains(address)),
+            Trusted::Networks(networks) => networks.iter().any(|network| network.0.contains(&address)),
         }
     }
 }
 
 /// An address and the number of its leading bits that are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Network {
-    address: IpAddr,
-    bits: u32,
-}
+pub struct Network(IpNet);
 
 impl Network {
     fn parse(text: &str) -> Option<Self> {
-        let (address, bits) = text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-        let address: IpAddr = address.parse().ok()?;
-        let whole = if address.is_ipv4() { 32 } else { 128 };
-        let bits = bits.map_or(Some(whole), |bits| bits.parse().ok()).filter(|bits| *bits <= whole)?;
-        Some(Network { address, bits })
-    }
-
-    fn contains(&self, other: IpAddr) -> bool {
-        let (own, other, whole) = match (self.address, other) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits().into(), other.to_bits().into(), 32),
-            (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits(), other.to_bits(), 128),
-            _ => return false,
-        };
-        let different: u128 = own ^ other;
-        // Without any bits to compare, the shift overflows, and every address is contained.
-        different.checked_shr(whole - self.bits).unwrap_or_default() == 0
+        text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from)).map(Network)
     }
 }
 
