@@ -6,7 +6,8 @@ use tandem_common::java::jackson::{self, bean};
 use super::Distro;
 
 /// A subscriber at another member.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, serde::Serialize)]
+#[serde(rename_all = "camelCase")]
 #[allow(missing_docs, reason = "the official JSON keys")]
 pub struct RemoteSubscriber {
     pub addr_str: String,

@@ -1,4 +1,5 @@
-//! Writes JSON directly into a buffer, and in the same form as Jackson (compat/spec/naming-api.md §1.3).
+//! Writes JSON directly into a buffer, and in the same form as Jackson (compat/spec/naming-api.md §1.3). That is for instance
+//! lists, the content of configurations and replication. Other responses are serde types.
 
 use serde::de::{Deserialize, Deserializer, Error as _};
 use serde_json::value::RawValue;
@@ -217,8 +218,18 @@ impl JsonBuffer {
 
     /// Writes a value by serde. Its maps must have texts as keys.
     pub fn value(&mut self, value: &impl serde::Serialize) -> &mut Self {
-        // Writing into memory does not fail.
-        let _ = serde_json::to_writer(&mut self.out, value);
+        jackson::write(&mut self.out, value);
+        self
+    }
+
+    /// Adds the fields of a struct to an object that has some already.
+    pub fn fields(&mut self, value: &impl serde::Serialize) -> &mut Self {
+        let start = self.out.len();
+        self.value(value).out.pop();
+        match self.out.get_mut(start..) {
+            Some([brace, _, ..]) => *brace = b',',
+            _ => self.out.truncate(start),
+        }
         self
     }
 

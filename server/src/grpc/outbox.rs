@@ -184,9 +184,9 @@ impl Outbox {
 
     /// As [`Outbox::ask`], with the fields of a struct.
     pub(super) fn request(&self, subject: Subject, kind: &'static str, fields: &impl Serialize) {
-        let object = serde_json::to_string(fields).unwrap_or_default();
-        let fields = object.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or_default();
-        self.ask(subject, kind, format!(",{fields}").as_bytes(), false);
+        let mut json = JsonBuffer::new();
+        json.fields(fields);
+        self.ask(subject, kind, &json.into_bytes(), false);
     }
 
     /// Sends the list of a service to this client alone. It is written under the lock, so that it cannot replace a later one.

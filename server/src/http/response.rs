@@ -70,6 +70,11 @@ impl Response {
         Ok(Self::json_text(body))
     }
 
+    /// A value as JSON in Jackson's form.
+    pub(crate) fn jackson(value: &impl Serialize) -> Self {
+        Self::json_text(tandem_common::java::jackson::to_vec(value))
+    }
+
     /// An answer that comes later.
     pub fn later(answer: impl Future<Output = Response> + Send + 'static) -> Self {
         Response { status: 200, later: Some(Later(Box::new(Mutex::new(Box::pin(answer))))), ..Response::default() }

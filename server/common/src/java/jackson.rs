@@ -3,6 +3,8 @@
 //!
 //! Clients without static types depend on it: they send `{"port":"80","metadata":{"grpc":true}}`.
 
+mod write;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::{self, Formatter};
@@ -14,6 +16,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use smol_str::SmolStr;
 
+pub use self::write::{any_number, to_vec, write};
 use crate::java;
 
 /// A type that can be read as Jackson reads it. `bean!` implements it for structs. `null` becomes an empty text, list

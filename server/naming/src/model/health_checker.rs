@@ -101,19 +101,7 @@ impl<'de> Jackson<'de> for HealthChecker {
 
 /// Writes a checker with its type.
 pub fn write(json: &mut JsonBuffer, checker: &HealthChecker) {
-    match checker {
-        HealthChecker::Tcp => json.raw("{\"type\":\"TCP\"}"),
-        HealthChecker::None => json.raw("{\"type\":\"NONE\"}"),
-        HealthChecker::Http { path, headers, expected_response_code } => {
-            json.raw("{\"type\":\"HTTP\",\"path\":").string(path).raw(",\"headers\":").string(headers);
-            json.raw(",\"expectedResponseCode\":").int(i64::from(*expected_response_code)).raw("}")
-        }
-        HealthChecker::Mysql { user, pwd, cmd } => {
-            json.raw("{\"type\":\"MYSQL\",\"user\":").string_or_null(user.as_deref());
-            json.raw(",\"pwd\":").string_or_null(pwd.as_deref());
-            json.raw(",\"cmd\":").string_or_null(cmd.as_deref()).raw("}")
-        }
-    };
+    json.value(checker);
 }
 
 #[cfg(test)]

@@ -74,18 +74,7 @@ fn labels(expression: &str) -> Option<Vec<String>> {
 
 /// Writes a selector.
 pub fn write(json: &mut JsonBuffer, selector: &Selector) {
-    match selector {
-        Selector::None => {
-            json.raw("{\"type\":\"none\"}");
-        }
-        Selector::Label { expression, labels } => {
-            json.raw("{\"type\":\"label\",\"expression\":").string(expression).raw(",\"labels\":");
-            json.array(labels, |json, label| {
-                json.string(label);
-            });
-            json.raw("}");
-        }
-    }
+    json.value(selector);
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use serde::Serialize;
 use smol_str::SmolStr;
 use tandem_common::tasks;
 
@@ -307,7 +308,8 @@ impl Default for Cluster {
 }
 
 /// How persistent instances of a cluster are checked.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "type", rename_all = "UPPERCASE", rename_all_fields = "camelCase")]
 #[allow(missing_docs, reason = "the fields are the official JSON keys")]
 pub enum HealthChecker {
     /// Connects.
@@ -321,7 +323,8 @@ pub enum HealthChecker {
 }
 
 /// Which instances a consumer sees.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "type", rename_all = "lowercase")]
 pub enum Selector {
     /// All instances.
     None,

@@ -4,14 +4,17 @@
 use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
-use tandem_common::java;
+use tandem_common::java::jackson;
 
-use super::view::{clusters_in_order, shown_in_order};
+use super::catalog_responses::{
+    CatalogCluster, CatalogService, FullInstance, InstancePage, ServiceCounts, ServiceDetail, ServicePage,
+    ServiceWithHosts,
+};
+use super::view::shown_in_order;
 use crate::error::NamingError;
-use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use crate::json::JsonBuffer;
-use crate::model::validate::{group_of, ipv4, name_of};
-use crate::model::{Cluster, Instance, Service, ServiceState, health_checker, selector};
+use crate::model::validate::ipv4;
+use crate::model::{Cluster, Instance, Service, ServiceState};
 use crate::registry::Registry;
 
 /// Maximum memory of a client's regular expression when it is compiled, bytes. It also limits the time.
@@ -19,70 +22,22 @@ const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 
 /// `GET service`.
 pub fn service_detail(service: &Service) -> Vec<u8> {
-    let (id, state) = (service.id(), service.read());
-    let mut json = JsonBuffer::new();
-    json.raw("{\"name\":").string(name_of(&id.name)).raw(",\"namespaceId\":").string(&id.namespace);
-    json.raw(",\"protectThreshold\":").float(state.protect_threshold);
-    json.raw(",\"metadata\":").metadata(&state.metadata).raw(",\"selector\":");
-    selector::write(&mut json, &state.selector);
-    json.raw(",\"groupName\":").string(group_of(&id.name)).raw(",\"clusters\":");
-    json.array(clusters_in_order(&state), |json, (name, cluster)| {
-        json.raw("{\"name\":").string(name).raw(",\"healthChecker\":");
-        health_checker::write(json, &cluster.health_checker);
-        json.raw(",\"metadata\":").metadata(&cluster.metadata).raw("}");
-    });
-    json.raw("}");
-    json.into_bytes()
+    jackson::to_vec(&ServiceDetail::of(service.id(), &service.read()))
 }
 
 /// `GET catalog/service`.
 pub fn catalog_service(service: &Service) -> Vec<u8> {
-    let (id, state) = (service.id(), service.read());
-    let mut json = JsonBuffer::new();
-    json.raw("{\"service\":{\"name\":").string(name_of(&id.name));
-    json.raw(",\"protectThreshold\":").float(state.protect_threshold);
-    json.raw(",\"groupName\":").string(group_of(&id.name)).raw(",\"selector\":");
-    selector::write(&mut json, &state.selector);
-    json.raw(",\"metadata\":").metadata(&state.metadata).raw("},\"clusters\":");
-    let used = state.used_clusters();
-    json.array(clusters_in_order(&state), |json, (name, cluster)| {
-        catalog_cluster(json, &id.name, name, cluster, !used.contains(name));
-    });
-    json.raw("}");
-    json.into_bytes()
+    jackson::to_vec(&CatalogService::of(service.id(), &service.read()))
 }
 
 /// Writes a cluster, as `catalog/service` shows it and as the record of a service contains it.
 pub fn catalog_cluster(json: &mut JsonBuffer, service: &str, name: &str, cluster: &Cluster, empty: bool) {
-    json.raw("{\"serviceName\":").string(service).raw(",\"name\":").string(name).raw(",\"healthChecker\":");
-    health_checker::write(json, &cluster.health_checker);
-    json.raw(",\"defaultPort\":80,\"defaultCheckPort\":80,\"useIPPort4Check\":").bool(cluster.use_instance_port);
-    json.raw(",\"metadata\":").metadata(&cluster.metadata).raw(",\"sitegroup\":\"\",\"defCkport\":");
-    json.int(i64::from(cluster.check_port)).raw(",\"empty\":").bool(empty);
-    json.raw(",\"defIPPort\":").int(i64::from(cluster.default_port)).raw("}");
+    json.value(&CatalogCluster::of(service, name, cluster, empty));
 }
 
 /// Writes an instance with all fields, as `catalog/instances` shows it.
 pub fn full_instance(json: &mut JsonBuffer, instance: &Instance) {
-    json.raw("{\"instanceId\":").string_or_null(instance.id().as_deref());
-    json.raw(",\"ip\":").string(&instance.ip).raw(",\"port\":").int(i64::from(instance.port));
-    json.raw(",\"weight\":").double(instance.weight).raw(",\"healthy\":").bool(instance.healthy);
-    json.raw(",\"enabled\":").bool(instance.enabled).raw(",\"ephemeral\":").bool(instance.ephemeral);
-    json.raw(",\"clusterName\":").string(&instance.cluster_name);
-    json.raw(",\"serviceName\":").string(&instance.service_name);
-    if let Some(metadata) = &instance.metadata {
-        json.raw(",\"metadata\":").metadata(metadata);
-    }
-    json.raw(",\"lastBeat\":").int(instance.last_beat).raw(",\"marked\":").bool(instance.marked);
-    if let Some(app) = &instance.app {
-        json.raw(",\"app\":").string(app);
-    }
-    if let Some(generator) = instance.id_generator() {
-        json.raw(",\"instanceIdGenerator\":").string(generator);
-    }
-    json.raw(",\"instanceHeartBeatTimeOut\":").int(heart_beat_timeout(instance));
-    json.raw(",\"ipDeleteTimeout\":").int(ip_delete_timeout(instance));
-    json.raw(",\"instanceHeartBeatInterval\":").int(heart_beat_interval(instance)).raw("}");
+    json.value(&FullInstance::of(instance));
 }
 
 /// `GET catalog/instances`: one page of a cluster's instances.
@@ -98,10 +53,10 @@ pub fn instances_page(state: &ServiceState, cluster: &str, page: i32, size: i32)
     }
     let place = |index: i64| usize::try_from(index).unwrap_or_default();
     let shown = instances.get(place(start)..place(end)).unwrap_or_default();
-    let mut json = JsonBuffer::new();
-    json.raw("{\"list\":").array(shown, |json, instance| full_instance(json, instance));
-    json.raw(",\"count\":").int(count).raw("}");
-    Ok(json.into_bytes())
+    Ok(jackson::to_vec(&InstancePage {
+        list: shown.iter().map(|instance| FullInstance::of(instance)).collect(),
+        count,
+    }))
 }
 
 /// Compiles a Java regular expression that must match a whole text.
@@ -211,44 +166,17 @@ fn contains_port(address: &str) -> Result<bool, NamingError> {
 
 /// `GET catalog/services`.
 pub fn services_json(services: &[Arc<Service>], total: usize) -> Vec<u8> {
-    let mut json = JsonBuffer::new();
-    json.raw("{\"serviceList\":").array(services, |json, service| {
-        let (id, state) = (service.id(), service.read());
-        let count = state.all_shown().count();
-        let healthy = state.all_shown().filter(|instance| instance.healthy).count();
-        // A service without instances gives 0/0, which is never at or below a threshold.
-        let triggered = count > 0 && healthy as f32 / count as f32 <= state.protect_threshold;
-        json.raw("{\"name\":").string(name_of(&id.name)).raw(",\"groupName\":").string(group_of(&id.name));
-        json.raw(",\"clusterCount\":").int(state.clusters.len() as i64).raw(",\"ipCount\":").int(count as i64);
-        json.raw(",\"healthyInstanceCount\":").int(healthy as i64);
-        json.raw(",\"triggerFlag\":\"").bool(triggered).raw("\"}");
-    });
-    json.raw(",\"count\":").int(if services.is_empty() { 0 } else { total as i64 }).raw("}");
-    json.into_bytes()
+    let service_list = services.iter().map(|service| ServiceCounts::of(service.id(), &service.read())).collect();
+    jackson::to_vec(&ServicePage { service_list, count: if services.is_empty() { 0 } else { total } })
 }
 
 /// `GET catalog/services?withInstances=true`.
 pub fn services_with_instances_json(services: &[Arc<Service>]) -> Vec<u8> {
+    // One service at a time, because each is written under its lock.
     let mut json = JsonBuffer::new();
     json.array(services, |json, service| {
-        let (id, state) = (service.id(), service.read());
-        json.raw("{\"serviceName\":").string(name_of(&id.name)).raw(",\"groupName\":").string(group_of(&id.name));
-        json.raw(",\"clusterMap\":{");
-        let mut clusters = shown_in_order(&state);
-        // This answer is built from a hash table of its own, which starts with eight places.
-        java::sized_hash_order(&mut clusters, 8, |(name, _)| (*name).to_owned());
-        for (at, (cluster, instances)) in clusters.into_iter().enumerate() {
-            json.raw(if at > 0 { "," } else { "" }).string(cluster).raw(":{\"hosts\":");
-            json.array(instances, |json, instance| {
-                json.raw("{\"valid\":").bool(instance.healthy);
-                json.raw(",\"metadata\":").metadata_or_null(instance.metadata.as_ref());
-                json.raw(",\"port\":").int(i64::from(instance.port)).raw(",\"ip\":").string(&instance.ip);
-                json.raw(",\"weight\":").double(instance.weight);
-                json.raw(",\"enabled\":").bool(instance.enabled).raw("}");
-            });
-            json.raw("}");
-        }
-        json.raw("},\"metadata\":").metadata(&state.metadata).raw("}");
+        let state = service.read();
+        json.value(&ServiceWithHosts::of(service.id(), &state, &mut shown_in_order(&state)));
     });
     json.into_bytes()
 }

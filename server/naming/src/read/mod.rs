@@ -10,6 +10,7 @@
 //! - [`service_checksum`]: the checksum that lists show, which members compare
 
 pub mod catalog;
+mod catalog_responses;
 pub mod listing;
 mod reader;
 pub mod service_checksum;

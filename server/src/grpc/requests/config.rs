@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use serde::Serialize;
 use tandem_auth::User;
 use tandem_auth::resource::{self, Action};
 use tandem_common::clock::now_ms;
@@ -20,7 +21,7 @@ use tandem_naming::model::validate::illegal_characters;
 use tandem_naming_service::rules::Rejection;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
+use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success, success_with};
 use crate::grpc::client::Client;
 use crate::grpc::outbox::Subject;
 
@@ -117,18 +118,38 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     json.reserve(content.len() + content.len() / 8 + FIELD_BYTES);
     // The strict check is many times as fast as the lossy one.
     let text = str::from_utf8(&content).map_or_else(|_| String::from_utf8_lossy(&content), Into::into);
-    json.raw(",\"content\":").string(&text);
-    if let Some(key) = release.data_key.as_deref().or((kind == Kind::Formal).then_some("")) {
-        json.raw(",\"encryptedDataKey\":").string(key);
-    }
-    json.raw(",\"contentType\":").string(&file_type).raw(",\"md5\":").string(&release.md5);
-    json.raw(",\"lastModified\":").int(release.modified_ms).raw(",\"beta\":").bool(kind == Kind::Beta);
-    if let Kind::Tag(tag) = &kind
-        && !request.about.version.starts_with(PYTHON)
-    {
-        json.raw(",\"tag\":").string(&java::url_encode(tag));
-    }
+    json.raw(",\"content\":").string(&text).fields(&ReleaseFields {
+        encrypted_data_key: release.data_key.as_deref().or((kind == Kind::Formal).then_some("")),
+        content_type: &file_type,
+        md5: &release.md5,
+        state: ReleaseState { last_modified: release.modified_ms, beta: kind == Kind::Beta },
+        tag: match &kind {
+            Kind::Tag(tag) if !request.about.version.starts_with(PYTHON) => Some(java::url_encode(tag)),
+            _ => None,
+        },
+    });
     Ok(json)
+}
+
+/// The fields of a `ConfigQueryResponse` that follow the content.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ReleaseFields<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encrypted_data_key: Option<&'a str>,
+    content_type: &'a str,
+    md5: &'a str,
+    #[serde(flatten)]
+    state: ReleaseState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tag: Option<String>,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ReleaseState {
+    last_modified: i64,
+    beta: bool,
 }
 
 /// `ConfigPublishRequest`. With `casMd5` only if the present content has this MD5.
@@ -184,11 +205,13 @@ bean!(Listening = Listening { is_listen: true, ..Listening::default() };
     "listen" => is_listen, "configListenContexts" => contexts);
 
 /// A configuration, and the MD5 of what the client has of it.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
 struct Context {
-    data_id: String,
     group: String,
+    data_id: String,
     tenant: String,
+    #[serde(skip)]
     md5: String,
 }
 
@@ -246,23 +269,30 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         });
         client.listen(named, AbortOnDropHandle::new(listener));
     }
-    let mut json = success();
-    json.raw(",\"changedConfigs\":").array(&changed, |json, context| {
-        json.raw("{\"group\":").string(&context.group).raw(",\"dataId\":").string(&context.data_id);
-        json.raw(",\"tenant\":").string(&context.tenant).raw("}");
-    });
-    Ok(json)
+    Ok(success_with(&ListenResponse { changed_configs: &changed }))
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ListenResponse<'a, T> {
+    changed_configs: &'a [T],
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ChangeNotification<'a> {
+    data_id: &'a str,
+    group: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    tenant: &'a str,
+    module: &'a str,
 }
 
 /// Tells a client that a configuration has changed. The client reads it then.
 pub(super) fn tell(client: &Client, named: &ConfigKey, is_repeated: bool) {
-    let [data_id, group, tenant] = named.parts();
+    let [data_id, group, tenant] = &named.parts();
     let mut fields = JsonBuffer::new();
-    fields.raw(",\"dataId\":").string(&data_id).raw(",\"group\":").string(&group);
-    if !tenant.is_empty() {
-        fields.raw(",\"tenant\":").string(&tenant);
-    }
-    fields.raw(",\"module\":\"config\"");
+    fields.fields(&ChangeNotification { data_id, group, tenant, module: "config" });
     let subject = Subject::Config(named.clone());
     client.outbox.ask(subject, "ConfigChangeNotifyRequest", &fields.into_bytes(), is_repeated);
 }

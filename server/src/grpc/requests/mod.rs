@@ -11,6 +11,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use serde::Serialize;
 use serde::de::{Deserializer, Error, SeqAccess, Visitor};
 use tandem_auth::resource::Action;
 use tandem_auth::{Credentials, Denied, User};
@@ -167,6 +168,31 @@ fn success() -> JsonBuffer {
     json
 }
 
+fn success_with(fields: &impl Serialize) -> JsonBuffer {
+    let mut json = success();
+    json.fields(fields);
+    json
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ServerCheckResponse<'a> {
+    connection_id: &'a str,
+    support_ability_negotiation: bool,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ErrorResponse {
+    result_code: u16,
+    error_code: u16,
+    message: String,
+    success: bool,
+    /// Numbers and booleans of the usual response are never left out.
+    #[serde(flatten)]
+    of_query: Option<config::ReleaseState>,
+}
+
 /// A request of a client whose connection is set up.
 struct Request<'a> {
     client: &'a Arc<Client>,
@@ -224,16 +250,10 @@ pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'stat
             (kind.unwrap_or("ErrorResponse"), json.into_bytes())
         }
         Err(Refusal { form, code, message }) => {
-            let result = if form == Form::Thrown { code } else { SERVER_ERROR };
-            let mut json = JsonBuffer::new();
-            json.raw("{\"resultCode\":").int(result.into()).raw(",\"errorCode\":").int(code.into());
-            json.raw(",\"message\":").string(&message).raw(",\"success\":false");
-            if form == Form::Answer && received.kind == config::QUERY {
-                // Numbers and booleans are never left out.
-                json.raw(",\"lastModified\":0,\"beta\":false");
-            }
-            json.raw("}");
-            (kind.filter(|_| form == Form::Answer).unwrap_or("ErrorResponse"), json.into_bytes())
+            let result_code = if form == Form::Thrown { code } else { SERVER_ERROR };
+            let of_query = (form == Form::Answer && received.kind == config::QUERY).then(Default::default);
+            let response = ErrorResponse { result_code, error_code: code, message, success: false, of_query };
+            (kind.filter(|_| form == Form::Answer).unwrap_or("ErrorResponse"), jackson::to_vec(&response))
         }
     }
 }
@@ -248,9 +268,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     }
     let kind = received.kind.as_str();
     if kind == "ServerCheckRequest" {
-        let mut json = success();
-        json.raw(",\"connectionId\":").string(&client.id).raw(",\"supportAbilityNegotiation\":true");
-        return Ok(json);
+        return Ok(success_with(&ServerCheckResponse { connection_id: &client.id, support_ability_negotiation: true }));
     }
     if !is_known {
         return Err(Refusal::port(NO_HANDLER, "RequestHandler Not Found"));

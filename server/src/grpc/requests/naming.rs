@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::Serialize;
 use tandem_auth::resource::Action;
 use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
@@ -13,7 +14,7 @@ use tandem_naming::read::service_names::{self, Query};
 use tandem_naming_service::{permitted, rules};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success};
+use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success, success_with};
 use crate::grpc::client::Client;
 use crate::grpc::outbox::Subject;
 
@@ -71,10 +72,20 @@ impl Asked {
     }
 }
 
+#[derive(Serialize)]
+struct InstanceResponse<'a> {
+    r#type: &'a str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ServiceListResponse<'a, T> {
+    count: i32,
+    service_names: &'a [T],
+}
+
 fn answer_with_type(kind: &str) -> JsonBuffer {
-    let mut json = success();
-    json.raw(",\"type\":").string(kind);
-    json
+    success_with(&InstanceResponse { r#type: kind })
 }
 
 fn unsupported(kind: &str) -> Refusal {
@@ -190,9 +201,5 @@ pub(super) async fn list(request: Request<'_>) -> Answer {
     };
     let services = request.client.node.naming.readable(user.as_ref(), query.namespace)?;
     let found = service_names::page_of(services.unwrap_or_default(), query)?;
-    let mut json = success();
-    json.raw(",\"count\":").int(found.count.into()).raw(",\"serviceNames\":").array(&found.names, |json, name| {
-        json.string(name);
-    });
-    Ok(json)
+    Ok(success_with(&ServiceListResponse { count: found.count, service_names: &found.names }))
 }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use serde::Serialize;
 use tandem_auth::resource::Action;
 use tandem_common::java;
 use tandem_naming::error::NamingError;
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Service, ServiceId};
 use tandem_naming::read::catalog::{self, ServicesQuery};
 use tandem_naming::read::view::clusters_in_order;
@@ -90,6 +90,22 @@ fn instances<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
+#[derive(Serialize)]
+struct ResponseTimes<'a> {
+    clusters: Vec<ClusterTimes<'a>>,
+}
+
+#[derive(Serialize)]
+struct ClusterTimes<'a> {
+    name: &'a str,
+    #[serde(rename = "checkRTBest")]
+    best: i64,
+    #[serde(rename = "checkRTWorst")]
+    worst: i64,
+    #[serde(rename = "checkRTNormalized")]
+    normalized: i32,
+}
+
 /// Response times of health checks. This node does not record them, so it answers as for a cluster that was never
 /// checked.
 fn response_times<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
@@ -99,12 +115,7 @@ fn response_times<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let service = find(node, request, &name)?.ok_or_else(|| ApiError::illegal("request service doesn't exist"))?;
         let state = service.read();
         let normalized = node.switches.get().tcp_health_params.max;
-        let mut json = JsonBuffer::new();
-        json.raw("{\"clusters\":").array(clusters_in_order(&state), |json, (name, _)| {
-            json.raw("{\"name\":").string(name).raw(",\"checkRTBest\":").int(i64::MAX);
-            json.raw(",\"checkRTWorst\":0,\"checkRTNormalized\":").int(i64::from(normalized)).raw("}");
-        });
-        json.raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        let times = |(name, _)| ClusterTimes { name, best: i64::MAX, worst: 0, normalized };
+        Ok(Response::jackson(&ResponseTimes { clusters: clusters_in_order(&state).into_iter().map(times).collect() }))
     })
 }

@@ -9,7 +9,6 @@ use smol_str::SmolStr;
 use tandem_common::java;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, metadata, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::view::instances_in_order;
@@ -205,14 +204,37 @@ fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let key = InstanceKey { ip: ip.into(), port, cluster: cluster.into() };
         let known = state.record(&key).and_then(|record| state.shown(record).next());
         let instance = known.ok_or_else(|| NamingError::not_found("no matched ip found!"))?;
-        let mut json = JsonBuffer::new();
-        json.raw("{\"service\":").string(&id.name).raw(",\"ip\":").string(&instance.ip);
-        json.raw(",\"port\":").int(i64::from(instance.port)).raw(",\"clusterName\":").string(&instance.cluster_name);
-        json.raw(",\"weight\":").double(instance.weight).raw(",\"healthy\":").bool(instance.healthy);
-        json.raw(",\"instanceId\":").string_or_null(instance.id().as_deref());
-        json.raw(",\"metadata\":").metadata_or_null(instance.metadata.as_ref()).raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        Ok(Response::jackson(&InstanceDetail {
+            service: &id.name,
+            ip: &instance.ip,
+            port: instance.port,
+            cluster_name: &instance.cluster_name,
+            weight: instance.weight,
+            healthy: instance.healthy,
+            instance_id: instance.id().as_deref(),
+            metadata: instance.metadata.as_ref(),
+        }))
     })
+}
+
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+struct InstanceDetail<'a> {
+    service: &'a str,
+    ip: &'a str,
+    port: i32,
+    cluster_name: &'a str,
+    #[serde(serialize_with = "java::jackson::any_number")]
+    weight: f64,
+    healthy: bool,
+    instance_id: Option<&'a str>,
+    metadata: Option<&'a tandem_naming::model::Metadata>,
+}
+
+/// Each instance as `ip:port_healthy`.
+#[derive(serde::Serialize)]
+struct Statuses {
+    ips: Vec<String>,
 }
 
 /// The real health of every instance, without the protect threshold. Members compare it.
@@ -236,12 +258,8 @@ fn statuses<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             .find(namespace, name)
             .ok_or_else(|| NamingError::not_found(format!("service: {name} not found.")))?;
         let state = service.read();
-        let mut json = JsonBuffer::new();
-        json.raw("{\"ips\":");
-        json.array(instances_in_order(&state).into_iter().flat_map(|(_, all)| all), |json, instance| {
-            json.string(&format!("{}:{}_{}", instance.ip, instance.port, instance.healthy));
-        });
-        json.raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        let instances = instances_in_order(&state).into_iter().flat_map(|(_, all)| all);
+        let ips = instances.map(|it| format!("{}:{}_{}", it.ip, it.port, it.healthy)).collect();
+        Ok(Response::jackson(&Statuses { ips }))
     })
 }

@@ -13,7 +13,6 @@ use tandem_common::clock::now_ms;
 use tandem_common::java;
 use tandem_common::java::jackson::{self, bean};
 use tandem_common::telemetry::metrics;
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, Metadata, ServiceId, validate};
 use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming_service::v1::UNKNOWN_INSTANCE;
@@ -146,19 +145,20 @@ pub(in crate::http) fn written(node: &Node, known: Option<BeatAnswer>) -> Respon
         // Almost every beat gets this answer.
         return Response::json_text(r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#);
     }
-    let mut json = JsonBuffer::with_capacity(72);
-    json.raw("{\"clientBeatInterval\":");
-    match interval {
-        None => json.int(switches.client_beat_interval).raw(",\"code\":").int(UNKNOWN_INSTANCE).raw("}"),
-        Some(interval) => json
-            .int(interval)
-            .raw(",\"code\":")
-            .int(OK)
-            .raw(",\"lightBeatEnabled\":")
-            .bool(switches.light_beat_enabled)
-            .raw("}"),
-    };
-    Response::json_text(json.into_bytes())
+    Response::jackson(&BeatResponse {
+        client_beat_interval: interval.unwrap_or(switches.client_beat_interval),
+        code: if interval.is_some() { OK } else { UNKNOWN_INSTANCE },
+        light_beat_enabled: interval.map(|_| switches.light_beat_enabled),
+    })
+}
+
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BeatResponse {
+    client_beat_interval: i64,
+    code: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    light_beat_enabled: Option<bool>,
 }
 
 /// The instance that the parameter `beat` describes, if there is one.

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use serde::Deserializer;
+use serde::{Deserializer, Serialize};
 use tandem_common::java;
 use tandem_common::java::jackson::{self, Jackson};
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{DEFAULT_CLUSTER, Instance, InstanceKey, ServiceId, metadata, validate};
 use tandem_naming::write::metadata_batch::{Action, Targets};
 
@@ -41,12 +40,12 @@ async fn apply(node: &Node, request: &Request, action: Action) -> Result<Respons
         }
         _ => Vec::new(),
     };
-    let mut json = JsonBuffer::new();
-    json.raw("{\"updated\":").array(updated, |json, key| {
-        json.string(&key);
-    });
-    json.raw("}");
-    Ok(Response::json_text(json.into_bytes()))
+    Ok(Response::jackson(&UpdatedInstances { updated }))
+}
+
+#[derive(Serialize)]
+struct UpdatedInstances {
+    updated: Vec<String>,
 }
 
 /// The addresses in the parameter `instances`. `None` if it cannot be parsed.

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use indexmap::IndexSet;
+use indexmap::{IndexMap, IndexSet};
+use serde::Serialize;
 use tandem_auth::resource::{Action, Kind};
 use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_distro::subscribers::RemoteSubscriber;
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Service, ServiceId, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::catalog;
@@ -23,6 +23,25 @@ use crate::node::Node;
 /// The official `NumberUtils.toInt`: returns 0 for a text that is no number.
 pub(in crate::http) fn int_or_zero(text: &str) -> i32 {
     java::parse_int(text).unwrap_or(0)
+}
+
+#[derive(Serialize)]
+struct NamesByNamespace<'a> {
+    services: IndexMap<&'a str, Vec<String>>,
+    count: usize,
+}
+
+/// `doms` is a list of names, or has one for each namespace.
+#[derive(Serialize)]
+struct DomNames<T> {
+    count: usize,
+    doms: T,
+}
+
+#[derive(Default, Serialize)]
+struct SubscriberPage {
+    subscribers: Vec<RemoteSubscriber>,
+    count: i32,
 }
 
 /// `GET service/list`.
@@ -53,40 +72,31 @@ pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
             namespaces.retain(|it| user.is_none_or(|user| user.may_some(Kind::Service, Some(it), Action::Read)));
         }
         java::hash_order(&mut namespaces, false, |name| name.to_string());
-        let mut json = JsonBuffer::new();
-        json.raw("{\"services\":{");
-        for (at, namespace) in namespaces.iter().enumerate() {
+        let mut found = IndexMap::new();
+        for namespace in &namespaces {
             let mut services = node.naming.readable(user, namespace)?.ok_or_else(|| {
                 ApiError::internal(
                     "Cannot invoke \"java.util.Map.entrySet()\" because the return value of \
                      \"com.alibaba.nacos.naming.core.ServiceManager.chooseServiceMap(String)\" is null",
                 )
             })?;
-            json.raw(if at > 0 { "," } else { "" }).string(namespace).raw(":");
             let expression = expression.as_ref().map_err(Clone::clone)?;
             services.retain(|service| {
                 catalog::matches(service, expression)
                     && (!responsible_only || node.distro.responsible(&service.id().name))
             });
-            name_set(&mut json, &services);
+            found.insert(&**namespace, name_set(&services));
         }
-        json.raw("},\"count\":").int(namespaces.len() as i64).raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        Ok(Response::jackson(&NamesByNamespace { count: found.len(), services: found }))
     })
 }
 
-/// Writes names without groups and without repeats, in the order of a Java hash set.
-fn name_set(json: &mut JsonBuffer, services: &[Arc<Service>]) {
-    let mut names: Vec<&str> = bare_names(services).into_iter().collect();
+/// Names without groups and without repeats, in the order of a Java hash set.
+fn name_set(services: &[Arc<Service>]) -> Vec<String> {
+    let names: IndexSet<&str> = services.iter().map(|service| validate::name_of(&service.id().name)).collect();
+    let mut names = Vec::from_iter(names);
     java::hash_order(&mut names, false, |name| *name);
-    json.array(&names, |json, name| {
-        json.string(name);
-    });
-}
-
-/// Names without their groups, each once.
-fn bare_names(services: &[Arc<Service>]) -> IndexSet<&str> {
-    services.iter().map(|service| validate::name_of(&service.id().name)).collect()
+    names.into_iter().map(str::to_owned).collect()
 }
 
 /// `GET api/allDomNames`.
@@ -95,7 +105,6 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
         let agent = Agent::parse(&request.agent());
         let responsible_only = java::parse_bool(&request.params.optional("responsibleOnly", "false"));
         let shown = |service: &Arc<Service>| !responsible_only || node.distro.responsible(&service.id().name);
-        let mut json = JsonBuffer::new();
         if agent.client == ClientType::Dns && agent.version.is_some_and(|version| version <= [1, 0, 1]) {
             // Sorted by grouped names, with one name per service.
             let services = node.naming.read().namespace("public").unwrap_or_default();
@@ -104,30 +113,17 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
                 .filter(|service| shown(service))
                 .map(|service| validate::name_of(&service.id().name))
                 .collect();
-            json.raw("{\"count\":").int(names.len() as i64).raw(",\"doms\":").array(names, |json, name| {
-                json.string(name);
-            });
-            json.raw("}");
-            return Ok(Response::json_text(json.into_bytes()));
+            return Ok(Response::jackson(&DomNames { count: names.len(), doms: names }));
         }
         let mut namespaces = node.naming.read().namespaces();
         java::hash_order(&mut namespaces, false, |name| name.to_string());
-        let all: Vec<(_, Vec<Arc<Service>>)> = namespaces
-            .into_iter()
-            .map(|namespace| {
-                let mut services = node.naming.read().namespace(&namespace).unwrap_or_default();
-                services.retain(&shown);
-                (namespace, services)
-            })
-            .collect();
-        let count: usize = all.iter().map(|(_, services)| bare_names(services).len()).sum();
-        json.raw("{\"count\":").int(count as i64).raw(",\"doms\":{");
-        for (at, (namespace, services)) in all.iter().enumerate() {
-            json.raw(if at > 0 { "," } else { "" }).string(namespace).raw(":");
-            name_set(&mut json, services);
+        let mut doms = IndexMap::new();
+        for namespace in &namespaces {
+            let mut services = node.naming.read().namespace(namespace).unwrap_or_default();
+            services.retain(&shown);
+            doms.insert(&**namespace, name_set(&services));
         }
-        json.raw("}}");
-        Ok(Response::json_text(json.into_bytes()))
+        Ok(Response::jackson(&DomNames { count: doms.values().map(Vec::len).sum(), doms }))
     })
 }
 
@@ -166,21 +162,11 @@ pub(super) fn subscribers<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answ
         let count = i32::try_from(found.len()).unwrap_or(i32::MAX);
         let start = page.wrapping_sub(1).wrapping_mul(size).max(0);
         let end = start.wrapping_add(size).min(count);
-        let mut json = JsonBuffer::new();
         if end < start || start > count {
-            json.raw("{\"subscribers\":[],\"count\":0}");
-            return Ok(Response::json_text(json.into_bytes()));
+            return Ok(Response::jackson(&SubscriberPage::default()));
         }
         let shown =
-            found.iter().skip(usize::try_from(start).unwrap_or(0)).take(usize::try_from(end - start).unwrap_or(0));
-        json.raw("{\"subscribers\":").array(shown, |json, known| {
-            json.raw("{\"addrStr\":").string(&known.addr_str).raw(",\"agent\":").string(&known.agent);
-            json.raw(",\"app\":").string(&known.app);
-            json.raw(",\"ip\":").string(&known.ip);
-            json.raw(",\"namespaceId\":").string(&known.namespace_id);
-            json.raw(",\"serviceName\":").string(&known.service_name).raw("}");
-        });
-        json.raw(",\"count\":").int(i64::from(count)).raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+            found.into_iter().skip(usize::try_from(start).unwrap_or(0)).take(usize::try_from(end - start).unwrap_or(0));
+        Ok(Response::jackson(&SubscriberPage { subscribers: shown.collect(), count }))
     })
 }

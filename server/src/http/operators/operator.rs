@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::Serialize;
 use tandem_cluster::member::{Member, MemberState};
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::switch_entries;
 
 use super::host_load;
@@ -65,32 +65,39 @@ pub(in crate::http) async fn change_switch(node: &Node, entry: &str, value: &str
     }
 }
 
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct NodeMetrics {
+    status: &'static str,
+    service_count: usize,
+    instance_count: usize,
+    raft_notify_task_count: usize,
+    responsible_service_count: usize,
+    responsible_instance_count: usize,
+    cpu: f64,
+    load: f64,
+    mem: f64,
+}
+
 fn metrics<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         // Nacos 2.x has added this parameter. The counts of clients are in `/v2`.
         if request.params.get("onlyStatus").is_some_and(|text| text.eq_ignore_ascii_case("true")) {
             return Response::json(&serde_json::json!({"status": node.status.current().as_str()}));
         }
-        // The numbers of all services and instances, and of those that this node owns.
-        let (mut services, mut instances, mut own_services, mut own_instances) = (0, 0, 0, 0);
+        let (cpu, load, mem) = (host_load::cpu(), host_load::load(), host_load::memory());
+        let mut metrics =
+            NodeMetrics { status: node.status.current().as_str(), cpu, load, mem, ..NodeMetrics::default() };
         for service in node.naming.read().services() {
-            let held = {
-                let state = service.read();
-                state.count() as i64
-            };
-            (services, instances) = (services + 1, instances + held);
+            let instances = service.read().count();
+            metrics.service_count += 1;
+            metrics.instance_count += instances;
             if node.distro.responsible(&service.id().name) {
-                (own_services, own_instances) = (own_services + 1, own_instances + held);
+                metrics.responsible_service_count += 1;
+                metrics.responsible_instance_count += instances;
             }
         }
-        let mut json = JsonBuffer::new();
-        json.raw("{\"status\":\"").raw(node.status.current().as_str()).raw("\",\"serviceCount\":").int(services);
-        json.raw(",\"instanceCount\":").int(instances).raw(",\"raftNotifyTaskCount\":0");
-        json.raw(",\"responsibleServiceCount\":").int(own_services);
-        json.raw(",\"responsibleInstanceCount\":").int(own_instances);
-        json.raw(",\"cpu\":").double(host_load::cpu()).raw(",\"load\":").double(host_load::load());
-        json.raw(",\"mem\":").double(host_load::memory()).raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        Ok(Response::jackson(&metrics))
     })
 }
 
@@ -105,6 +112,12 @@ fn servers<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ServiceOwner {
+    responsible_server: String,
+}
+
 fn responsible_server<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
@@ -113,12 +126,9 @@ fn responsible_server<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'
         if node.naming.read().find(namespace, name).is_none() {
             return Err(ApiError::illegal("service not found"));
         }
-        let mut json = JsonBuffer::new();
         // Without a healthy member, or with Distro switched off, this node counts as the owner, as in official nodes.
         let owner = node.members.owner(name).filter(|_| node.switches.get().distro_enabled);
-        let owner = owner.unwrap_or_else(|| node.settings.address());
-        json.raw("{\"responsibleServer\":").string(&owner).raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        Ok(Response::jackson(&ServiceOwner { responsible_server: owner.unwrap_or_else(|| node.settings.address()) }))
     })
 }
 
@@ -132,27 +142,35 @@ fn distro_status<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
+#[derive(Serialize)]
+struct PushState {
+    succeed: usize,
+    total: usize,
+    ratio: PushRatio,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<[(); 0]>,
+    reset: bool,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum PushRatio {
+    /// Without any push, it is the integer 0.
+    Whole(u8),
+    Share(f32),
+}
+
 fn push_state<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let detail = request.params.spring_bool("detail")?;
         let reset = request.params.spring_bool("reset")?;
         let (total, failed) = node.pushes.get();
-        let succeeded = total.saturating_sub(failed);
-        let mut json = JsonBuffer::new();
-        json.raw("{\"succeed\":").int(succeeded as i64).raw(",\"total\":").int(total as i64).raw(",\"ratio\":");
-        if total == 0 {
-            json.raw("0");
-        } else {
-            json.float(succeeded as f32 / total as f32);
-        }
-        if detail {
-            json.raw(",\"data\":[]");
-        }
+        let succeed = total.saturating_sub(failed);
+        let ratio = if total == 0 { PushRatio::Whole(0) } else { PushRatio::Share(succeed as f32 / total as f32) };
         if reset {
             node.pushes.reset();
         }
-        json.raw(",\"reset\":").bool(reset).raw("}");
-        Ok(Response::json_text(json.into_bytes()))
+        Ok(Response::jackson(&PushState { succeed, total, ratio, data: detail.then_some([]), reset }))
     })
 }
 
@@ -181,11 +199,25 @@ fn set_log_level<'a>(_node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 }
 
 /// The consensus protocol of 1.3 and before, which is idle in every 1.4 node.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct OldRaftPeer {
+    ip: String,
+    term: i64,
+    leader_due_ms: u32,
+    heartbeat_due_ms: u32,
+    state: &'static str,
+}
+
 fn cluster_state<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let mut json = JsonBuffer::new();
-        json.raw("{\"ip\":").string(&node.settings.address());
-        json.raw(",\"term\":-1,\"leaderDueMs\":15000,\"heartbeatDueMs\":5000,\"state\":\"FOLLOWER\"}");
-        Ok(Response::json_text(json.into_bytes()))
+        let ip = node.settings.address();
+        Ok(Response::jackson(&OldRaftPeer {
+            ip,
+            term: -1,
+            leader_due_ms: 15_000,
+            heartbeat_due_ms: 5000,
+            state: "FOLLOWER",
+        }))
     })
 }
