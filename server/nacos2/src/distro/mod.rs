@@ -71,6 +71,8 @@ struct Table {
     in_service: HashMap<ServiceId, BTreeSet<SmolStr>>,
     /// For each peer, the clients whose change it lacks.
     due: HashMap<String, IndexMap<SmolStr, Due>>,
+    /// For each peer, when this node last reached neither it nor a majority.
+    cut_off: HashMap<String, Instant>,
     /// Until a snapshot is loaded: the clients that have ended, which it may still have.
     ended: Option<HashSet<SmolStr>>,
     last_revision: i32,
@@ -131,6 +133,7 @@ impl Distro {
             clients: BTreeMap::new(),
             in_service: HashMap::new(),
             due: HashMap::new(),
+            cut_off: HashMap::new(),
             ended: Some(HashSet::new()),
             last_revision,
             needed: Instant::now(),
@@ -166,10 +169,13 @@ impl Distro {
         Due { since: Instant::now(), is_doubtful, is_streamed: !self.parts.members.owns_by_address() }
     }
 
+    fn lacks_majority(&self, table: &Table) -> bool {
+        2 * table.due.keys().filter(|peer| self.parts.members.is_up(peer)).count() < table.due.len()
+    }
+
     /// Has a change of this node sent to all peers.
     fn announce(&self, table: &mut Table, id: &SmolStr) {
-        let up = table.due.keys().filter(|peer| self.parts.members.is_up(peer)).count();
-        let change = self.due_now(2 * up < table.due.len() && http::address(id).is_some());
+        let change = self.due_now(self.lacks_majority(table) && http::address(id).is_some());
         table.due.values_mut().for_each(|due| _ = due.insert(id.clone(), change));
         self.has_changed.send_replace(());
     }
@@ -211,6 +217,11 @@ impl Distro {
             let was_suspended = asleep.elapsed() > 3 * TICK || clock::jumped_at() != jumped_at;
             let (mut table, mut silent) = (self.table.lock(), Vec::new());
             self.follow_members(&mut table);
+            if self.lacks_majority(&table) {
+                let Table { due, cut_off, .. } = &mut *table;
+                let down = due.keys().filter(|peer| !self.parts.members.is_up(peer));
+                cut_off.extend(down.map(|peer| (peer.clone(), Instant::now())));
+            }
             let by_address = self.parts.members.owns_by_address();
             for (id, client) in &mut table.clients {
                 let is_responsible = self.is_responsible(id, client);

@@ -29,6 +29,8 @@ const RETRY: Duration = Duration::from_millis(500);
 const RING_SETTLES: Duration = Duration::from_secs(6);
 /// How long a doubtful client stays after it has gone to another owner.
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(20);
+/// How long a client must have been heard since a partition to be given to a peer. A silent one ends before that.
+const UNHEARD_MAX: Duration = Duration::from_secs(35);
 const SNAPSHOT_MAX: Duration = Duration::from_secs(20);
 
 impl Distro {
@@ -39,7 +41,9 @@ impl Distro {
     }
 
     pub(crate) fn forget(&self, peer: &str) {
-        self.table.lock().due.remove(peer);
+        let mut table = self.table.lock();
+        table.due.remove(peer);
+        table.cut_off.remove(peer);
         metrics::sync_backlog(peer, 0, Duration::ZERO);
     }
 
@@ -99,11 +103,12 @@ impl Distro {
             return false;
         }
         let is_outdated = change.is_doubtful && !self.owns(&id);
+        let is_withheld = !is_outdated && self.may_have_left(peer, &id).await;
         let request = match self.table.lock().clients.get(&id) {
             Some(client) => Request::new(Operation::Change, &id, client.data.get().as_bytes()),
             None => Request::new(Operation::Delete, &id, &[]),
         };
-        if !is_outdated {
+        if !is_outdated && !is_withheld {
             if !self.parts.members.is_up(peer) || self.call(peer, request).await.is_err() {
                 metrics::sync_failed(peer);
                 return false;
@@ -119,6 +124,26 @@ impl Distro {
             client.renewed = Instant::now().checked_sub(COPY_MAX - UNCONFIRMED_MAX).unwrap_or(client.renewed);
         }
         true
+    }
+
+    /// Whether an HTTP client may have left at the other side of a partition: the peer lacks it, and this node has not heard it
+    /// since. After its next heartbeat, a failed verification has it sent.
+    async fn may_have_left(&self, peer: &str, id: &SmolStr) -> bool {
+        let is_unheard = {
+            let table = self.table.lock();
+            let since = table.cut_off.get(peer).map(Instant::elapsed).filter(|since| *since < UNHEARD_MAX);
+            match (since, table.clients.get(id).map(|client| &client.kind)) {
+                (Some(since), Some(Kind::Http(addressed))) => !self.has_heard(addressed, since),
+                _ => false,
+            }
+        };
+        is_unheard && self.call_verify(peer, id, 0).await.is_err()
+    }
+
+    /// Is rejected with 500 if the peer lacks the client in this revision. 0 fits any.
+    async fn call_verify(&self, peer: &str, id: &SmolStr, revision: i64) -> Result<IgnoredAny, CallError> {
+        let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
+        self.call(peer, Request::new(Operation::Verify, id, &content)).await
     }
 
     async fn verify(&self, peer: &str) {
@@ -152,9 +177,7 @@ impl Distro {
         let is_unversioned = !self.links.version.has(Behaviour::StoredRevisions)
             && !self.parts.members.is_tandem(peer)
             && http::address(&id).is_some();
-        let revision = if is_unversioned { 0 } else { revision };
-        let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
-        let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
+        let verified = self.call_verify(peer, &id, if is_unversioned { 0 } else { revision }).await;
         if is_own && (is_unversioned && is_repeated || matches!(verified, Err(CallError::Rejected(500, _)))) {
             let change = self.due_now(http::address(&id).is_some());
             self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));

@@ -28,7 +28,7 @@
 //! - `trouble`: starts and ends faults
 //! - `checks`: the invariants
 //! - `world`: puts everything together
-//! - `tests`: many worlds, and servers with planted bugs
+//! - `tests`: many worlds, and servers with planted bugs; `stories`: single ones, step by step
 
 mod checks;
 mod clients;
@@ -40,6 +40,7 @@ mod network;
 mod operator;
 mod plan;
 mod raft;
+mod stories;
 mod tests;
 mod trouble;
 mod world;

@@ -92,9 +92,7 @@ pub(super) struct World {
 /// Runs a world: first faults, then healing, after which all invariants must hold. With `keeps_log`, returns the events
 /// as well.
 pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outcome, Violation>, Vec<String>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    runtime.block_on(async {
-        let _clock = Clock::start();
+    simulated(async {
         let (seed, is_of_nacos_2) = (seed % OF_NACOS_2, seed >= OF_NACOS_2);
         let mut rng = SmallRng::seed_from_u64(seed);
         let plan = Plan::draw(&mut rng);
@@ -104,12 +102,7 @@ pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outc
             _ => plan.with_ports(),
         };
         let plan = if is_of_nacos_2 { plan.of_nacos_2() } else { plan };
-        let network = Network::new(plan.clone(), seed, keeps_log);
-        network.record(|| format!("{plan:?}"));
-        let listed = Mutex::new((0..plan.nodes).collect());
-        let (starts, moves) = (Mutex::default(), Arc::default());
-        let operated = (seed >= ONE_VICTIM).then(|| (Operator::new(&network, &plan), Consumers::new(plan.connected)));
-        let world = Arc::new(World { plan, network, flaw, listed, starts, moves, operated });
+        let world = World::new(plan, seed, flaw, keeps_log);
         let ended = Arc::clone(&world).live().await;
         let (requests, trace) = world.network.summary();
         let (starts, moves) = (*world.starts.lock(), *world.moves.lock());
@@ -123,11 +116,34 @@ pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outc
     })
 }
 
+/// Runs the work on the simulated clock.
+pub(super) fn simulated<T>(work: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    runtime.block_on(async {
+        let _clock = Clock::start();
+        work.await
+    })
+}
+
 impl World {
-    async fn live(self: Arc<Self>) -> Result<(), Violation> {
+    pub(super) fn new(plan: Plan, seed: u64, flaw: Option<Bug>, keeps_log: bool) -> Arc<Self> {
+        let network = Network::new(plan.clone(), seed, keeps_log);
+        network.record(|| format!("{plan:?}"));
+        let listed = Mutex::new((0..plan.nodes).collect());
+        let (starts, moves) = (Mutex::default(), Arc::default());
+        let operated = (seed >= ONE_VICTIM).then(|| (Operator::new(&network, &plan), Consumers::new(plan.connected)));
+        Arc::new(World { plan, network, flaw, listed, starts, moves, operated })
+    }
+
+    /// Starts the network and all nodes.
+    pub(super) fn begin(&self) {
         let network = Arc::clone(&self.network);
         self.network.spawn(async move { network.scheduler.dispatch().await });
         (0..self.plan.nodes).for_each(|node| self.boot(node));
+    }
+
+    async fn live(self: Arc<Self>) -> Result<(), Violation> {
+        self.begin();
         for number in 0..self.plan.clients {
             self.network.spawn(Client::new(number, self.plan.clone(), Arc::clone(&self.network)).run());
         }
@@ -404,7 +420,7 @@ fn port(node: usize) -> u16 {
     FIRST_PORT + node as u16
 }
 
-async fn probe(network: &Arc<Network>, to: usize, method: Method, port: i32) {
+pub(super) async fn probe(network: &Arc<Network>, to: usize, method: Method, port: i32) {
     let query = format!("serviceName=service0&ip={CLIENT_IP}&port={port}");
     let url = format!("http://{}/nacos/v1/ns/instance?{query}", address(to));
     let call = Call { method, url, headers: HeaderMap::new(), body: Bytes::new() };
