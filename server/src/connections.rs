@@ -6,6 +6,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use tandem_cluster::conf_syntax::{self, Entry};
+use tandem_common::telemetry::metrics::GrpcClients;
 use tandem_nacos2::balance::{Balancer, LoadMetrics};
 
 use crate::http::operators::host_load;
@@ -39,6 +40,11 @@ pub trait Connections: fmt::Debug + Send + Sync {
     /// How long the oldest list has waited for its client.
     fn longest_wait(&self) -> Duration {
         Duration::ZERO
+    }
+
+    /// The clients in figures.
+    fn figures(&self) -> GrpcClients {
+        GrpcClients::default()
     }
 }
 

@@ -332,6 +332,19 @@ impl Client {
         }
     }
 
+    /// Adds this client to the figures of all, once it is set up.
+    pub(super) fn add_to(&self, figures: &mut tandem_common::telemetry::metrics::GrpcClients) {
+        let state = self.state.lock();
+        let own = [state.subscriptions.len(), state.listeners.len(), state.watches.len()];
+        figures.connections += usize::from(state.about.is_some());
+        figures.listening += usize::from(!state.listeners.is_empty());
+        drop(state);
+        figures.subscriptions.iter_mut().zip(own).for_each(|(all, own)| *all += own);
+        let (lists, notices) = self.outbox.backlog();
+        figures.waiting_lists += lists;
+        figures.waiting_notices += notices;
+    }
+
     /// Ends the wait for changes of a configuration.
     pub(super) fn ignore(&self, key: &ConfigKey) {
         self.state.lock().listeners.remove(key);

@@ -161,6 +161,14 @@ impl Outbox {
         Arc::new(Outbox { asker, answers, count, longest_pause, messages: Mutex::default() })
     }
 
+    /// The numbers of lists, and of notices about configurations, that are not sent yet.
+    pub(super) fn backlog(&self) -> (usize, usize) {
+        let messages = self.messages.lock();
+        let lists = messages.waiting.keys().filter(|subject| matches!(subject, Subject::Service(_))).count();
+        let notices = messages.waiting.keys().filter(|subject| matches!(subject, Subject::Config(_))).count();
+        (lists + messages.postponed.len(), notices)
+    }
+
     /// Sends a message without an acknowledgement.
     pub(super) fn tell(&self, kind: &'static str, json: Vec<u8>) {
         let bytes = payload::write(kind, json);

@@ -15,6 +15,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
 use tandem_common::telemetry::logs::Seldom;
+use tandem_common::telemetry::metrics::GrpcClients;
 use tandem_common::{clock, tasks};
 use tokio::time::Instant;
 use tracing::{debug, warn};
@@ -108,6 +109,12 @@ impl Connections for Clients {
     fn longest_wait(&self) -> Duration {
         let oldest = self.0.lock().values().filter_map(|watched| watched.client.outbox.oldest_list()).min();
         oldest.map(|since| since.elapsed()).unwrap_or_default()
+    }
+
+    fn figures(&self) -> GrpcClients {
+        let mut figures = GrpcClients::default();
+        self.0.lock().values().for_each(|watched| watched.client.add_to(&mut figures));
+        figures
     }
 }
 

@@ -31,6 +31,7 @@ mod limits;
 mod loading;
 mod long_lists;
 mod mending;
+mod metrics;
 mod migrate;
 mod moving;
 mod nacos2;

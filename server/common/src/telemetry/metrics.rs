@@ -4,8 +4,10 @@
 //! Other modules count by calling functions of this one, which contains all names. Figures that can be read from the
 //! node (services, instances, members, memory) are passed to [`render`] on request.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use metrics::{Gauge, counter, gauge, histogram};
@@ -21,6 +23,13 @@ use crate::clock;
 const MONITOR: &str = "nacos_monitor";
 /// Requests by method, path and status.
 const REQUESTS: &str = "http_server_requests_seconds";
+/// Requests of gRPC clients by type and result.
+const GRPC_REQUESTS: &str = "grpc_server_requests_seconds";
+/// The threads that serve them.
+const GRPC_EXECUTOR: &str = "grpc_server_executor";
+const CONFIG_SUBSCRIBERS: &str = "nacos_config_subscriber";
+const GRPC_CONNECTIONS: &str = "tandem_grpc_connections";
+const GRPC_SUBSCRIPTIONS: &str = "tandem_grpc_subscriptions";
 /// Time from a change until a peer acknowledges it.
 const SYNC_LATENCY: &str = "tandem_sync_latency_seconds";
 const SYNC_QUEUE: &str = "tandem_sync_queue_services";
@@ -116,6 +125,14 @@ fn describe() {
     use metrics::{describe_counter, describe_gauge, describe_histogram};
     describe_gauge!(MONITOR, "Official figures of a Nacos node");
     describe_histogram!(REQUESTS, "Requests served, by path, method and status");
+    describe_histogram!(GRPC_REQUESTS, "Requests of gRPC clients, by type and result");
+    describe_gauge!(
+        GRPC_EXECUTOR,
+        "Requests of gRPC clients in progress, and the threads and waiting tasks of the node"
+    );
+    describe_gauge!(CONFIG_SUBSCRIBERS, "Clients that wait for configurations: v1 by long polls, v2 over gRPC");
+    describe_gauge!(GRPC_CONNECTIONS, "Connections of gRPC clients");
+    describe_gauge!(GRPC_SUBSCRIPTIONS, "Services, configurations and patterns that gRPC clients follow");
     describe_histogram!(SYNC_LATENCY, "Time from a change of a service until a peer acknowledges it");
     describe_gauge!(SYNC_QUEUE, "Services with changes that a peer has not acknowledged yet");
     describe_gauge!(SYNC_LAG, "Age of the oldest change that a peer has not acknowledged yet");
@@ -182,6 +199,77 @@ pub fn request(method: &'static str, path: &'static str, status: u16, stopwatch:
     let status = status.to_string();
     histogram!(REQUESTS, "exception" => "None", "method" => method, "outcome" => outcome, "status" => status, "uri" => path)
         .record(began.elapsed());
+}
+
+/// A request of a gRPC client that is in progress.
+#[derive(Debug)]
+pub struct GrpcRequest(Stopwatch);
+
+static GRPC_IN_PROGRESS: AtomicUsize = AtomicUsize::new(0);
+
+impl GrpcRequest {
+    /// Begins now.
+    pub fn begin() -> Self {
+        GRPC_IN_PROGRESS.fetch_add(1, Ordering::Relaxed);
+        GrpcRequest(Stopwatch::start())
+    }
+
+    /// Counts the request. `kind` must come from a fixed list, and `error_code` is 0 for a success.
+    pub fn end(self, kind: &'static str, error_code: u16) {
+        let Stopwatch(Some(began)) = self.0 else { return };
+        let (success, code) =
+            if error_code == 0 { ("true", Cow::from("0")) } else { ("false", error_code.to_string().into()) };
+        histogram!(GRPC_REQUESTS, "requestClass" => kind, "success" => success, "errorCode" => code)
+            .record(began.elapsed());
+    }
+}
+
+impl Drop for GrpcRequest {
+    fn drop(&mut self) {
+        GRPC_IN_PROGRESS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The gRPC clients of a node, summed up.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct GrpcClients {
+    /// Connections that are set up.
+    pub connections: usize,
+    /// Those that listen to a configuration.
+    pub listening: usize,
+    /// The services, configurations and patterns that they follow.
+    pub subscriptions: [usize; 3],
+    /// Lists of instances that are not sent yet.
+    pub waiting_lists: usize,
+    /// Notices of changed configurations that are not sent yet.
+    pub waiting_notices: usize,
+}
+
+/// The figures about clients. `subscribers` and `polls` count those of all protocols.
+pub fn clients(grpc: &GrpcClients, subscribers: usize, polls: usize) {
+    let monitor = |module: &'static str, name: &'static str| gauge!(MONITOR, "module" => module, "name" => name);
+    monitor("core", "longConnection").set(grpc.connections as f64);
+    monitor("naming", "subscriberCount").set(subscribers as f64);
+    monitor("naming", "pushPendingTaskCount").set(grpc.waiting_lists as f64);
+    monitor("config", "notifyClientTask").set(grpc.waiting_notices as f64);
+    gauge!(GRPC_CONNECTIONS).set(grpc.connections as f64);
+    for (kind, count) in ["service", "configuration", "pattern"].into_iter().zip(grpc.subscriptions) {
+        gauge!(GRPC_SUBSCRIPTIONS, "kind" => kind).set(count as f64);
+    }
+    // Each configuration that a gRPC client follows has a poll.
+    let [_, listeners, _] = grpc.subscriptions;
+    gauge!(CONFIG_SUBSCRIBERS, "version" => "v1").set(polls.saturating_sub(listeners) as f64);
+    gauge!(CONFIG_SUBSCRIBERS, "version" => "v2").set(grpc.listening as f64);
+    let Ok(runtime) = tokio::runtime::Handle::try_current().map(|handle| handle.metrics()) else { return };
+    for (name, count) in [
+        ("activeCount", GRPC_IN_PROGRESS.load(Ordering::Relaxed)),
+        ("inQueueTaskCount", runtime.global_queue_depth()),
+        ("poolSize", runtime.num_workers()),
+        ("maximumPoolSize", runtime.num_workers()),
+    ] {
+        gauge!(GRPC_EXECUTOR, "module" => "core", "type" => "grpcSdkServer", "name" => name).set(count as f64);
+    }
 }
 
 /// Times a request. It reads the clock only if metrics are collected.

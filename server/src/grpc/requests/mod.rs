@@ -16,7 +16,7 @@ use serde::de::{Deserializer, Error, SeqAccess, Visitor};
 use tandem_auth::resource::Action;
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::java::jackson::{self, Jackson, Lenient};
-use tandem_common::telemetry::audit;
+use tandem_common::telemetry::{audit, metrics};
 use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
@@ -244,7 +244,12 @@ impl Request<'_> {
 pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'static str, Vec<u8>) {
     let kind = answer_to(&received.kind);
     let work = dispatch(client, received, kind.is_some());
-    match client.node.audit().scope("grpc", Some(client.asker.address), "", work).await {
+    let measured = metrics::GrpcRequest::begin();
+    let result = client.node.audit().scope("grpc", Some(client.asker.address), "", work).await;
+    // Clients could invent any number of types.
+    let class = ANSWERS.iter().find(|(known, _)| *known == received.kind).map_or("Other", |(known, _)| known);
+    measured.end(class, result.as_ref().err().map_or(0, |refusal| refusal.code));
+    match result {
         Ok(mut json) => {
             json.raw("}");
             (kind.unwrap_or("ErrorResponse"), json.into_bytes())

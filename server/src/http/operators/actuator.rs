@@ -47,8 +47,10 @@ fn prometheus<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         }
         node.measure_health();
         node.pushes.measure(node.connections.get().map(|all| all.longest_wait()).unwrap_or_default());
-        let text = metrics::render(&figures(node))
-            .ok_or_else(|| ApiError::internal("metrics are not started in this process"))?;
+        let (figures, grpc) = (figures(node), node.connections.get().map(|all| all.figures()).unwrap_or_default());
+        metrics::clients(&grpc, node.subscribers.all().len(), figures.polls);
+        let text =
+            metrics::render(&figures).ok_or_else(|| ApiError::internal("metrics are not started in this process"))?;
         let text = metrics::of_members(&text, |peer| node.members.is_member(peer));
         Ok(Response { content_type: Some(PROMETHEUS.into()), ..Response::text(text) })
     })
