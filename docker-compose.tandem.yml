@@ -15,6 +15,8 @@ services:
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE1_GRPC_PORT:-9848}:9848"
+      # With COMPAT=3.1. Without CONSOLE_PORT, Docker chooses a free port.
+      - "${PUBLISH:-127.0.0.1}:${CONSOLE_PORT:-}:8080"
     volumes: ["node1-tandem:/home/nacos/data", "node1-tandem-conf:/home/nacos/conf"]
 
   node2:

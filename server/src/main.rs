@@ -169,6 +169,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     let istio = watch.sources().istio()?.map(Istio::load).transpose()?;
     let istio_listener = istio.as_ref().map(|it| listen(settings.listen, it.port(), "nacos.istio.mcp.server.port"));
     let istio = istio.zip(istio_listener.transpose()?);
+    let console = console_listener(watch.sources(), settings.listen);
     let node = Node::with(settings, safeguards, compat);
     node.carry_clients();
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
@@ -177,6 +178,13 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     let (stop, signalled) = (stopping.clone(), tokio::spawn(signal).map(drop).shared());
     let either = futures::future::select(signalled.clone(), Box::pin(failed));
     tokio::spawn(either.map(move |_| stop.cancel()));
+    if let Some(console) = console {
+        let closing = Box::pin(closing_http.clone().cancelled_owned());
+        node.tasks.spawn(
+            "port of the console",
+            server::serve_console(console, https.clone(), Arc::clone(&node), closing).map(drop),
+        );
+    }
     // The port is open from the start, because members that start together ask each other before any of them is ready.
     // The status keeps clients out until then.
     let serving = tokio::spawn(server::serve_with(
@@ -232,6 +240,17 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     }
     // The log contains the reason.
     Ok(if node.tasks.has_failed() { ExitCode::from(EXIT_FAILED) } else { ExitCode::SUCCESS })
+}
+
+/// Opens the port of the console, and returns it with its context path. Without it the node still serves its clients.
+fn console_listener(sources: &Sources, address: Option<IpAddr>) -> Option<(TcpListener, String)> {
+    let open = || {
+        let Some(console) = sources.console_port()? else { return Ok(None) };
+        let listener = listen(address, console.port, "nacos.console.port")?;
+        tracing::info!(port = console.port, context_path = console.context_path, "the console has its own port");
+        anyhow::Ok(Some((listener, console.context_path)))
+    };
+    open().inspect_err(|error| tracing::warn!("{error:#}; the console's port stays closed")).ok()?
 }
 
 /// Listens on a port; `origin` says where its number comes from.

@@ -244,7 +244,7 @@ impl Node {
         self.lookup.start().await?;
         self.callers.resolve().await;
         self.tasks.keep("callers", Arc::clone(&self.callers).keep_resolving());
-        if let Some(files) = ConsoleFiles::named_in(&self.settings) {
+        if let Some(files) = ConsoleFiles::usable_with(&self.settings, self.compat()) {
             self.console.get_or_init(|| files);
         }
         self.replication.start(self).await?;

@@ -47,6 +47,7 @@ service:
 shutdownDelaySeconds: 5
 
 # The version of Nacos that the cluster responds as, such as "2.3" (docs/use-the-apis.md). Empty means 1.4.
+# From "3.0" on, the service also has the port 8080 of the console.
 compat: ""
 
 # Further settings (docs/configuration.md) and variables. A change restarts the pods one by one.

@@ -508,6 +508,13 @@ impl Launcher {
             // The harness changes leaders and switches from an address that is in no member list.
             command.args.push(format!("-Dtandem.peer.trusted={}", fabric.address(Endpoint::Clients)).into());
         }
+        let properties = || options.properties_of(seat.index);
+        let is_as_nacos_3 = properties().any(|(key, version)| key == COMPAT && version.starts_with("3."));
+        if matches!(self, Self::Tandem(_)) && is_as_nacos_3 && !properties().any(|(key, _)| key == "nacos.console.port")
+        {
+            // All nodes would want the port 8080, which the run has not reserved.
+            command.args.push("-Dnacos.deployment.type=server".into());
+        }
         command.namespace = fabric.and_then(|fabric| fabric.namespace(seat.index)).cloned();
         Ok(command)
     }

@@ -68,6 +68,11 @@ impl Check {
         if let Some(port) = sources.istio()?.map(Istio::load).transpose()? {
             println!("Istio:           {port}");
         }
+        match sources.console_port() {
+            Ok(None) => {}
+            Ok(Some(console)) => println!("Console:         port {}", console.port),
+            Err(error) => println!("Console:         no port of its own: {error}"),
+        }
         let has_directory = safeguards.ldap.as_ref().is_none_or(try_directory);
         println!("Storage:         {}", settings.storage.kind());
         let examined = Handle::current().block_on(examine_with_layouts(&settings.storage))?;

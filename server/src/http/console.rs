@@ -25,11 +25,11 @@ use tandem_naming::registry::Registry;
 use tandem_naming_service::NamingService;
 
 use super::api::{config_listener, config_transfer};
-use super::guard;
 use super::operators::{backup, status_page};
 use super::request::Request;
 use super::response::{ApiError, Response};
-use super::routes::{Answer, Family, Route};
+use super::routes::{Answer, Family, Route, Router};
+use super::{firewall, guard};
 use crate::node::Node;
 
 /// Longest `X-Forwarded-Prefix` that counts.
@@ -40,10 +40,11 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 /// Lets the root of the node lead to the console. With a parameter of the status page, it stays that page.
-pub(super) fn enter(node: &Node, request: &mut Request) {
+pub(super) fn enter(node: &Node, router: &Router, request: &mut Request) {
     let is_root = matches!(request.path.as_str(), "/" | "/index.html" | "/console");
     if is_root && node.settings.has_console && request.method != Method::POST && !status_page::is_asked(request) {
         tandem_console::HOME.clone_into(&mut request.path);
+        request.raw_path = [router.context_path(node), tandem_console::HOME].concat();
     }
 }
 
@@ -80,10 +81,13 @@ fn sample(node: &Node) -> Sample {
 fn serve<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async move {
         let host = Serving { node, request, download: Mutex::default() };
+        // It differs between the ports.
+        let whole_path = firewall::path(&request.method, &request.raw_path).unwrap_or_default();
+        let context_path = whole_path.strip_suffix(request.path.as_str()).unwrap_or(&node.settings.context_path);
         let asked = exchange::Request {
             is_post: request.method == Method::POST,
             path: &request.path,
-            context_path: &public_path(&node.settings.context_path, request.header("x-forwarded-prefix")),
+            context_path: &public_path(context_path, request.header("x-forwarded-prefix")),
             query: request.raw_query.as_deref().unwrap_or_default(),
             params: request.params.iter().collect(),
             header: &|name| request.header(name),

@@ -9,6 +9,7 @@ use time::{OffsetDateTime, PrimitiveDateTime};
 use super::error_page;
 use super::request::Request;
 use super::response::Response;
+use super::routes::Router;
 use crate::node::Node;
 
 /// How HTTP writes a time.
@@ -16,9 +17,9 @@ const TIME: &[time::format_description::BorrowedFormatItem<'_>] =
     format_description!("[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT");
 
 /// The file that a request asks for; `None` when the operator names no console, or for any other path.
-pub(super) async fn find(node: &Node, request: &Request) -> Option<Response> {
+pub(super) async fn find(node: &Node, router: &Router, request: &Request) -> Option<Response> {
     let files = node.console.get().filter(|_| [Method::GET, Method::HEAD].contains(&request.method))?;
-    let name = files.name(&request.path)?.to_owned();
+    let name = files.name(&request.path).filter(|_| files.is_of_nacos_3() == router.is_of_console_port())?.to_owned();
     let file = match tandem_common::tasks::apart(async { files.read(&request.path) }).await {
         Ok(file) => file?,
         Err(error) => {

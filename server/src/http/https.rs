@@ -7,9 +7,9 @@ use tandem_common::settings::https::{HttpsSettings, PREFIX};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
 use super::connection::head::Head;
+use super::firewall;
 use super::response::Response;
 use super::routes::Router;
-use super::{firewall, pipeline};
 use crate::node::Node;
 use crate::tls::Rules;
 
@@ -17,7 +17,7 @@ use crate::tls::Rules;
 pub(crate) const OWN_AGENT: &str = "tandem-server";
 
 /// The certificate of the port and its rules for clients.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Https(pub(super) Arc<ServerConfig>);
 
 impl Https {
@@ -47,7 +47,7 @@ impl Https {
 /// Whether a request in plain text is that of a member, or of a command of this program on the node's host.
 pub(super) fn is_of_member(node: &Node, router: &Router, head: &Head, peer: IpAddr) -> bool {
     let path = firewall::path(&head.method, &head.path).ok();
-    let path = path.as_deref().and_then(|path| pipeline::below_context(node, path));
+    let path = path.as_deref().and_then(|path| router.below_context(node, path));
     let is_signed =
         head.headers.text("user-agent").is_some_and(|agent| agent.starts_with("Nacos-Server") || agent == OWN_AGENT);
     let is_for_members = !node.settings.standalone && path.is_some_and(|path| router.is_for_members(path));

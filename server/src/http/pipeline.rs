@@ -67,7 +67,7 @@ async fn stages(
 ) -> Response {
     let accept_header = content_type::header(&parts.headers);
     let accept = Accept(&accept_header);
-    let mut request = match admit(node, parts, body, peer, accept) {
+    let mut request = match admit(node, router, parts, body, peer, accept) {
         Ok(request) => request,
         Err(refusal) => return refusal,
     };
@@ -87,11 +87,11 @@ async fn stages(
             return with_type(&request, allowed);
         }
     }
-    if let Some(mut file) = console_files::find(node, &request).await {
+    if let Some(mut file) = console_files::find(node, router, &request).await {
         cors::decorate(&request, &mut file);
         return file;
     }
-    console::enter(node, &mut request);
+    console::enter(node, router, &mut request);
     let route = match find(router, &request, naming).or_else(|none| by_template(router, &mut request).ok_or(none)) {
         Ok(route) => route,
         Err(NoRoute::Naming) => {
@@ -223,15 +223,16 @@ async fn of_everything(node: &Arc<Node>, route: &Route, request: &Request) -> Re
 /// Checks the path against the context path and the firewall, and reads the parameters.
 fn admit(
     node: &Arc<Node>,
+    router: &Router,
     parts: Head,
     body: Bytes,
     peer: SocketAddr,
     accept: Accept<'_>,
 ) -> Result<Request, Response> {
     let path = firewall::path(&parts.method, &parts.path)?;
-    let path = match below_context(node, &path) {
+    let path = match router.below_context(node, &path) {
         None => return Err(error_page::tomcat(404)),
-        Some("") if !node.settings.context_path.is_empty() => return Err(redirect(node, &parts)),
+        Some("") if !router.context_path(node).is_empty() => return Err(redirect(node, router, &parts)),
         Some(below) => below.to_owned(),
     };
     if let Some(refusal) = firewall::trace(&parts.method) {
@@ -279,11 +280,6 @@ fn admit(
         is_member: false,
         user: None,
     })
-}
-
-/// The path below the context path. `None` for other paths.
-pub(super) fn below_context<'a>(node: &Node, path: &'a str) -> Option<&'a str> {
-    path.strip_prefix(node.settings.context_path.as_str()).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Reads the parameters of the query, then those of a form body. Tomcat reads `POST` forms, always as UTF-8. Spring
@@ -338,7 +334,7 @@ fn without_boundary() -> ApiError {
     ApiError { status: 500, causes }
 }
 
-fn redirect(node: &Node, parts: &Head) -> Response {
+fn redirect(node: &Node, router: &Router, parts: &Head) -> Response {
     let host = match parts.headers.text("host") {
         Some(host) => host.to_owned(),
         None => format!("localhost:{}", node.settings.port),
@@ -346,7 +342,7 @@ fn redirect(node: &Node, parts: &Head) -> Response {
     let query = parts.query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
     let mut response = error_page::empty(302);
     let scheme = if node.settings.https.is_some() { "https" } else { "http" };
-    response.headers.push(("location", format!("{scheme}://{host}{}/{query}", node.settings.context_path)));
+    response.headers.push(("location", format!("{scheme}://{host}{}/{query}", router.context_path(node))));
     response.chunked = true;
     response
 }
@@ -354,6 +350,7 @@ fn redirect(node: &Node, parts: &Head) -> Response {
 /// Whether configurations are published and imported at this path.
 pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
+        || matches!(path, "/v3/console/cs/config" | later::CONSOLE_IMPORT)
         || matches!(path, later::GRAY | tandem_console::EDITOR | tandem_console::IMPORT)
 }
 

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use tandem_auth::resource::Action;
+use tandem_common::compat::Behaviour;
 use tandem_distro::forward_writes::Kind;
 
 use super::guard::{Guard, Resource};
@@ -169,7 +170,13 @@ pub struct Router {
     paths: HashMap<&'static str, Vec<Route>>,
     /// The routes with parameters in their paths.
     templates: Vec<Route>,
+    /// The context path, if this is the router of the console's port.
+    console_context: Option<String>,
 }
+
+/// The beginnings of the paths that the console's port serves, beside its root.
+const OF_CONSOLE_PORT: [&str; 7] =
+    ["/v3/console/", "/v3/auth/", "/v2/console/", "/v1/console/", "/v1/auth", "/actuator", "/console/"];
 
 impl Router {
     /// Creates a router for these routes.
@@ -179,7 +186,35 @@ impl Router {
         for route in routes {
             paths.entry(route.path).or_default().push(route);
         }
-        Router { paths, templates }
+        Router { paths, templates, console_context: None }
+    }
+
+    /// The router of a node's main port. Operators may have opened the console's API because only they reach its port, so
+    /// this one has only its probes.
+    pub(super) fn of_main_port(node: &Node) -> Self {
+        let is_of_console = |path: &str| path.starts_with("/v3/console/") && !path.starts_with("/v3/console/health/");
+        let exists = |path: &str| node.compat().has(Behaviour::LaterV1) || !later::v1::is_new(path);
+        Router::new(all().into_iter().filter(|route| !is_of_console(route.path) && exists(route.path)).collect())
+    }
+
+    /// The router of the console's port.
+    pub(super) fn of_console_port(context_path: String) -> Self {
+        let is_served = |path: &str| path == "/" || OF_CONSOLE_PORT.iter().any(|beginning| path.starts_with(beginning));
+        let routes = all().into_iter().filter(|route| is_served(route.path)).collect();
+        Router { console_context: Some(context_path), ..Router::new(routes) }
+    }
+
+    pub(super) fn is_of_console_port(&self) -> bool {
+        self.console_context.is_some()
+    }
+
+    pub(super) fn context_path<'a>(&'a self, node: &'a Node) -> &'a str {
+        self.console_context.as_deref().unwrap_or(&node.settings.context_path)
+    }
+
+    /// The path below the context path. `None` for other paths.
+    pub(super) fn below_context<'a>(&self, node: &Node, path: &'a str) -> Option<&'a str> {
+        path.strip_prefix(self.context_path(node)).filter(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
     /// The methods of a path.

@@ -23,7 +23,7 @@ use super::connection::{AnswerForm, Connection, Unread};
 use super::form::ContentType;
 use super::https::{self, Https};
 use super::response::Response;
-use super::routes::{self, Router};
+use super::routes::Router;
 use super::streams::Upload;
 use super::{error_page, firewall, pipeline};
 use crate::node::Node;
@@ -68,11 +68,31 @@ pub fn serve_with(
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, std::io::Result<()>> {
     Box::pin(async move {
-        let limits = &node.settings.limits;
-        // One more than the limit, so that members never wait behind a client that will be refused.
-        let connections_max = limits.connections.all + 1;
         super::console::start(&node);
-        let server = Arc::new(Server { router: Router::new(routes::all()), node, https });
+        serve_routes(listener, Server { router: Router::of_main_port(&node), node, https }, shutdown).await
+    })
+}
+
+/// As [`serve_with`], for the port of the console.
+#[doc(hidden)]
+pub fn serve_console(
+    (listener, context_path): (TcpListener, String),
+    https: Option<Https>,
+    node: Arc<Node>,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, std::io::Result<()>> {
+    serve_routes(listener, Server { router: Router::of_console_port(context_path), node, https }, shutdown)
+}
+
+fn serve_routes(
+    listener: TcpListener,
+    server: Server,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let server = Arc::new(server);
+        // One more than the limit, so that members never wait behind a client that will be refused.
+        let connections_max = server.limits().connections.all + 1;
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("requests still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -135,7 +155,7 @@ async fn serve_requests(
             Ok(memory.hold(Bytes::new()))
         } else {
             let path = firewall::path(&head.method, &head.path).ok();
-            let below = path.as_deref().and_then(|path| pipeline::below_context(node, path));
+            let below = path.as_deref().and_then(|path| server.router.below_context(node, path));
             if head.expects_continue() && below.is_none() {
                 // Tomcat finds out without the body that the path does not exist, and does not ask for the body.
                 form.keep_alive = false;
@@ -193,7 +213,7 @@ async fn serve_requests(
 /// Whether a request at the path of configurations brings an archive that may not fit into memory.
 fn is_large_import(head: &Head, transfer: &Transfer, limits: &Limits) -> bool {
     let is_asked = head.query.as_deref().is_some_and(|query| query.split('&').any(|pair| pair == "import=true"));
-    (is_asked || head.path.ends_with(super::later::IMPORT))
+    (is_asked || [super::later::IMPORT, super::later::CONSOLE_IMPORT].iter().any(|path| head.path.ends_with(path)))
         && ContentType(head.headers.text("content-type").unwrap_or_default()).media() == "multipart/form-data"
         && transfer.left().is_none_or(|bytes| bytes > limits.client_body_bytes as u64)
 }

@@ -16,6 +16,7 @@ mod cleaning;
 mod clients;
 mod compat;
 mod console;
+mod console_port;
 mod damage;
 mod databases;
 mod finish;

@@ -119,12 +119,15 @@ impl Node {
         self.process = None;
         let mode = if self.home.path().join("conf/cluster.conf").exists() { "cluster" } else { "standalone" };
         let log = fs::File::create(self.home.path().join("log")).unwrap();
+        let has = |part: &str| self.flags.iter().any(|flag| flag.contains(part));
+        let takes_port_8080 = (has("tandem.compat=3") || has("tandem.cluster.nacos=3")) && !has("nacos.console.port");
         // A limit on the size of files then acts like a full disk.
         let child = Command::new("sh")
             .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, text(&self.program)])
             .args(["--ip", "127.0.0.1", "--address", self.address])
             .args(["--mode", mode, "--port", &self.port.to_string(), "--home", text(self.home.path())])
             .args(["-Dmanagement.endpoints.web.exposure.include=*", "-Dtandem.grpc=false"])
+            .args(takes_port_8080.then_some("-Dnacos.deployment.type=server"))
             .args(&self.flags)
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())

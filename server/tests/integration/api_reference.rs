@@ -20,7 +20,7 @@ Paths lie below the context path, by default `/nacos`. Parameters and responses 
 
 - A permission is needed while [authentication](expose-a-node.md) is on. Setting the first password has rules of its own there.
 - *Operators* and *members* are known by their address or the identity header, also without authentication.
-- *Since* is the first generation of Nacos with the path.
+- *Since* is the first generation of Nacos with the path. `/v3/console` is served at [the console's port](console.md#the-port-of-nacos-3).
 ";
 
 /// Titles of the sections, each with the beginnings of its paths. The last that fits counts.
@@ -40,6 +40,12 @@ fn since(path: &str) -> &'static str {
         _ if path.starts_with("/v3") => "3.x",
         _ if ["/v2", "/prometheus", "/v1/cs/history/configs"].iter().any(|it| path.starts_with(it)) => "2.x",
         "/v1/auth/admin" | "/v1/auth/users/admin" => "2.x",
+        _ if ["/announcement", "/guide", "/selector/types", "/checkers", "/distro/client"]
+            .iter()
+            .any(|it| path.ends_with(it)) =>
+        {
+            "2.x"
+        }
         _ => "1.x",
     }
 }

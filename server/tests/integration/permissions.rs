@@ -20,20 +20,22 @@ const SECRET_IP: &str = "10.66.66.66";
 const QUERY: &str = "namespaceId=own&tenant=own&serviceName=s&dom=s&groupName=G&group=G&dataId=d&ip=10.0.0.1&port=80\
     &clusterName=DEFAULT&content=changed&pageNo=1&pageSize=9&id=1&nid=1&ids=1&metadata=a%3Db&weight=2&enabled=true\
     &protectThreshold=0&healthy=true&key=own%23%23G@@s&clientId=10.66.66.66:80%23true&withInstances=true&search=accurate\
-    &username=nacos&newPassword=taken";
+    &username=nacos&newPassword=taken&targetNamespaceId=own&customNamespaceId=own";
 
 /// The routes that need no token. None shows or changes a service, a configuration or a user.
 static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
     let open = [
         // Probes, logins, and the first password, which has a test of its own.
         "GET /(v1|v2|v3)/console/health/(liveness|readiness)",
+        "GET /(v1|v3)/console/server/(state|announcement|guide)",
+        "GET /v1/ns/(health/checkers|service/selector/types)",
         "GET /v3/admin/core/(state|state/liveness|state/readiness|ops/readiness)",
         "POST /(v1/auth|v1/auth/users|v3/auth/user)/(login|admin)",
         // The console's login form and its files. Its pages ignore these tokens; `tests/data/console` asks with cookies.
         "GET /(|index.html|console/|console/(login|console.css|console.js|editor.js|icon.svg))",
         // Figures about the node and its members, and the names of namespaces, as at official nodes.
         "GET /actuator/(health|info|prometheus)",
-        "GET /v1/(cs/health|ns/health/server|ns/catalog/rt/service|console/server/state|core/ops/idInfo)",
+        "GET /v1/(cs/health|ns/health/server|ns/catalog/rt/service|core/ops/idInfo)",
         "GET /v1/core/cluster/(health|nodes|self|simple/nodes)",
         "GET /v1/ns/(operator|ops)/(cluster/state|distro/server|distro/status|push/state|server/status|servers)",
         "GET /(v1|v2)/ns/(operator|ops)/(metrics|switches)",
@@ -52,8 +54,8 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
 /// What a user may also ask who can only read.
 static READS: LazyLock<RegexSet> = LazyLock::new(|| {
     let reads = [
-        "^GET /(v1|v2|v3/admin|v3/client)/(ns|cs)/",
-        "^GET /(prometheus|v3/admin/core/namespace/(list|check)$)",
+        "^GET /(v1|v2|v3/admin|v3/client|v3/console)/(ns|cs)/",
+        "^GET /(prometheus|v3/(admin|console)/core/namespace/(list|check|exist)$)",
         "^POST /v1/cs/configs/listener$",
     ];
     RegexSet::new(reads).unwrap()
@@ -62,7 +64,10 @@ static READS: LazyLock<RegexSet> = LazyLock::new(|| {
 /// Whether a route is not one of Nacos 1.4: it came with 2.x or 3.x, or belongs to the built-in console.
 pub(crate) fn is_later(route: &Route) -> bool {
     let begins = ["/v2/", "/v3/", "/prometheus", "/v1/cs/history/configs", "/v1/auth/admin", "/v1/auth/users/admin"];
-    route.family == routes::Family::Console || begins.iter().any(|begin| route.path.starts_with(begin))
+    let ends = ["/server/announcement", "/server/guide", "/selector/types", "/health/checkers", "/distro/client"];
+    route.family == routes::Family::Console
+        || ends.iter().any(|end| route.path.ends_with(end))
+        || begins.iter().any(|begin| route.path.starts_with(begin))
 }
 
 /// Every address of this host is an operator's, so the requests enter behind the socket.

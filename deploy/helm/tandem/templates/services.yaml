@@ -27,6 +27,9 @@ spec:
       nodePort: {{ add $service.nodePort $offset }}
       {{- end }}
     {{- end }}
+    {{- if and (hasPrefix "3." (toString .Values.compat)) (not (has (int $service.port) (list 7080 8080))) }}
+    - {name: console, port: 8080, targetPort: console}
+    {{- end }}
 ---
 # The pods find each other here, before they are ready.
 apiVersion: v1

@@ -59,6 +59,7 @@ spec:
             - {name: http, containerPort: 8848}
             - {name: grpc, containerPort: 9848}
             - {name: raft, containerPort: 7848}
+            - {name: console, containerPort: 8080}
           readinessProbe:
             # A database that all pods have lost must not take them all out of the service.
             httpGet: {path: "/nacos/v1/console/health/readiness?exclude=database", port: http}

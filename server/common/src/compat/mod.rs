@@ -8,6 +8,7 @@
 //! | 2.3 | names have the alphabets and lengths of [`Parameter`], and metadata has a limit | wider limits |
 //! | 3.0 | operators must log in, unless a setting says otherwise | nobody must |
 //! | 3.0 | of `/v1` and `/v2`, only the [`Api`] of clients is served, unless a setting says otherwise | all are served |
+//! | 3.0 | the console has a port of its own, with `/v3/console` | there is no such port |
 //! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //!
@@ -138,6 +139,7 @@ pub enum Behaviour {
     Joinable,
     StoredRevisions,
     LaterBatches,
+    ConsolePort,
 }
 
 impl Behaviour {
@@ -146,6 +148,7 @@ impl Behaviour {
             Behaviour::LaterV1 | Behaviour::InstancePerAddress | Behaviour::NoLegacyPaths => [2, 0, 0],
             Behaviour::ParameterCheck => [2, 3, 0],
             Behaviour::OperatorsLogIn | Behaviour::RetiredApis | Behaviour::NoAggregates => [3, 0, 0],
+            Behaviour::ConsolePort => [3, 0, 0],
             Behaviour::ClientsLogIn => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],
             Behaviour::GrayNames => [2, 5, 0],

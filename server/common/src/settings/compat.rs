@@ -28,7 +28,7 @@ pub(super) fn read(layers: &Layers) -> Result<Compat, SettingsError> {
         compat.metadata_max = Some(layers.parsed(METADATA_KEY, METADATA_CHARS, &right, parse)?);
     }
     if compat.has(Behaviour::RetiredApis) {
-        // The official console of 1.4 knows no other API.
+        // The official consoles before 3.0 know no other API.
         let has_old_console = layers.text("tandem.console")?.is_some();
         for api in APIS {
             if !layers.switch(api.key(), api == Api::Client || has_old_console)? {

@@ -15,7 +15,7 @@
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
 //! - [`safeguards`]: TLS between members, the audit log, the bound on history; [`exceptions`]: what the operator permits
-//! - [`ldap`]: the directory of users; [`istio`]: the port for Istio
+//! - [`ldap`]: the directory of users; [`istio`]: the port for Istio; [`console_port`]: that of the console
 //! - `compat`: the version of Nacos that the node stands in for
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it
@@ -25,6 +25,7 @@
 
 pub mod auth;
 mod compat;
+pub mod console_port;
 pub mod discovery;
 pub mod environment;
 pub mod exceptions;

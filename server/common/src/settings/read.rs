@@ -64,7 +64,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
 /// Reads the address of the HTTP port.
 pub(super) fn endpoint(layers: &Layers) -> Result<Endpoint, SettingsError> {
     Ok(Endpoint {
-        context_path: context_path(layers)?,
+        context_path: context_path(layers, "server.servlet.context-path", "/nacos")?,
         port: layers.parsed("server.port", 8848, "a port from 1 to 65535", port)?,
         listen: layers.parsed("server.address", None, "an IP address", |text| text.parse().ok().map(Some))?,
     })
@@ -118,8 +118,8 @@ fn function_mode(layers: &Layers) -> Result<Option<String>, SettingsError> {
 }
 
 /// Reads the context path. As in Spring, a trailing slash is dropped and a leading one is required.
-fn context_path(layers: &Layers) -> Result<String, SettingsError> {
-    layers.parsed("server.servlet.context-path", "/nacos".to_owned(), "a path that begins with /", |text| {
+pub(super) fn context_path(layers: &Layers, key: &str, default: &str) -> Result<String, SettingsError> {
+    layers.parsed(key, default.to_owned(), "a path that begins with /", |text| {
         let path = text.strip_suffix('/').unwrap_or(text);
         let plain = path.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'?' | b'#'));
         (plain && !path.ends_with('/') && (path.is_empty() || path.starts_with('/'))).then(|| path.to_owned())

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::auth::{self, Access, OperatorSide};
+use super::console_port::{self, ConsolePort};
 use super::files::Files;
 use super::flags::Flags;
 use super::istio::{self, IstioSettings};
@@ -60,6 +61,14 @@ impl Sources {
     /// As [`Settings::load`].
     pub fn istio(&self) -> Result<Option<IstioSettings>, SettingsError> {
         istio::read(&self.layers)
+    }
+
+    /// The port of the console, if the node has one.
+    ///
+    /// # Errors
+    /// Why it has none although a setting asks for it. That is no reason not to start.
+    pub fn console_port(&self) -> Result<Option<ConsolePort>, SettingsError> {
+        console_port::read(&self.layers)
     }
 
     /// The version of Nacos that the node stands in for.

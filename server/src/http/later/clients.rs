@@ -244,9 +244,13 @@ async fn of_all_members(call: Call<'_>) -> Outcome {
 }
 
 /// Nacos has an owner for each client, Tandem for each service. This is that of the first service with the address.
+pub(super) fn owner_of_client(node: &Node, ip: &str, port: &str) -> Value {
+    let client =
+        census(node, &node.naming.read().services()).swap_remove(&format!("{ip}:{port}#true")).unwrap_or_default();
+    let owner = client.published.first().and_then(|(service, _)| node.members.owner(&service.name));
+    json!({"responsibleServer": owner.unwrap_or_else(|| node.settings.address())})
+}
+
 async fn responsible(call: Call<'_>) -> Outcome {
-    let id = format!("{}:{}#true", call.argument("ip", "String")?, call.argument("port", "String")?);
-    let client = census(call.node, &call.node.naming.read().services()).swap_remove(&id).unwrap_or_default();
-    let owner = client.published.first().and_then(|(service, _)| call.node.members.owner(&service.name));
-    ok(json!({"responsibleServer": owner.unwrap_or_else(|| call.node.settings.address())}))
+    ok(owner_of_client(call.node, call.argument("ip", "String")?, call.argument("port", "String")?))
 }

@@ -91,11 +91,15 @@ async fn set_health(call: Call<'_>) -> Outcome {
 }
 
 /// The types of health checks, with the defaults of their settings.
-async fn checkers(_: Call<'_>) -> Outcome {
-    ok(json!({
+pub(super) fn checker_types() -> Value {
+    json!({
         "TCP": {},
         "HTTP": {"path": "", "headers": "", "expectedResponseCode": 200},
         "MYSQL": {"user": null, "pwd": null, "cmd": null},
         "NONE": {},
-    }))
+    })
+}
+
+async fn checkers(_: Call<'_>) -> Outcome {
+    ok(checker_types())
 }

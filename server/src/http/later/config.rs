@@ -169,7 +169,7 @@ async fn query(call: Call<'_>) -> Outcome {
     })
 }
 
-async fn detail(call: Call<'_>) -> Outcome {
+pub(super) async fn detail(call: Call<'_>) -> Outcome {
     let key = call.config()?;
     let found = call.configs()?.detail(&key).await?;
     let found = found.ok_or_else(|| NOT_FOUND.with_status(404, "Config not exist, please publish Config first."))?;
@@ -256,7 +256,7 @@ async fn remove(call: Call<'_>) -> Outcome {
     ok(true)
 }
 
-async fn beta(call: Call<'_>) -> Outcome {
+pub(super) async fn beta(call: Call<'_>) -> Outcome {
     let (key, configs) = (call.config()?, call.node.configs()?);
     let found =
         call.configs()?.beta(&key).await?.ok_or_else(|| NOT_FOUND.with_status(404, "Config is not in beta."))?;

@@ -32,9 +32,9 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-/// As at Nacos 3.1, only `search=blur` allows patterns in names.
-fn search(call: Call<'_>) -> Result<Search<'_>, Failure> {
-    let (data_id, group, is_blur) = (call.text("dataId"), call.text("groupName"), call.text("search") == "blur");
+/// Only a search that `is_blur` allows patterns in names.
+fn search(call: Call<'_>, is_blur: bool) -> Result<Search<'_>, Failure> {
+    let (data_id, group) = (call.text("dataId"), call.text("groupName"));
     if let Some(parameter) = validate::misspelled(data_id, group, call.tenant()).filter(|_| !is_blur) {
         return Err(Failure::Parameter(illegal_characters(parameter)));
     }
@@ -55,8 +55,12 @@ pub(super) fn basic(Summary { id, key, md5, file_type, app_name, modified_ms }: 
 }
 
 async fn list(call: Call<'_>) -> Outcome {
+    page(call, call.text("search") == "blur").await
+}
+
+pub(super) async fn page(call: Call<'_>, is_blur: bool) -> Outcome {
     let (page, size) = call.page()?;
-    let found = call.configs()?.summaries(search(call)?, page, size).await?;
+    let found = call.configs()?.summaries(search(call, is_blur)?, page, size).await?;
     // Nacos 3.1 leaves the times out of this list.
     ok(found.map(|config| Basic { modify_time: 0, ..basic(config) }))
 }
@@ -78,7 +82,7 @@ async fn export(call: Call<'_>) -> Outcome {
     Ok(config_transfer::archive(call.node, call.request, &ids(call)?, search, Layout::V2).await?)
 }
 
-fn transferred(Transferred { code, message, data }: Transferred) -> Outcome {
+pub(super) fn transferred(Transferred { code, message, data }: Transferred) -> Outcome {
     if code == 200 { ok(data) } else { enveloped(code, &message, data) }
 }
 

@@ -74,7 +74,7 @@ async fn client_list(call: Call<'_>) -> Outcome {
 }
 
 /// The instances of one cluster or of all, disabled ones included.
-fn of_cluster(call: Call<'_>, cluster: Option<&str>) -> Result<Vec<Host>, Failure> {
+pub(super) fn of_cluster(call: Call<'_>, cluster: Option<&str>) -> Result<Vec<Host>, Failure> {
     let id = call.asked_service()?;
     if call.node.naming.read().get(&id).is_none() {
         return Err(SERVER_ERROR.with_status(404, format!("service {} is not found!", id.name)));

@@ -8,6 +8,7 @@
 //! - `clients`: who registers and subscribes; `loader`: moves gRPC clients between nodes
 //! - `config`, `config_gray`, `config_list`, `history`: configurations
 //! - `namespace`, `state`, `auth`: namespaces, the node and its members, users
+//! - `console`: the same for the official console of 3.x
 //! - `prometheus`: service discovery
 //! - `v1`: `/v1` as these versions serve it
 
@@ -32,6 +33,7 @@ mod cluster;
 mod config;
 mod config_gray;
 mod config_list;
+mod console;
 mod envelope;
 mod history;
 mod host;
@@ -49,6 +51,7 @@ pub(super) mod v1;
 pub(super) use self::call::service_names;
 pub(super) use self::config_gray::PATH as GRAY;
 pub(super) use self::config_list::IMPORT;
+pub(super) use self::console::IMPORT as CONSOLE_IMPORT;
 use super::guard::Resource;
 use super::routes::{Family, Route};
 
@@ -57,7 +60,7 @@ const ADMIN: Resource = Resource::Named(tandem_auth::resource::ADMIN);
 
 /// The endpoints.
 pub(super) fn routes() -> Vec<Route> {
-    [
+    let routes = [
         Family::Naming.of([
             instance::routes(),
             instance_list::routes(),
@@ -71,5 +74,6 @@ pub(super) fn routes() -> Vec<Route> {
         Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), auth::routes()]),
         Family::Prometheus.of([prometheus::routes()]),
     ]
-    .concat()
+    .concat();
+    [console::routes(&routes), v1::routes(), routes].concat()
 }

@@ -68,15 +68,22 @@ async fn count(call: Call<'_>) -> Outcome {
     ok(u8::from(!id.is_empty() && namespaces::exists(call.node.current_database()?, stored(id)).await?))
 }
 
-/// Id, name and description. The id may be empty.
-fn form(call: Call<'_>) -> Result<(&str, &str, Option<&str>), Failure> {
-    let missing = |name| PARAMETER_MISSING.because(format!("required parameter '{name}' is missing"));
-    let id = call
-        .request
-        .params
-        .get("namespaceId")
-        .map(|_| call.text("namespaceId"))
-        .ok_or_else(|| missing("namespaceId"))?;
+pub(super) async fn exists(call: Call<'_>) -> Outcome {
+    let id = call.argument("customNamespaceId", "String")?;
+    ok(!id.is_empty() && namespaces::exists(call.node.current_database()?, stored(id)).await?)
+}
+
+fn missing(name: &str) -> Failure {
+    PARAMETER_MISSING.because(format!("required parameter '{name}' is missing"))
+}
+
+/// The id in a form. It may be empty.
+fn id(call: Call<'_>) -> Result<&str, Failure> {
+    call.request.params.get("namespaceId").map(|_| call.text("namespaceId")).ok_or_else(|| missing("namespaceId"))
+}
+
+/// Name and description.
+fn form(call: Call<'_>) -> Result<(&str, Option<&str>), Failure> {
     let name = call.given("namespaceName").ok_or_else(|| missing("namespaceName"))?;
     if name.contains(['@', '#', '$', '%', '^', '&', '*']) {
         return Err(ILLEGAL.because(format!("namespaceName [{name}] contains illegal char")));
@@ -85,11 +92,19 @@ fn form(call: Call<'_>) -> Result<(&str, &str, Option<&str>), Failure> {
     // The official table holds no more.
     validate::note("namespaceName", Some(name), 128)?;
     validate::note("namespaceDesc", description, 256)?;
-    Ok((id, name, description))
+    Ok((name, description))
 }
 
 async fn create(call: Call<'_>) -> Outcome {
-    let ((id, name, description), database) = (form(call)?, call.node.current_database()?);
+    create_as(call, id(call)?).await
+}
+
+pub(super) async fn create_by_custom_id(call: Call<'_>) -> Outcome {
+    create_as(call, call.text("customNamespaceId")).await
+}
+
+async fn create_as(call: Call<'_>, id: &str) -> Outcome {
+    let ((name, description), database) = (form(call)?, call.node.current_database()?);
     if id != PUBLIC && namespaces::create(database, id, name, description).await? {
         return ok(true);
     }
@@ -102,7 +117,7 @@ async fn create(call: Call<'_>) -> Outcome {
 }
 
 async fn rename(call: Call<'_>) -> Outcome {
-    let (id, name, description) = form(call)?;
+    let (id, (name, description)) = (id(call)?, form(call)?);
     namespaces::rename(call.node.current_database()?, id, name, description).await?;
     ok(true)
 }

@@ -16,6 +16,8 @@ use crate::http::api::service::parse_selector;
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
+pub(super) const SELECTOR_TYPES: [&str; 2] = ["label", "none"];
+
 const EXISTS: Code = Code(21_007, "service already exist");
 const UNKNOWN: Code = Code(21_008, "service not exist");
 const IN_USE: Code = Code(21_009, "service delete failure");
@@ -132,5 +134,5 @@ async fn detail(call: Call<'_>) -> Outcome {
 }
 
 async fn selector_types(_: Call<'_>) -> Outcome {
-    ok(["label", "none"])
+    ok(SELECTOR_TYPES)
 }

@@ -3,8 +3,9 @@
 //!
 //! # Layout
 //! - `instance`, `service`, `others`: the handlers that replace those of 1.4
-//! - `fields`: responses that differ only in some fields
+//! - `fields`: responses that differ only in some fields; `added`: endpoints that 1.4 lacks
 
+mod added;
 mod fields;
 mod instance;
 mod others;
@@ -15,6 +16,8 @@ use tandem_common::compat::{Behaviour, Parameter};
 use tandem_naming::model::{Metadata, ServiceId, metadata, validate};
 use tandem_naming_service::permitted;
 
+pub(in crate::http) use self::added::is_new;
+pub(super) use self::added::routes;
 pub(in crate::http) use self::fields::amend;
 use crate::http::api::instance::service_id;
 use crate::http::forward::PEER_AGENT;

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use tandem_common::java;
 use tandem_common::limits::truncated;
-use tandem_common::settings::auth::OperatorSide;
 
 use crate::console::namespaces::all_details;
 use crate::http::api::{config, namespaces, users};
-use crate::http::later::state::state_of;
+use crate::http::later::console::state_for_consoles;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
 use crate::http::rest_result;
@@ -40,10 +39,9 @@ pub(super) fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
     users::log_in(node, request, true)
 }
 
-/// The state of `/v3`, with the names that 2.x has for two of its fields.
+/// The state of `/v3`, with the name that 2.x has for its mode.
 pub(super) async fn state(node: &Node, _: &Request) -> Result<Response, ApiError> {
-    let mut state = state_of(node);
+    let mut state = state_for_consoles(node).await;
     state["standalone_mode"] = state["startup_mode"].clone();
-    state["login_page_enabled"] = node.needs_login_at(Some(OperatorSide::Console)).to_string().into();
     Response::json(&state)
 }
