@@ -33,18 +33,21 @@ impl Trusted {
     pub fn contains(&self, address: IpAddr) -> bool {
         match self {
             Trusted::All => true,
-            Trusted::Networks(networks) => networks.iter().any(|network| network.0.contains(&address)),
+            Trusted::Networks(networks) => networks.iter().any(|network| network.range.contains(&address)),
         }
     }
 }
 
 /// An address and the number of its leading bits that are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Network(IpNet);
+pub struct Network {
+    range: IpNet,
+}
 
 impl Network {
     fn parse(text: &str) -> Option<Self> {
-        text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from)).map(Network)
+        let range = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))?;
+        Some(Network { range })
     }
 }
 
