@@ -126,7 +126,7 @@ fn a_console_that_cannot_work_is_replaced_and_one_property_switches_it_off() {
     std::fs::write(later.path().join("index.html"), "loading").unwrap();
     std::fs::write(later.path().join("js/main.js"), "get('v1/console/server/guide')").unwrap();
     for (path, warning) in
-        [(later.path().to_owned(), "Nacos 2.x or 3.x"), (later.path().join("absent.jar"), "cannot read")]
+        [(later.path().to_owned(), "needs tandem.compat=2.3"), (later.path().join("absent.jar"), "cannot read")]
     {
         let node = standalone_with(vec![format!("-Dtandem.console={}", text(&path))]);
         assert!(node.log().lines().any(|line| line.contains("WARN") && line.contains(warning)), "{}", node.log());
