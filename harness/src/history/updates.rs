@@ -74,7 +74,7 @@ pub(crate) struct Sight {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct ListedInstance {
     pub(crate) is_healthy: bool,
-    /// Its weight, `enabled` and metadata as text, if the response has them.
+    /// The weight, `enabled` and metadata as text, if the response has them.
     pub(crate) record: Option<String>,
 }
 

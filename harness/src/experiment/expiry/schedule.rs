@@ -45,7 +45,7 @@ const RECOVERED: Duration = Duration::from_secs(25);
 /// Time to wait for a change beyond its longest window.
 const GRACE: Duration = Duration::from_secs(6);
 
-/// The operations of one instance among this many nodes. Its requests go to one node after the other.
+/// The operations of one instance among this many nodes. The requests go to one node after the other.
 pub(super) fn operations(group: Group, nodes: usize, random: &mut StdRng) -> Vec<Operation> {
     let begin = Duration::from_millis(random.random_range(0..1000));
     let share = random.random_range(0.0..1.0);

@@ -29,7 +29,7 @@ const RETRY: Duration = Duration::from_millis(500);
 const RING_SETTLES: Duration = Duration::from_secs(6);
 /// How long a doubtful client stays after it has gone to another owner.
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(20);
-/// How long a client must have been heard since a partition to be given to a peer. A silent one ends before that.
+/// How long after a partition an HTTP client without a new heartbeat is withheld. By default such a client expires earlier.
 const UNHEARD_MAX: Duration = Duration::from_secs(35);
 const SNAPSHOT_MAX: Duration = Duration::from_secs(20);
 
