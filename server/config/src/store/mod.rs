@@ -41,12 +41,14 @@ pub struct Store {
     database: Arc<Database>,
     /// Whether a write has met a row under the tenant `public`.
     has_met_public: Arc<AtomicBool>,
+    /// The turns of [`Store::turn_for_releases`], by the hash of a configuration.
+    release_turns: Arc<[tokio::sync::Mutex<()>; 32]>,
 }
 
 impl Store {
     /// The configurations of this database.
     pub fn new(database: Arc<Database>) -> Self {
-        Store { database, has_met_public: Arc::default() }
+        Store { database, has_met_public: Arc::default(), release_turns: Arc::default() }
     }
 
     /// Waits for changes by the consensus log, and returns all since the last call.

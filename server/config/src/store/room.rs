@@ -5,8 +5,10 @@
 
 use std::collections::HashMap;
 
+use tandem_common::java;
 use tandem_database::layout::GRAY;
 use tandem_database::{Statement, sql};
+use tokio::sync::MutexGuard;
 
 use super::read::{Audience, TAG};
 use super::special::ReleaseRow;
@@ -47,6 +49,13 @@ impl Store {
                 "the tag and gray releases of a configuration have at most {mebibytes} MiB together"
             ))),
         }
+    }
+
+    /// Lets one writer of this node at a time change the releases of a configuration. At MySQL, insertions deadlock in each
+    /// other's locks on gaps, and among many writers one would lose all its attempts.
+    pub(super) async fn turn_for_releases(&self, key: &ConfigKey) -> Option<MutexGuard<'_, ()>> {
+        let turn = self.release_turns.get(java::bucket(key.as_str(), self.release_turns.len()));
+        Some(turn.filter(|_| self.database.is_shared())?.lock().await)
     }
 
     /// Makes other writers of the configuration's releases wait. At MySQL it locks the rows that exist, and the gaps

@@ -170,6 +170,7 @@ impl Store {
             Some(tag) => self.check_room(&key, tag, formal.content.len()).await,
             None => Ok(()),
         };
+        let _turn = self.turn_for_releases(&key).await;
         check_room().await?;
         for attempt in 0..2 * ATTEMPTS {
             let rows = self.release_rows(&key, special, source).await?;
