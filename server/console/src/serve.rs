@@ -165,7 +165,8 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
         sees_cluster => visit.may(resource::ADMIN, Action::Read),
         missing_setting => visit.host.missing_setting().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
         allowances => Some(visit.host.allowances().join(",")).filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
-        trouble => visit.host.trouble().filter(|_| is_inside),
+        // Alarms name paths, members and configurations of any namespace.
+        trouble => visit.host.trouble().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
     }
 }
 

@@ -45,6 +45,20 @@ fn releases_of_a_former_release_are_served_beyond_the_limit() {
 }
 
 #[test]
+fn the_console_shows_an_alarm_only_to_those_who_may_see_the_cluster() {
+    let Some(server) = Postgres::start() else { return };
+    let mut node = standalone_with([server.flags(), closing(&[PASSWORD])].concat());
+    Api::admin(&node).publish("other", "secret-name", "text");
+    server.sql("CREATE CAST (bytea AS text) WITHOUT FUNCTION");
+    server.sql("UPDATE config_info SET content = decode('ff', 'hex')::text");
+    node.start().until_ready();
+    let (admin, page) = (Api::admin(&node), "GET /console/configs?ns=own");
+    node.until("the banner names it", |_| admin.browse(page, "").1.contains("secret-name"));
+    let (status, shown) = admin.add_user("user", &["own:*:*"]).browse(page, "");
+    assert!(status == 200 && !shown.contains("needs attention"), "{shown}");
+}
+
+#[test]
 fn an_unreadable_configuration_is_named_and_the_others_are_served() {
     let Some(server) = Postgres::start() else { return };
     let mut node = standalone_with(server.flags());
