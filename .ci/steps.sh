@@ -122,10 +122,16 @@ lint_javascript() {
       --moduleDetection force server/console/assets/*.js
 }
 
+# The Python programs are tests, so they need no type checker.
+lint_python() {
+  install_built ruff sh -c "python3 -m venv $cache/tools && $cache/tools/bin/pip install --quiet ruff" &&
+    ruff check --no-cache compat/clients/ecosystem
+}
+
 # Fails for a new source file in a language that no step lints: its linter and type checker must be added with it.
 no_unlinted_language() {
   if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' ':!server/console/assets/*.js' \
-    ':!compat/clients/istio/*.go' | grep -vxFf .ci/unlinted.txt; then
+    ':!compat/clients/istio/*.go' ':!compat/clients/ecosystem/*.py' | grep -vxFf .ci/unlinted.txt; then
     echo "these files need their linter and type checker in .ci/run"
     return 1
   fi
@@ -148,4 +154,4 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript no_unlinted_language nothing_left
+export -f install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript lint_python no_unlinted_language nothing_left

@@ -25,6 +25,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tandem_ai::NameIndex;
 use tandem_auth::Auth;
 use tandem_cluster::callers::Callers;
 use tandem_cluster::leave::Departures;
@@ -139,6 +140,7 @@ pub struct Node {
     pub trends: tandem_console::trends::Trends,
     /// The configuration service, once it loaded everything.
     pub configs: Arc<OnceLock<Arc<Configs>>>,
+    ai_names: NameIndex,
     /// Connections and memory, which clients share.
     pub budgets: Budgets,
     /// Held while an answer with all data of the node is written, so that only one is written at a time.
@@ -220,6 +222,7 @@ impl Node {
             console: OnceLock::new(),
             trends: Default::default(),
             configs: Arc::default(),
+            ai_names: NameIndex::default(),
             members,
             http,
             budgets: Budgets::new(&settings.limits),
@@ -317,6 +320,15 @@ impl Node {
     pub fn serves_configs(&self) -> bool {
         let is_embedded = self.settings.storage == StorageSettings::Embedded;
         self.settings.function_mode.is_none() && (!is_embedded || self.members.all_may_be_tandem())
+    }
+
+    /// The index of MCP servers and agents, or why this node has no such registries.
+    pub(crate) fn ai_names(&self) -> Result<&NameIndex, &'static str> {
+        match (self.safeguards.lacks_ai_registries, self.serves_configs()) {
+            (true, _) => Err("the registries of MCP servers and agents are off: see nacos.extension.ai.enabled"),
+            (_, false) => Err("MCP servers and agents are kept as configurations, and this node serves none"),
+            _ => Ok(&self.ai_names),
+        }
     }
 
     /// The database.

@@ -59,7 +59,7 @@ const PROPERTIES_2: [(&str, &str); 2] = [PATIENT_DATABASE, EARLY_LOAD];
 
 /// The settings in `conf/application.properties` of the official 3.1.0 distribution for a server without console
 /// (`compat/spec/reference-targets.md` §11).
-const PROPERTIES_3: [(&str, &str); 16] = [
+const PROPERTIES_3: [(&str, &str); 15] = [
     PATIENT_DATABASE,
     EARLY_LOAD,
     ("nacos.server.contextPath", "/nacos"),
@@ -78,7 +78,6 @@ const PROPERTIES_3: [(&str, &str); 16] = [
         "nacos.core.auth.plugin.nacos.token.secret.key",
         "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODk=",
     ),
-    ("nacos.extension.ai.enabled", "false"),
 ];
 
 /// The error for an unavailable version.

@@ -173,10 +173,9 @@ impl User {
     /// # Errors
     /// [`Denied::NotAllowed`].
     pub fn check_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> Result<(), Denied> {
-        let of_kind = if kind == Kind::Config { resource::of_config } else { resource::of_service };
         match self.may_some(kind, namespace, action) {
             true => Ok(()),
-            false => Err(self.denial(&of_kind(namespace.unwrap_or("*"), "", ""), action)),
+            false => Err(self.denial(&resource::of(namespace.unwrap_or("*"), "", kind, ""), action)),
         }
     }
 }

@@ -28,6 +28,19 @@ pub enum Kind {
     Config,
     /// Services with their instances.
     Service,
+    /// MCP servers and agents.
+    Ai,
+}
+
+impl Kind {
+    /// Its name in a resource.
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Kind::Config => "config",
+            Kind::Service => "naming",
+            Kind::Ai => "ai",
+        }
+    }
 }
 
 /// Prefix of resources for administrators only.
@@ -44,17 +57,22 @@ pub fn namespace(text: &str) -> &str {
 
 /// A service, or all services of a namespace when the name is empty.
 pub fn of_service(namespace: &str, group: &str, name: &str) -> String {
-    of(namespace, group, "naming", name)
+    of(namespace, group, Kind::Service, name)
 }
 
 /// A configuration, or all configurations of a namespace when the data id is empty.
 pub fn of_config(namespace: &str, group: &str, data_id: &str) -> String {
-    of(namespace, group, "config", data_id)
+    of(namespace, group, Kind::Config, data_id)
 }
 
-fn of(space: &str, group: &str, kind: &str, name: &str) -> String {
+/// An MCP server or an agent, or all of a namespace when the name is empty.
+pub fn of_ai(namespace: &str, name: &str) -> String {
+    of(namespace, "DEFAULT_GROUP", Kind::Ai, name)
+}
+
+pub(crate) fn of(space: &str, group: &str, kind: Kind, name: &str) -> String {
     // The first colon ends the namespace, and the first slash the kind.
-    let space = namespace(space).replace(':', "%3A");
+    let (space, kind) = (namespace(space).replace(':', "%3A"), kind.word());
     match name {
         "" => format!("{space}:*:{kind}/*"),
         _ => format!("{space}:{}:{kind}/{name}", group.replace('/', "%2F")),
@@ -82,8 +100,9 @@ pub(crate) fn covers(pattern: &str, resource: &str) -> bool {
 /// Whether a pattern can cover anything of a kind, in one namespace or in any.
 pub(crate) fn reaches(pattern: &str, kind: Kind, space: Option<&str>) -> bool {
     let of_space = pattern.split(':').next().unwrap_or_default();
-    let other_kind = if kind == Kind::Config { ":naming/" } else { ":config/" };
-    !of_space.contains('/') && !pattern.contains(other_kind) && space.is_none_or(|it| is_match(of_space, namespace(it)))
+    let named = pattern.split_once('/').and_then(|(before, _)| before.rsplit_once(':')).map(|(_, word)| word);
+    let is_of_other = [Kind::Config, Kind::Service, Kind::Ai].iter().any(|it| *it != kind && named == Some(it.word()));
+    !of_space.contains('/') && !is_of_other && space.is_none_or(|it| is_match(of_space, namespace(it)))
 }
 
 /// Whether a pattern, in which a star stands for any text, describes the whole name. Official nodes take the rest of a

@@ -186,9 +186,10 @@ impl Client {
         self.state.lock().about.get_or_insert(Arc::new(about));
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
-            let abilities =
-                br#"{"headers":{},"abilityTable":{"supportPersistentInstanceByGrpc":true,"fuzzyWatch":true},"module":"internal"}"#;
-            self.outbox.tell("SetupAckRequest", abilities.to_vec());
+            let of_ai = if self.node.ai_names().is_ok() { r#","mcp":true,"agent":true"# } else { "" };
+            let table = format!(r#"{{"supportPersistentInstanceByGrpc":true,"fuzzyWatch":true{of_ai}}}"#);
+            let acknowledgement = format!(r#"{{"headers":{{}},"abilityTable":{table},"module":"internal"}}"#);
+            self.outbox.tell("SetupAckRequest", acknowledgement.into_bytes());
         }
     }
 

@@ -19,6 +19,8 @@ pub enum Parameter {
     Cluster,
     Ip,
     Port,
+    McpName,
+    AgentName,
 }
 
 fn is_word(character: char) -> bool {
@@ -43,6 +45,8 @@ impl Parameter {
             Parameter::DataId => ("dataId", 256, is_name),
             Parameter::Service => ("serviceName", 512, is_plain),
             Parameter::Cluster => ("cluster", 64, is_word),
+            Parameter::McpName => ("mcpName", 64, is_word),
+            Parameter::AgentName => ("agentName", 64, |character| matches!(character, ' '..='~')),
             Parameter::Ip => ("ip", 128, is_plain),
             Parameter::Port if java::parse_int(text).is_ok_and(|port| u16::try_from(port).is_ok()) => return Ok(()),
             Parameter::Port => return Err(illegal("port", "the value should be between 0 and 65535")),

@@ -38,6 +38,8 @@ pub struct Safeguards {
     pub open_side: Option<OperatorSide>,
     /// The bound of the pauses that keep pushes from flooding subscribers.
     pub longest_pause: LongestPause,
+    /// `nacos.extension.ai.enabled=false`: there are no registries of MCP servers and agents.
+    pub lacks_ai_registries: bool,
 }
 
 pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsError> {
@@ -59,6 +61,7 @@ pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsE
         tolerated: exceptions::tolerated(layers)?,
         open_side: auth::open_side(layers)?,
         longest_pause: LongestPause::read(layers)?,
+        lacks_ai_registries: !layers.switch("nacos.extension.ai.enabled", true)?,
     })
 }
 

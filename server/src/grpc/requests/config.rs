@@ -98,7 +98,7 @@ pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
     configs.ok_or_else(|| Refusal::answer(SERVER_ERROR, "this node serves no configurations"))
 }
 
-fn source(request: &Request<'_>, user: Option<&User>) -> Source {
+pub(super) fn source(request: &Request<'_>, user: Option<&User>) -> Source {
     Source { address: request.about.address.clone(), user: user.map(|it| it.name.clone()), now_ms: now_ms() }
 }
 

@@ -1,6 +1,7 @@
 //! What clients ask: each request has one answer (compat/spec/grpc.md §3). The official checks come first, in their
 //! order: the node serves, the request exists, the connection is set up.
 
+mod ai;
 mod config;
 mod fuzzy_watch;
 mod naming;
@@ -49,7 +50,7 @@ const NOT_IMPLEMENTED: u16 = 501;
 const HEALTH_CHECK: &str = "HealthCheckRequest";
 
 /// Every request with the type of its answer.
-const ANSWERS: [(&str, &str); 14] = [
+const ANSWERS: [(&str, &str); 21] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
     (HEALTH_CHECK, "HealthCheckResponse"),
     ("InstanceRequest", "InstanceResponse"),
@@ -64,6 +65,13 @@ const ANSWERS: [(&str, &str); 14] = [
     (config::LISTEN, "ConfigChangeBatchListenResponse"),
     (fuzzy_watch::SERVICES, "NamingFuzzyWatchResponse"),
     (fuzzy_watch::CONFIGS, "ConfigFuzzyWatchResponse"),
+    (ai::RELEASE_SERVER, "ReleaseMcpServerResponse"),
+    (ai::QUERY_SERVER, "QueryMcpServerResponse"),
+    (ai::SERVER_ENDPOINT, "McpServerEndpointResponse"),
+    (ai::RELEASE_CARD, "ReleaseAgentCardResponse"),
+    (ai::QUERY_CARD, "QueryAgentCardResponse"),
+    (ai::AGENT_ENDPOINT, "AgentEndpointResponse"),
+    (ai::AGENT_ENDPOINTS, "AgentEndpointResponse"),
 ];
 
 /// Words in the requests of the modules of Nacos 3 that this node lacks.
@@ -303,7 +311,16 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         config::LISTEN => Box::pin(config::listen(request)),
         fuzzy_watch::SERVICES => Box::pin(fuzzy_watch::watch(request, Kind::Services)),
         fuzzy_watch::CONFIGS => Box::pin(fuzzy_watch::watch(request, Kind::Configs)),
-        _ => return Err(Refusal::answer(NOT_IMPLEMENTED, "This server offers no locks and no AI registries.")),
+        ai::RELEASE_SERVER => Box::pin(ai::release_server(request)),
+        ai::QUERY_SERVER => Box::pin(ai::query_server(request)),
+        ai::SERVER_ENDPOINT => Box::pin(ai::server_endpoint(request)),
+        ai::RELEASE_CARD => Box::pin(ai::release_card(request)),
+        ai::QUERY_CARD => Box::pin(ai::query_card(request)),
+        ai::AGENT_ENDPOINT | ai::AGENT_ENDPOINTS => Box::pin(ai::agent_endpoints(request, kind == ai::AGENT_ENDPOINTS)),
+        _ => {
+            let why = "This server offers no locks, and of the AI registries only those of Nacos 3.1.";
+            return Err(Refusal::answer(NOT_IMPLEMENTED, why));
+        }
     };
     // A large request has had its turn already, and must not leave the thread that it was given.
     if large_requests::is_large(received.json.len()) { work.await } else { client.turns.start(work.as_mut()).await }
@@ -331,6 +348,7 @@ pub(super) fn parse(json: &[u8]) {
     let _ = jackson::read_bytes::<config::Asked>(json);
     let _ = jackson::read_bytes::<config::Listening>(json);
     fuzzy_watch::parse(json);
+    ai::parse(json);
 }
 
 /// A list of limited length.

@@ -21,7 +21,7 @@ pub(in crate::http) const IMPORT: &str = "/v3/console/cs/config/import";
 const NOTICE_BYTES_MAX: usize = 64 * 1024;
 
 /// Methods, the path below `/v3/admin`, and the path of the same handler.
-const TWINS: [(&[&str], &str, &str); 20] = [
+const TWINS: [(&[&str], &str, &str); 25] = [
     (&["POST", "DELETE"], "/cs/config", "/v3/console/cs/config"),
     (&["DELETE"], "/cs/config/beta", "/v3/console/cs/config/beta"),
     (&["DELETE"], "/cs/config/batch", "/v3/console/cs/config/batchDelete"),
@@ -42,6 +42,11 @@ const TWINS: [(&[&str], &str, &str); 20] = [
     (&["GET", "PUT", "DELETE"], "/core/namespace", "/v3/console/core/namespace"),
     (&["GET"], "/core/namespace/list", "/v3/console/core/namespace/list"),
     (&["GET"], "/core/cluster/node/list", "/v3/console/core/cluster/nodes"),
+    (&["GET", "POST", "PUT", "DELETE"], "/ai/mcp", "/v3/console/ai/mcp"),
+    (&["GET"], "/ai/mcp/list", "/v3/console/ai/mcp/list"),
+    (&["GET", "POST", "PUT", "DELETE"], "/ai/a2a", "/v3/console/ai/a2a"),
+    (&["GET"], "/ai/a2a/list", "/v3/console/ai/a2a/list"),
+    (&["GET"], "/ai/a2a/version/list", "/v3/console/ai/a2a/version/list"),
 ];
 
 /// The endpoints, given those of `/v3/admin`.

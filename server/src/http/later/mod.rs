@@ -7,7 +7,9 @@
 //! - `service`, `service_list`, `cluster`: services, and the settings and health of their clusters
 //! - `clients`: who registers and subscribes; `loader`: moves gRPC clients between nodes
 //! - `config`, `config_gray`, `config_list`, `history`: configurations
-//! - `namespace`, `state`, `auth`: namespaces, the node and its members, users
+//! - `capacity`: their quotas; `client_metrics`: what clients have of them
+//! - `ai`: MCP servers and agents
+//! - `namespace`, `state`, `log_level`, `auth`: namespaces, the node and its members, its log, users
 //! - `console`: the same for the official console of 3.x
 //! - `prometheus`: service discovery
 //! - `v1`: `/v1` as these versions serve it
@@ -26,6 +28,7 @@ macro_rules! route {
     };
 }
 
+mod ai;
 mod auth;
 mod call;
 mod clients;
@@ -70,7 +73,7 @@ pub(super) fn routes() -> Vec<Route> {
             cluster::routes(),
             clients::routes(),
         ]),
-        Family::Config.of([config::routes(), config_gray::routes(), config_list::routes(), history::routes()]),
+        Family::Config.of([config::routes(), config_gray::routes(), config_list::routes(), history::routes(), ai::routes()]),
         Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), auth::routes()]),
         Family::Prometheus.of([prometheus::routes()]),
     ]

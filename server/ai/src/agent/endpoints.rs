@@ -1,0 +1,68 @@
+//! The endpoints of agents: ephemeral instances in a service for each version.
+
+use rand::seq::IndexedRandom as _;
+use tandem_auth::resource::Action;
+use tandem_naming::model::{Instance, ServiceId};
+
+use super::encoded;
+use super::model::{Card, Endpoint, Interface};
+use crate::error::{INVALID, MISSING, Result};
+use crate::{Registries, endpoint_service};
+
+const GROUP: &str = "agent-endpoints";
+const PATH_KEY: &str = "__nacos.agent.endpoint.path__";
+const TRANSPORT_KEY: &str = "__nacos.agent.endpoint.transport__";
+const TLS_KEY: &str = "__nacos.agent.endpoint.supportTls__";
+
+fn interface(instance: &Instance) -> Interface {
+    let scheme =
+        if instance.meta(TLS_KEY).is_some_and(|it| it.eq_ignore_ascii_case("true")) { "https" } else { "http" };
+    let (Instance { ip, port, .. }, path) = (instance, instance.meta(PATH_KEY).unwrap_or_default().trim());
+    let host = if ip.contains(':') && !ip.starts_with('[') { format!("[{ip}]") } else { ip.to_string() };
+    let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
+    let transport = instance.meta(TRANSPORT_KEY).unwrap_or_default().to_owned();
+    Interface { url: format!("{scheme}://{host}:{port}{slash}{path}"), transport }
+}
+
+fn instance(Endpoint { transport, address, port, path, support_tls, .. }: Endpoint) -> Instance {
+    let transport = transport.unwrap_or_else(|| "JSONRPC".to_owned());
+    let metadata = [(PATH_KEY, path), (TRANSPORT_KEY, transport), (TLS_KEY, support_tls.to_string())];
+    let metadata = Some(metadata.map(|(key, value)| (key.to_owned(), value)).into());
+    Instance { ip: address.into(), port, metadata, ..Instance::default() }
+}
+
+impl Registries<'_> {
+    fn agent_service(self, name: &str, version: &str) -> Result<ServiceId> {
+        Ok(self.naming.service(self.namespace(), GROUP, &endpoint_service(&encoded(name), version)?)?)
+    }
+
+    /// Puts the registered endpoints into a card, if there are any. Its URL becomes a random one, if possible of the preferred
+    /// transport.
+    pub(super) fn fill_endpoints(self, card: &mut Card, version: &str) {
+        let instances = self.agent_service(&card.profile.name, version).map(|id| self.healthy_instances(&id));
+        let all: Vec<_> = instances.unwrap_or_default().iter().map(interface).collect();
+        let preferred: Vec<_> =
+            all.iter().filter(|it| it.transport.eq_ignore_ascii_case(&card.preferred_transport)).collect();
+        let mut random = rand::rng();
+        if let Some(chosen) = preferred.choose(&mut random).copied().or_else(|| all.choose(&mut random)).cloned() {
+            (card.url, card.preferred_transport, card.additional_interfaces) =
+                (chosen.url, chosen.transport, Some(all));
+        }
+    }
+
+    /// The service and the instances by which a client serves one version of an agent. The agent need not exist yet.
+    ///
+    /// # Errors
+    /// Unless all endpoints have the same version, and without the permission.
+    pub fn agent_endpoints(self, name: &str, endpoints: Vec<Endpoint>) -> Result<(ServiceId, Vec<Instance>)> {
+        self.permit_agent(name, Action::Write)?;
+        let first = endpoints.first().ok_or_else(|| MISSING.because("Required parameter `endpoint` can't be null"))?;
+        if first.version.trim().is_empty() {
+            return Err(MISSING.because("Required parameter `endpoint.version` can't be empty or null"));
+        }
+        if endpoints.iter().any(|other| other.version != first.version) {
+            return Err(INVALID.because("all endpoints of a batch must have the same version"));
+        }
+        Ok((self.agent_service(name, &first.version)?, endpoints.into_iter().map(instance).collect()))
+    }
+}

@@ -1,0 +1,124 @@
+//! The registry of MCP servers. The configurations of a server are named by its id, so that it can be renamed.
+//!
+//! # Layout
+//! - `model`: the documents; here: reads; `write`: creates, changes and deletes servers
+//! - `endpoints`: the services behind them
+
+mod endpoints;
+mod model;
+mod write;
+
+use tandem_auth::resource::{Action, Kind};
+use tandem_common::compat::Parameter;
+use tandem_database::page::Page;
+
+use self::model::StoredServer;
+pub use self::model::*;
+pub use self::write::Release;
+use crate::error::{NO_SERVER, NO_SERVER_VERSION, RegistryError, Result};
+use crate::{Listing, Registries};
+
+const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
+
+fn summary_id(id: &str) -> String {
+    format!("{id}{SUMMARY_SUFFIX}")
+}
+
+fn server_id(id: &str, version: &str) -> String {
+    format!("{id}-{version}-mcp-server.json")
+}
+
+fn tools_id(id: &str, version: &str) -> String {
+    format!("{id}-{version}-mcp-tools.json")
+}
+
+impl Summary {
+    fn has_version(&self, version: &str) -> bool {
+        self.version_details.iter().any(|known| known.version == version)
+    }
+
+    fn mark_latest(&mut self) {
+        for known in &mut self.version_details {
+            known.is_latest = Some(self.latest_published_version.as_ref() == Some(&known.version));
+        }
+    }
+}
+
+impl Registries<'_> {
+    /// A page of the servers that the user may read.
+    ///
+    /// # Errors
+    /// Without any permission in the namespace.
+    pub async fn mcp_servers(self, listing: Listing<'_>) -> Result<Page<Summary>> {
+        Ok(self.list(listing).await?.map(|mut summary: Summary| {
+            summary.mark_latest();
+            summary.server.version_detail =
+                summary.version_details.iter().find(|it| it.is_latest == Some(true)).cloned();
+            summary.server.version.clone_from(&summary.latest_published_version);
+            summary
+        }))
+    }
+
+    /// The summary of the server with this id, or without one of that with this name. The permission is checked on the stored name.
+    async fn find_server(self, id: &str, name: &str, action: Action) -> Result<Option<Summary>> {
+        let id = if id.is_empty() {
+            self.permit(name, action)?;
+            let Some(key) = self.named::<Summary>(|known| known == name).await?.into_iter().next() else {
+                return Ok(None);
+            };
+            let [data_id, ..] = key.parts();
+            data_id.trim_end_matches(SUMMARY_SUFFIX).to_owned()
+        } else {
+            self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), action))?;
+            id.to_owned()
+        };
+        let summary: Option<Summary> = match action {
+            Action::Read => self.read(&summary_id(&id)).await?,
+            Action::Write => self.read_latest(&summary_id(&id)).await?,
+        };
+        let Some(mut summary) = summary else { return Ok(None) };
+        self.permit(&summary.server.name, action)?;
+        summary.server.id = id;
+        Ok(Some(summary))
+    }
+
+    fn unknown_server(self, id: &str, name: &str) -> RegistryError {
+        let named = if id.is_empty() { name } else { id };
+        NO_SERVER.because(format!("MCP server `{named}` not found in namespaceId: `{}`", self.namespace()))
+    }
+
+    /// A version of a server. Without a version, that which was added last, as at official nodes, even if it is not published.
+    async fn stored_server(self, summary: &Summary, version: &str) -> Result<(String, StoredServer)> {
+        let (id, last) = (&summary.server.id, summary.version_details.last());
+        let version = if version.is_empty() { last.map_or("", |last| &last.version) } else { version };
+        let stored = self.read(&server_id(id, version)).await?.ok_or_else(|| unknown_version(id, version))?;
+        Ok((version.to_owned(), stored))
+    }
+
+    /// A version of the server with this id, or without one of that with this name.
+    ///
+    /// # Errors
+    /// If either is unknown, and without the permission.
+    pub async fn mcp_server(self, id: &str, name: &str, version: &str) -> Result<Detail> {
+        self.naming.check_parameter(Parameter::McpName, name)?;
+        let mut summary =
+            self.find_server(id, name, Action::Read).await?.ok_or_else(|| self.unknown_server(id, name))?;
+        let (version, StoredServer { mut server, tools_description_ref }) =
+            self.stored_server(&summary, version).await?;
+        summary.mark_latest();
+        server.version_detail.get_or_insert_default().is_latest =
+            Some(summary.latest_published_version.as_ref() == Some(&version));
+        server.version = Some(version);
+        let tool_spec = match tools_description_ref {
+            Some(data_id) => self.read(&data_id).await?,
+            None => None,
+        };
+        let (backend_endpoints, frontend_endpoints) = (!server.is_local()).then(|| self.endpoints_of(&server)).unzip();
+        let (all_versions, namespace_id) = (summary.version_details, self.namespace().to_owned());
+        Ok(Detail { server, backend_endpoints, frontend_endpoints, tool_spec, all_versions, namespace_id })
+    }
+}
+
+fn unknown_version(id: &str, version: &str) -> RegistryError {
+    NO_SERVER_VERSION.because(format!("mcp server `{id}` for version `{version}` not found"))
+}
