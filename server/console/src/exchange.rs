@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use tandem_ai::error::RegistryError;
 use tandem_auth::Denied;
 use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
@@ -83,6 +84,12 @@ impl From<ConfigError> for Failure {
 impl From<AccessError> for Failure {
     fn from(error: AccessError) -> Self {
         error.convert()
+    }
+}
+
+impl From<RegistryError> for Failure {
+    fn from(error: RegistryError) -> Self {
+        error.convert(|code, cause| Failure::new(code.status, cause))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tandem_ai::NameIndex;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_config::Configs;
@@ -59,6 +60,10 @@ pub trait Host: Sync {
     fn naming_service(&self) -> Result<&NamingService, Failure> {
         Err(Failure::new(501, "this node takes no writes to services"))
     }
+    /// The index of MCP servers and agents.
+    fn ai_names(&self) -> Result<&NameIndex, Failure> {
+        Err(Failure::new(501, "this node has no registries of MCP servers and agents"))
+    }
     /// The members of the cluster.
     fn members(&self) -> &Members;
     /// The figures of the last minutes.
@@ -82,6 +87,10 @@ pub trait Host: Sync {
     /// The same with their labels.
     fn labelled_listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
         Box::pin(async { Ok(self.listeners(key).await?.into_iter().map(Listener::from).collect()) })
+    }
+    /// The configurations that the clients at an address listen to at all members, each with their MD5.
+    fn listened_by<'a>(&'a self, address: &'a str) -> Pending<'a, Vec<(ConfigKey, String)>> {
+        Box::pin(async move { Err(Failure::new(501, format!("this node does not tell what {address} listens to"))) })
     }
     /// The subscribers of a service at all members.
     fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>>;

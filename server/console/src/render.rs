@@ -6,7 +6,7 @@
 use std::sync::OnceLock;
 
 use minijinja::syntax::SyntaxConfig;
-use minijinja::value::merge_maps;
+use minijinja::value::{ValueKind, merge_maps};
 use minijinja::{AutoEscape, Environment, Error, Value};
 use time::OffsetDateTime;
 
@@ -19,6 +19,7 @@ macro_rules! templates {
 const TEMPLATES: &[(&str, &str)] = templates!(
     "frame" "parts" "error" "confirm" "login" "password" "configs" "config" "edit" "history" "listeners" "transfer"
     "services" "service" "settings" "instance" "subscribers" "namespaces" "users" "roles" "permissions" "cluster" "clients"
+    "deleted" "listening" "compare" "mcp-servers" "mcp-server" "agents" "agent"
 );
 
 fn environment(is_chinese: bool) -> Result<Environment<'static>, Error> {
@@ -28,6 +29,7 @@ fn environment(is_chinese: bool) -> Result<Environment<'static>, Error> {
     environment.add_function("t", move |english: Value, chinese: Value| if is_chinese { chinese } else { english });
     environment.add_filter("q", |text: Value| encode(text.as_str().unwrap_or_default()));
     environment.add_filter("utc", |ms: Value| utc(ms.as_i64().unwrap_or_default()));
+    environment.add_filter("properties", properties);
     TEMPLATES.iter().try_for_each(|(name, source)| environment.add_template(name, source))?;
     Ok(environment)
 }
@@ -38,6 +40,12 @@ pub(crate) fn page(template: &str, is_chinese: bool, frame: Value, page: Value) 
     let environment = BY_LANGUAGE[usize::from(is_chinese)].get_or_init(|| environment(is_chinese));
     let environment = environment.as_ref().map_err(|error| Error::new(error.kind(), error.to_string()))?;
     environment.get_template(template)?.render(merge_maps([frame, page]))
+}
+
+/// The names of the properties in a JSON schema, which may have any form.
+fn properties(schema: Value) -> Value {
+    let properties = schema.get_attr("properties").ok().filter(|it| it.kind() == ValueKind::Map);
+    properties.and_then(|it| it.try_iter().ok()).into_iter().flatten().collect()
 }
 
 /// A time in ms since the epoch, as the element `time` takes it.

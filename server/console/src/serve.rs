@@ -161,6 +161,7 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
         has_default_password => visit.user.as_ref().is_some_and(|user| user.has_default_password()),
         is_open => !request.needs_login,
         is_open_to_clients => !request.clients_need_login,
+        has_ai => visit.host.ai_names().is_ok(),
         is_admin => visit.is_admin(),
         sees_cluster => visit.may(resource::ADMIN, Action::Read),
         missing_setting => visit.host.missing_setting().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),

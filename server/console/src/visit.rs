@@ -21,9 +21,29 @@ const SEARCH_CHARS_MAX: usize = 256;
 /// Maximum bytes of a request that a form repeats. Anybody can make the login form do that.
 const REPEATED_BYTES_MAX: usize = 1024 * 1024;
 /// The parameters that select a view. Forms are sent to URLs with these alone, so a link cannot plant an action in them.
-const OF_VIEWS: [&str; 14] = [
-    "ns", "q", "g", "text", "troubled", "page", "dataId", "group", "service", "instance", "edit", "version", "from",
+const OF_VIEWS: [&str; 22] = [
+    "ns",
+    "q",
+    "g",
+    "text",
+    "troubled",
+    "page",
+    "dataId",
+    "group",
+    "service",
+    "instance",
+    "edit",
+    "version",
+    "from",
     "all",
+    "byApp",
+    "byTag",
+    "byType",
+    "order",
+    "entry",
+    "with",
+    "withGroup",
+    "withDataId",
 ];
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use http::Method;
 use parking_lot::Mutex;
+use tandem_ai::NameIndex;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_common::settings::auth::OperatorSide;
@@ -163,6 +164,10 @@ impl Host for Serving<'_> {
         Ok(&self.node.naming)
     }
 
+    fn ai_names(&self) -> Result<&NameIndex, Failure> {
+        self.node.ai_names().map_err(|why| Failure::new(404, why))
+    }
+
     fn members(&self) -> &Members {
         &self.node.members
     }
@@ -201,6 +206,13 @@ impl Host for Serving<'_> {
 
     fn labelled_listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
         Box::pin(async { Ok(config_listener::labelled_listeners(self.node, key).await?) })
+    }
+
+    fn listened_by<'a>(&'a self, address: &'a str) -> Pending<'a, Vec<(ConfigKey, String)>> {
+        Box::pin(async {
+            let listened = config_listener::all_listened_by(self.node, address).await?;
+            Ok(listened.into_iter().map(|(key, md5)| (ConfigKey::of_text(&key), md5)).collect())
+        })
     }
 
     fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>> {

@@ -9,6 +9,7 @@
 mod kinds;
 
 mod access;
+mod ai;
 mod allowances;
 mod audit;
 mod backup;

@@ -7,11 +7,15 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::twin::NO_REPETITION;
+use super::write::placeholders;
 use super::{Store, number};
 use crate::key::ConfigKey;
 
 /// Maximum number of rows that one transaction removes, as at official nodes.
 const CLEAN_MAX: i64 = 1_000;
+
+/// Maximum number of deletions that are listed.
+const DELETIONS_MAX: i64 = 10_000;
 
 const COLUMNS: &str = "nid, data_id, group_id, tenant_id, app_name, src_ip, src_user, op_type, \
                        TO_MILLIS(gmt_create) AS created, TO_MILLIS(gmt_modified) AS modified";
@@ -62,6 +66,36 @@ impl Store {
         };
         let (count, rows) = (select("count(*) AS total"), select(COLUMNS).and(" ORDER BY nid DESC"));
         self.database.page(count, rows, page, size, |row| self.change(row, None)).await
+    }
+
+    /// The latest 10,000 deletions in a namespace, the latest first, without their contents.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn deletions(&self, tenant: &str) -> Result<Vec<Change>, DatabaseError> {
+        let (tenants, formal) = (self.layout().spellings(tenant), self.only_formal());
+        let text = format!(
+            "SELECT {COLUMNS} FROM his_config_info WHERE op_type LIKE 'D%' AND tenant_id IN ({}){formal} ORDER BY nid DESC LIMIT ?",
+            placeholders(tenants.len())
+        );
+        let rows = self.database.query(sql(text).bind_all(tenants).bind(DELETIONS_MAX)).await?;
+        rows.iter().map(|row| self.change(row, None)).collect()
+    }
+
+    /// The change of the same configuration that followed this one, with its content.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn change_after(&self, change: &Change) -> Result<Option<Change>, DatabaseError> {
+        let ((condition, values), formal) = (self.any_spelling(&change.key()), self.only_formal());
+        let text = format!(
+            "SELECT nid FROM his_config_info WHERE {condition}{formal}{NO_REPETITION} AND nid > ? ORDER BY nid LIMIT 1"
+        );
+        let next = self.database.query(sql(text).bind_all(&values).bind(change.id.parse().unwrap_or(i64::MAX))).await?;
+        match next.first() {
+            Some(row) => self.change_with_content(row.integer("nid")?).await,
+            None => Ok(None),
+        }
     }
 
     /// The API of 1.x would roll a gray content back to all clients.

@@ -1,5 +1,7 @@
 //! Lists of configurations, and all that is known of one (compat/spec/config-auth-console.md §2.3, §2.4).
 
+use std::collections::HashSet;
+
 use serde::Serialize;
 use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
 use tandem_database::layout::{GRAY, GrayRule, Layout};
@@ -167,6 +169,14 @@ impl Store {
     /// Those of the database.
     pub async fn search(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>, DatabaseError> {
         self.search_among(search, None, page, size).await
+    }
+
+    /// The names of all that a search finds.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn matching(&self, search: Search<'_>) -> Result<HashSet<ConfigKey>, DatabaseError> {
+        Ok(self.keys(search, false).await?.into_iter().map(|(_, key)| key).collect())
     }
 
     /// Ids and names of all that a search finds, in the order of names or of creation.

@@ -1,12 +1,13 @@
-//! The list of configurations. It is searched in the node's memory, and in the database only if that lacks contents.
-
-use std::collections::BTreeSet;
+//! The list of configurations. It is searched in the node's memory. The database is asked for applications and tags, and for
+//! contents that the memory lacks.
 
 use memchr::memmem::Finder;
 use minijinja::context;
 use tandem_auth::resource::{self, Action};
 use tandem_common::tasks;
+use tandem_config::cache::Cache;
 use tandem_config::key::ConfigKey;
+use tandem_config::store::search::Search;
 
 use super::{Outcome, Reply, ask_first, done, is_found, namespaces};
 use crate::exchange::Failure;
@@ -37,6 +38,12 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     let (finder, asks_database) = (Finder::new(content), !content.is_empty() && !configs.cache.has_all_contents());
     let mut found =
         if asks_database { configs.store.containing(namespace, content).await? } else { configs.cache.keys() };
+    let (app_name, config_tags, kind) = (visit.search("byApp")?, visit.search("byTag")?, visit.search("byType")?);
+    if !app_name.is_empty() || !config_tags.is_empty() {
+        let noted =
+            configs.store.matching(Search { tenant: namespace, app_name, config_tags, ..Search::default() }).await?;
+        found.retain(|key| noted.contains(key));
+    }
     tasks::wait(|| {
         found.retain(|key| {
             let [data_id, of_group, tenant] = key.parts();
@@ -44,15 +51,19 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
             if !is_named || !visit.may(&resource::of_config(namespace, &of_group, &data_id), Action::Read) {
                 return false;
             }
-            match configs.cache.get(key).as_ref().map(|item| item.formal.as_ref().map(|formal| &formal.content)) {
+            let item = configs
+                .cache
+                .get(key)
+                .filter(|it| kind.is_empty() || it.file_type.as_deref().unwrap_or("text") == kind);
+            match item.as_ref().map(|item| item.formal.as_ref().map(|formal| &formal.content)) {
                 Some(_) if content.is_empty() => true,
                 Some(Some(Some(text))) => finder.find(text).is_some(),
                 Some(Some(None)) => asks_database,
                 Some(None) | None => false,
             }
         });
+        sort(&mut found, visit.text("order"), &configs.cache);
     });
-    let found: BTreeSet<_> = found.into_iter().collect();
     let row = |key: &ConfigKey| {
         let ([data_id, group, _], item) = (key.parts(), configs.cache.get(key).unwrap_or_default());
         context! {
@@ -61,9 +72,22 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
             may_write => visit.may(&key.resource(), Action::Write),
         }
     };
-    let rows = found.iter().skip((visit.page() - 1) * ROWS).take(ROWS).map(row).collect();
+    let rows = visit.on_page(&found).map(row).collect();
     let may_write = visit.may_some_configs(namespace, Action::Write);
     Ok(Reply::Page("configs", context! { list => visit.list(rows, found.len()), may_write }))
+}
+
+/// Sorts by data id, and before that by the chosen order.
+fn sort(keys: &mut [ConfigKey], order: &str, cache: &Cache) {
+    let modified = |key: &ConfigKey| cache.get(key).and_then(|item| Some(item.formal.as_ref()?.modified_ms));
+    keys.sort_unstable();
+    match order {
+        "group" => keys.sort_by_cached_key(|key| key.parts().into_iter().nth(1)),
+        "type" => keys.sort_by_cached_key(|key| cache.get(key).and_then(|item| item.file_type.clone())),
+        "newest" => keys.sort_by_cached_key(|key| std::cmp::Reverse(modified(key))),
+        "oldest" => keys.sort_by_cached_key(modified),
+        _ => {}
+    }
 }
 
 /// The ticked configurations of a page, if the user has this permission for all of them.

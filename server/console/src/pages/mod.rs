@@ -3,18 +3,22 @@
 //!
 //! # Layout
 //! - `configs`: the list; `config`: one of them, its history and listeners; `editor`; `transfer`: import, export, clone
+//! - `lookups`: deleted configurations, those of one listener, and comparisons
 //! - `gray`: the part of these pages for releases by tags and labels
 //! - `services`: services, instances and subscribers; `settings`: those of a service; `instance`: metadata and removal
+//! - `ai`: MCP servers and agents
 //! - `namespaces`; `access`: users, roles and permissions; `session`: login and passwords
 //! - `cluster`: members, replication, clients and backups
 
 mod access;
+mod ai;
 mod cluster;
 mod config;
 mod configs;
 mod editor;
 mod gray;
 mod instance;
+mod lookups;
 pub(crate) mod namespaces;
 mod services;
 pub(crate) mod session;
@@ -35,7 +39,7 @@ pub const EDITOR: &str = "/console/edit";
 pub const IMPORT: &str = "/console/import";
 pub(crate) const LOGIN: &str = "/console/login";
 
-const PAGES: [&str; 21] = [
+const PAGES: [&str; 28] = [
     HOME,
     LOGIN,
     "/console/password",
@@ -44,6 +48,9 @@ const PAGES: [&str; 21] = [
     EDITOR,
     "/console/history",
     "/console/listeners",
+    "/console/compare",
+    "/console/deleted",
+    "/console/listening",
     IMPORT,
     "/console/clone",
     "/console/services",
@@ -51,6 +58,10 @@ const PAGES: [&str; 21] = [
     "/console/settings",
     "/console/instance",
     "/console/subscribers",
+    "/console/mcp-servers",
+    "/console/mcp-server",
+    "/console/agents",
+    "/console/agent",
     "/console/namespaces",
     "/console/users",
     "/console/roles",
@@ -87,12 +98,19 @@ pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
         "edit" => editor::show(visit).await,
         "history" => config::history(visit).await,
         "listeners" => config::listeners(visit).await,
+        "compare" => lookups::compare(visit).await,
+        "deleted" => lookups::deleted(visit).await,
+        "listening" => lookups::listening(visit).await,
         "import" | "clone" => transfer::form(visit, Value::UNDEFINED),
         "services" => services::list(visit),
         "service" => services::instances(visit),
         "settings" => settings::show(visit),
         "instance" => instance::show(visit),
         "subscribers" => services::subscribers(visit).await,
+        "mcp-servers" => ai::servers(visit).await,
+        "mcp-server" => ai::server(visit).await,
+        "agents" => ai::agents(visit).await,
+        "agent" => ai::agent(visit).await,
         "namespaces" => namespaces::list(visit).await,
         "users" => access::users(visit).await,
         "roles" => access::roles(visit).await,

@@ -266,14 +266,20 @@ fn of_client<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 pub(in crate::http) async fn listened_by(node: &Node, request: &Request, tenant: &str) -> Result<Listeners, ApiError> {
     let (address, all) = (request.params.spring_required("ip")?, request.params.spring_bool("all")?);
     let (tenant, configs) = (plain_tenant(tenant), node.configs()?);
-    let own = sampled(|| configs.polls.of_client(address));
-    let mut listeners = everywhere(node, &format!("{WATCHER_CONFIGS}?ip={}", encode(address)), own).await;
+    let mut listeners = all_listened_by(node, address).await?;
     listeners.retain(|key, _| match java::is_blank(tenant) {
         true => all || key.matches('+').count() < 2,
         false => key.contains(tenant),
     });
     listeners.retain(|key, _| configs.for_user(request.user.as_ref()).may_read(&ConfigKey::of_text(key)));
     Ok(listeners)
+}
+
+/// The same in all namespaces. The caller checks the permissions.
+pub(in crate::http) async fn all_listened_by(node: &Node, address: &str) -> Result<Listeners, ApiError> {
+    let configs = node.configs()?;
+    let own = sampled(|| configs.polls.of_client(address));
+    Ok(everywhere(node, &format!("{WATCHER_CONFIGS}?ip={}", encode(address)), own).await)
 }
 
 fn own_of_client<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

@@ -3,6 +3,7 @@
 
 mod administrator;
 mod editing;
+mod lookups;
 mod pages;
 mod requests;
 mod services;

@@ -5,12 +5,15 @@ use std::path::Path;
 use serde_json::json;
 
 use super::tab::{DESKTOP, Tab};
+use crate::ai::{entry, release, serve};
 use crate::clients::{Api, Sdk, closed_node, encoded};
 use crate::node::{KEY, Node, start_cluster};
 
 const PHONE: (u32, u32) = (375, 740);
 /// Leaves an attribute, a text area and a title, and fits the 50 characters of a user's name.
 const MARKUP: &str = "\"'></textarea></title><u><script>x=1</script>";
+
+const SERVER_ID: &str = "11111111-1111-4111-8111-111111111111";
 
 /// Fills the namespace `dev`, with `text` wherever a node takes any text.
 fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
@@ -54,6 +57,15 @@ fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
     ];
     api.done("PUT /v1/ns/cluster", &[&cluster[..], &[("namespaceId", "dev"), ("serviceName", "shop")]].concat());
     sdk.listen("dev", "shop.yaml", content);
+    for version in ["1", "2"] {
+        let mut entry = entry("weather", version, text);
+        entry["id"] = SERVER_ID.into();
+        release(&sdk, "dev", &entry);
+    }
+    serve(&sdk, "dev", "weather", "10.0.0.5");
+    api.publish("", "shop.yaml", content);
+    api.publish("dev", "legacy.xml", "<a/>");
+    api.done("DELETE /v1/cs/configs", &[named[0], named[1], ("dataId", "legacy.xml")]);
     sdk
 }
 
@@ -69,9 +81,26 @@ fn pages() -> Vec<(&'static str, String, bool)> {
         ("new", "edit?ns=dev".to_owned(), false),
         ("new-service", "settings?ns=dev".to_owned(), false),
         ("instance", format!("instance?{service}&instance=DEFAULT/8080/10.0.0.2"), false),
+        ("compare", format!("compare?{config}&with="), true),
+        ("deleted", "deleted?ns=dev".to_owned(), false),
+        ("listening", "listening?ns=dev&q=10.9.8.7".to_owned(), false),
+        ("filters", "configs?ns=dev&byType=yaml".to_owned(), false),
+        ("mcp-server", format!("mcp-server?ns=dev&entry={SERVER_ID}&version=1"), true),
+        ("agent", "agent?ns=dev&entry=weather".to_owned(), true),
         ("gray", format!("edit?{config}&from=gray:canary"), true),
     ];
-    let lists = ["configs", "clone", "services", "namespaces", "users", "roles", "permissions", "clients"];
+    let lists = [
+        "configs",
+        "clone",
+        "services",
+        "namespaces",
+        "users",
+        "roles",
+        "permissions",
+        "clients",
+        "mcp-servers",
+        "agents",
+    ];
     let others = ["import", "cluster", "password"].map(|name| (name, format!("{name}?ns=dev"), false));
     let lists = lists.map(|name| (name, format!("{name}?ns=dev"), true));
     [&lists[..], &of_config, &of_service, &others, &further].concat()
@@ -95,8 +124,11 @@ fn markup_stays_text_on_every_page() {
     check(tab.go("").log_in(MARKUP, "wrong"), true);
     tab.log_in("nacos", "secret").browser.resize(PHONE);
     let planted = encoded(
-        &["ns", "q", "g", "text", "dataId", "group", "service", "instance", "edit", "from", "page"]
-            .map(|name| (name, MARKUP)),
+        &[
+            "ns", "q", "g", "text", "dataId", "group", "service", "instance", "edit", "from", "page", "entry", "with",
+            "byApp", "byTag", "byType", "order",
+        ]
+        .map(|name| (name, MARKUP)),
     );
     for (_, url, shows_it) in pages() {
         check(tab.go(&url).lacks("#error"), shows_it);
