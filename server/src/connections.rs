@@ -5,8 +5,11 @@ use std::net::SocketAddr;
 use std::sync::Weak;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
+use serde_json::{Map, Value};
 use tandem_cluster::conf_syntax::{self, Entry};
 use tandem_common::telemetry::metrics::GrpcClients;
+use tandem_config::key::ConfigKey;
 use tandem_nacos2::balance::{Balancer, LoadMetrics};
 
 use crate::http::operators::host_load;
@@ -45,6 +48,11 @@ pub trait Connections: fmt::Debug + Send + Sync {
     /// The clients in figures.
     fn figures(&self) -> GrpcClients {
         GrpcClients::default()
+    }
+
+    /// The reports of the clients at an address about these configurations, by the id that each has given itself.
+    fn ask_for_metrics<'a>(&'a self, _address: &'a str, _keys: &'a [ConfigKey]) -> BoxFuture<'a, Map<String, Value>> {
+        Box::pin(async { Map::new() })
     }
 }
 

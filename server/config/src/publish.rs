@@ -93,7 +93,9 @@ impl Configs {
             Some(_) => {
                 Err(ConfigError::Illegal("a gray release has a rule, a tag or addresses: only one of them".to_owned()))
             }
-            None => labels::check(rule).and_then(|()| self.check_labels()),
+            None => (self.compat.check_dots("grayName", rule.name).map_err(ConfigError::Illegal))
+                .and_then(|()| labels::check(rule))
+                .and_then(|()| self.check_labels()),
         };
         self.publish_to(Some(Special::Tag(rule.tag())), checked, publication, source).await
     }

@@ -1,8 +1,10 @@
 //! A connected client. Its instances, subscriptions and listeners live as long as its connection.
 //!
 //! # Layout
+//! - `metrics`: asks for its view of configurations
 //! - `rights`: ends its pushes with the permissions of its user
 
+mod metrics;
 mod rights;
 
 use std::collections::HashMap;
@@ -78,6 +80,7 @@ struct State {
     listeners: HashMap<ConfigKey, AbortOnDropHandle<()>>,
     watches: HashMap<Pattern, AbortOnDropHandle<()>>,
     rights: rights::Rights,
+    awaited_metrics: metrics::Awaited,
     has_ended: bool,
 }
 
@@ -92,6 +95,8 @@ pub(super) struct About {
     pub(super) address: String,
     /// The labels by which they are released.
     pub(super) labels: Labels,
+    /// Whether this is its connection for configurations. SDKs have one for each module.
+    pub(super) is_for_configs: bool,
 }
 
 /// The label with the name of the application, and the prefix of those that the application has set.
@@ -128,6 +133,7 @@ impl Client {
             listeners: HashMap::new(),
             watches: HashMap::new(),
             rights: rights::Rights::default(),
+            awaited_metrics: Vec::new(),
             has_ended: false,
         };
         let id = format_smolstr!("{}_{}_{}", now_ms(), java::host_address(peer.ip()), peer.port());
@@ -152,6 +158,8 @@ impl Client {
         self.heard();
         if received.kind == "ClientDetectionResponse" {
             self.session.answered();
+        } else if received.kind == metrics::RESPONSE {
+            self.told_metrics(&received.json);
         }
         if received.kind != "ConnectionSetupRequest" {
             // Not every client sends an answer that can be read, and it is heard in any case.
@@ -179,6 +187,7 @@ impl Client {
             version: label(setup.version),
             app: label(setup.labels.get(APP_NAME).cloned()),
             labels,
+            is_for_configs: setup.labels.get("module").is_some_and(|module| module == "config"),
             address: client_address(self.peer.ip(), &received.client_ip),
         };
         debug!(client = %self.id, version = about.version, app = about.app, "a client is connected");

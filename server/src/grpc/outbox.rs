@@ -176,12 +176,13 @@ impl Outbox {
     }
 
     /// Sends a request of this type, which the client has to acknowledge. `fields` are its own fields as JSON, each
-    /// after a comma.
-    pub(super) fn ask(&self, subject: Subject, kind: &'static str, fields: &[u8], is_repeated: bool) {
+    /// after a comma. Returns the number of the request.
+    pub(super) fn ask(&self, subject: Subject, kind: &'static str, fields: &[u8], is_repeated: bool) -> u64 {
         let mut messages = self.messages.lock();
         let number = messages.next_number();
         let bytes = payload::write(kind, request(number, fields));
         messages.put(subject, Message::new(bytes, Some(number), is_repeated));
+        number
     }
 
     /// Asks the client for a sign of life.
@@ -191,10 +192,10 @@ impl Outbox {
     }
 
     /// As [`Outbox::ask`], with the fields of a struct.
-    pub(super) fn request(&self, subject: Subject, kind: &'static str, fields: &impl Serialize) {
+    pub(super) fn request(&self, subject: Subject, kind: &'static str, fields: &impl Serialize) -> u64 {
         let mut json = JsonBuffer::new();
         json.fields(fields);
-        self.ask(subject, kind, &json.into_bytes(), false);
+        self.ask(subject, kind, &json.into_bytes(), false)
     }
 
     /// Sends the list of a service to this client alone. It is written under the lock, so that it cannot replace a later one.

@@ -12,11 +12,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
+use serde_json::{Map, Value};
 use smol_str::SmolStr;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics::GrpcClients;
 use tandem_common::{clock, tasks};
+use tandem_config::key::ConfigKey;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
@@ -30,6 +33,9 @@ use crate::node::Node;
 const PERIOD: Duration = Duration::from_secs(1);
 /// Time between two reviews of all rights without a change of users. A logout at another member is no such change.
 const REVIEW_PERIOD: Duration = Duration::from_secs(30);
+
+/// Maximum number of clients at one address that are asked for their metrics.
+const ASKED_MAX: usize = 100;
 
 static LACKS_ROOM: Seldom = Seldom::every(Duration::from_secs(10));
 
@@ -115,6 +121,16 @@ impl Connections for Clients {
         let mut figures = GrpcClients::default();
         self.0.lock().values().for_each(|watched| watched.client.add_to(&mut figures));
         figures
+    }
+
+    fn ask_for_metrics<'a>(&'a self, address: &'a str, keys: &'a [ConfigKey]) -> BoxFuture<'a, Map<String, Value>> {
+        let is_asked =
+            |client: &&Arc<Client>| client.about().is_some_and(|it| it.is_for_configs && it.address == address);
+        let asked: Vec<_> =
+            self.0.lock().values().map(|it| &it.client).filter(is_asked).take(ASKED_MAX).cloned().collect();
+        Box::pin(async move {
+            join_all(asked.iter().map(|it| it.metrics(keys))).await.into_iter().flatten().flatten().collect()
+        })
     }
 }
 

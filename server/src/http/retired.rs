@@ -13,13 +13,14 @@ use super::routes::{Caller, Route};
 use crate::node::Node;
 
 /// The API of a path by its beginning; the first match counts. `None` is always served.
-const APIS: [(&str, Option<Api>); 23] = [
+const APIS: [(&str, Option<Api>); 24] = [
     ("/v1/core/", None),
     ("/v2/core/", None),
     ("/v1/raft/", None),
     ("/v1/console/health/", None),
     ("/v2/console/health/", None),
     ("/v1/console/server/", None),
+    ("/v2/cs/history/detail", None),
     ("/v1/auth/login", Some(Api::Client)),
     ("/v1/auth/users/login", Some(Api::Client)),
     ("/v1/ns/ops/metrics", Some(Api::Client)),

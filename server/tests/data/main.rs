@@ -38,6 +38,7 @@ mod migrate;
 mod moving;
 mod nacos2;
 mod node;
+mod operations;
 mod operators;
 mod oversized;
 mod peer_tls;

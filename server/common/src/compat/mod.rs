@@ -10,6 +10,11 @@
 //! | 3.0 | of `/v1` and `/v2`, only the [`Api`] of clients is served, unless a setting says otherwise | all are served |
 //! | 3.0 | the console has a port of its own, with `/v3/console` | there is no such port |
 //! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
+//! | 3.2 | without `clusterName`, `/v3` lists the instances of all clusters | those of `DEFAULT` |
+//! | 3.2 | `/v2` and `/v3` reject a parameter in their envelope | in plain text |
+//! | 3.2 | `.` and `..` are no data id, group or name of a gray release | they are |
+//! | 3.2 | details and histories of `/v3` have `schema` | they do not |
+//! | 3.2 | an export by ids stays within its namespace | ids of all namespaces count |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //!
 //! The format of a node's own files does not depend on it. The rows in a database server are those that the version
@@ -140,6 +145,11 @@ pub enum Behaviour {
     StoredRevisions,
     LaterBatches,
     ConsolePort,
+    AllClusters,
+    EnvelopedParameterErrors,
+    NoDotNames,
+    Schemas,
+    ExportsOfOneNamespace,
 }
 
 impl Behaviour {
@@ -149,6 +159,8 @@ impl Behaviour {
             Behaviour::ParameterCheck => [2, 3, 0],
             Behaviour::OperatorsLogIn | Behaviour::RetiredApis | Behaviour::NoAggregates => [3, 0, 0],
             Behaviour::ConsolePort => [3, 0, 0],
+            Behaviour::AllClusters | Behaviour::EnvelopedParameterErrors | Behaviour::NoDotNames => [3, 2, 0],
+            Behaviour::Schemas | Behaviour::ExportsOfOneNamespace => [3, 2, 0],
             Behaviour::ClientsLogIn => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],
             Behaviour::GrayNames => [2, 5, 0],
@@ -238,7 +250,21 @@ impl Compat {
     /// # Errors
     /// The official message.
     pub fn check(&self, parameter: Parameter, text: &str) -> Result<(), String> {
+        if matches!(parameter, Parameter::DataId | Parameter::Group) {
+            self.check_dots(if parameter == Parameter::Group { "group" } else { "dataId" }, text)?;
+        }
         if self.checks_parameters() { parameter.check(text) } else { Ok(()) }
+    }
+
+    /// Rejects `.` and `..` as the value of a parameter, if the version does.
+    ///
+    /// # Errors
+    /// A message with the name of the parameter.
+    pub fn check_dots(&self, name: &str, text: &str) -> Result<(), String> {
+        match self.has(Behaviour::NoDotNames) && matches!(text.trim(), "." | "..") {
+            true => Err(format!("Param '{name}' is illegal, it must not be '.' or '..'.")),
+            false => Ok(()),
+        }
     }
 
     /// Validates the names and values of metadata.

@@ -2,19 +2,24 @@
 
 use std::borrow::Cow;
 use std::io::{self, IsTerminal};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::targets::Targets;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{Layer, fmt};
+use tracing_subscriber::{Layer, Registry, fmt, reload};
 
 use super::log_targets::with_current_names;
 use crate::settings::{LogSettings, Note};
+
+/// Changes the levels of the log, once it has started.
+static LEVELS: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
 
 /// Limits how often a message is logged that any caller can cause, so that requests cannot fill the disk.
 #[derive(Debug)]
@@ -82,9 +87,18 @@ pub fn start(settings: &LogSettings) {
         false if io::stdout().is_terminal() => fmt::layer().fmt_fields(PrintableFields).boxed(),
         false => fmt::layer().with_ansi(false).fmt_fields(PrintableFields).boxed(),
     };
-    if tracing_subscriber::registry().with(layer.with_filter(with_current_names(&levels))).try_init().is_ok() {
+    let (levels, handle) = reload::Layer::new(with_current_names(&levels));
+    if tracing_subscriber::registry().with(layer.with_filter(levels)).try_init().is_ok() {
+        LEVELS.get_or_init(|| handle);
         std::panic::set_hook(Box::new(|panic| tracing::error!("panic: {panic}")));
     }
+}
+
+/// Gives these targets another level, until the process ends.
+pub fn set_level(targets: &[&str], level: LevelFilter) {
+    let change = |levels: &mut Targets| levels.extend(targets.iter().map(|target| (*target, level)));
+    // That fails only after the log has ended.
+    LEVELS.get().map(|levels| levels.modify(change));
 }
 
 /// Logs the remarks on the settings.

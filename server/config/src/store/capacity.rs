@@ -45,6 +45,18 @@ pub struct Capacity {
     group: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tenant: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    namespace_id: Option<String>,
+}
+
+impl Capacity {
+    /// The same with the keys that `/v3` has for its owner.
+    #[must_use]
+    pub fn as_in_v3(self) -> Self {
+        Capacity { group_name: self.group, namespace_id: self.tenant, group: None, tenant: None, ..self }
+    }
 }
 
 impl Owner {
@@ -107,6 +119,8 @@ impl Store {
             gmt_modified: None,
             group,
             tenant,
+            group_name: None,
+            namespace_id: None,
         }))
     }
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tandem_auth::resource::Action;
+use tandem_common::compat::Behaviour;
 use tandem_common::java::jackson::bean;
 use tandem_common::{java, tasks};
 use tandem_config::archive::{self, Findings, Imported, Layout, Packer, Refusal, Unpacker, Unusable};
@@ -114,7 +115,8 @@ pub(in crate::http) async fn archive(
     let mut packer =
         Packer::in_layout(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
     for ids in configs.export_parts(ids, search).await? {
-        let found = configs.export(&ids).await?;
+        let mut found = configs.export(&ids).await?;
+        found.retain(|it| !node.compat().has(Behaviour::ExportsOfOneNamespace) || it.key.parts()[2] == search.tenant);
         tasks::wait(|| packer.add(&found)).map_err(unwritable)?;
     }
     let (body, download) = match packer.finish().map_err(unwritable)?.into_inner() {

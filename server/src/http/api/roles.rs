@@ -61,7 +61,7 @@ fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-fn permissions<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+pub(in crate::http) fn permissions<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (page, size) = request.params.spring_page()?;
         let role = request.params.spring_optional("role", "");

@@ -112,7 +112,7 @@ async fn remove_permission(call: Call<'_>) -> Outcome {
     ok("delete permission ok!")
 }
 
-async fn has_permission(call: Call<'_>) -> Outcome {
+pub(super) async fn has_permission(call: Call<'_>) -> Outcome {
     let [role, resource, action] = permission(call)?;
     ok(call.node.auth()?.has_permission(role, resource, action).await?)
 }

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use tandem_auth::resource::{self, Action};
+use tandem_common::compat::Behaviour;
 use tandem_config::key::ConfigKey;
 use tandem_config::notices::Kind;
 use tandem_config::permitted::Permitted;
@@ -116,6 +117,8 @@ struct Record {
     create_ip: Option<String>,
     config_tags: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    schema: Option<Option<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     gray_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     gray_rule: Option<String>,
@@ -178,7 +181,18 @@ pub(super) async fn detail(call: Call<'_>) -> Outcome {
     let (id, app_name) = (found.id.parse().unwrap_or(0), found.app_name.unwrap_or_default());
     let basic = Basic { md5, file_type, app_name, create_time, modify_time, ..Basic::of(id, &key) };
     let encrypted_data_key = Some(found.encrypted_data_key);
-    ok(Record { basic, content, desc, encrypted_data_key, create_user, create_ip, config_tags, ..Record::default() })
+    let schema = call.node.compat().has(Behaviour::Schemas).then_some(found.schema);
+    ok(Record {
+        basic,
+        content,
+        desc,
+        encrypted_data_key,
+        create_user,
+        create_ip,
+        config_tags,
+        schema,
+        ..Record::default()
+    })
 }
 
 async fn publish(call: Call<'_>) -> Outcome {

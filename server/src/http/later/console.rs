@@ -5,7 +5,6 @@ use tandem_common::settings::auth::OperatorSide;
 use tandem_common::settings::exceptions::Allowance;
 use tandem_common::settings::text;
 use tandem_database::page::Page;
-use tandem_naming::model::DEFAULT_CLUSTER;
 
 use super::call::Call;
 use super::envelope::{Failure, NOT_FOUND, Outcome, SERVER_ERROR, bare, enveloped, ok};
@@ -110,11 +109,7 @@ async fn clone(call: Call<'_>) -> Outcome {
 
 async fn instances(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
-    ok(Page::of(
-        instance_list::of_cluster(call, Some(call.given("clusterName").unwrap_or(DEFAULT_CLUSTER)))?,
-        page,
-        size,
-    ))
+    ok(Page::of(instance_list::of_cluster(call, instance_list::listed_cluster(call))?, page, size))
 }
 
 async fn server_state(call: Call<'_>) -> Outcome {

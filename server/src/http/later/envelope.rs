@@ -3,6 +3,7 @@
 use serde::Serialize;
 use tandem_auth::Denied;
 use tandem_auth::manage::ManageError;
+use tandem_common::compat::{Behaviour, Compat};
 use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
 use tandem_config::publish::STALE_MD5;
@@ -71,6 +72,17 @@ impl Code {
 }
 
 impl Failure {
+    /// The response of the version that a node stands in for.
+    pub(super) fn into_response_of(self, compat: &Compat) -> Result<Response, ApiError> {
+        match self {
+            Failure::Parameter(text) if compat.has(Behaviour::EnvelopedParameterErrors) => {
+                PARAMETER_INVALID.because(text)
+            }
+            other => other,
+        }
+        .into_response()
+    }
+
     pub(super) fn into_response(self) -> Result<Response, ApiError> {
         match self {
             Failure::Enveloped(status, Code(code, message), cause) => {

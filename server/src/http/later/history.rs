@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 use tandem_auth::resource::Action;
+use tandem_common::compat::Behaviour;
 use tandem_config::store::history::Change;
 use tandem_config::store::search::{Search, Summary};
 
@@ -22,6 +23,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         route!(V2 "GET" "/v2/cs/history/list" => list).reads(OF_V2),
         route!(V2 "GET" "/v2/cs/history" => one).reads(OF_V2),
+        route!(V2 "GET" "/v2/cs/history/detail" => before_and_after).reads(OF_V2),
         route!(V2 "GET" "/v2/cs/history/previous" => previous).reads(OF_V2),
         route!(V2 "GET" "/v2/cs/history/configs" => configs).reads(Resource::Configs),
         route!(V2 "GET" "/v1/cs/history/configs" => configs_of_tenant).reads(Resource::FoundConfigs),
@@ -55,12 +57,42 @@ struct Content {
     content: String,
     encrypted_data_key: String,
     gray_name: &'static str,
+    /// The history keeps no schemas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema: Option<()>,
+}
+
+/// `ConfigHistoryInfoDetail`.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BeforeAndAfter {
+    id: String,
+    last_id: i64,
+    data_id: String,
+    group: String,
+    tenant: String,
+    op_type: String,
+    publish_type: &'static str,
+    app_name: String,
+    src_ip: Option<String>,
+    src_user: Option<String>,
+    original_md5: String,
+    original_content: String,
+    original_encrypted_data_key: String,
+    updated_md5: String,
+    updated_content: String,
+    updated_encrypted_data_key: String,
+    created_time: String,
+    last_modified_time: String,
+}
+
+fn zoned(time: &str) -> String {
+    time.replace("+0000", "+00:00")
 }
 
 fn shown(call: Call<'_>, change: Change) -> Shown {
     if call.is_v2() {
-        let zoned = |time: String| time.replace("+0000", "+00:00");
-        let (created_time, last_modified_time) = (zoned(change.created_time), zoned(change.last_modified_time));
+        let (created_time, last_modified_time) = (zoned(&change.created_time), zoned(&change.last_modified_time));
         return Shown::V2(Change { created_time, last_modified_time, ..change });
     }
     let basic = Basic::of(change.id.parse().unwrap_or(0), &change.key());
@@ -74,7 +106,8 @@ fn shown(call: Call<'_>, change: Change) -> Shown {
         encrypted_data_key,
         ..
     } = change;
-    let content = change.content.map(|content| Content { content, encrypted_data_key, gray_name: "" });
+    let schema = call.node.compat().has(Behaviour::Schemas).then_some(());
+    let content = change.content.map(|content| Content { content, encrypted_data_key, gray_name: "", schema });
     let basic = Basic { md5, app_name, create_time, modify_time, ..basic };
     Shown::V3 { basic, src_ip, src_user, op_type, publish_type: "formal", content }
 }
@@ -85,23 +118,68 @@ async fn list(call: Call<'_>) -> Outcome {
 }
 
 /// A change that was found by an id. It must be of the configuration in the parameters.
-fn found(call: Call<'_>, change: Option<Change>) -> Outcome {
+fn own(call: Call<'_>, change: Option<Change>) -> Result<Option<Change>, Failure> {
     match change {
-        Some(change) if change.key() == call.config()? => ok(shown(call, change)),
-        Some(_) => Err(Code(10_001, "access denied").with_status(403, "Please check dataId, group or namespaceId.")),
-        None if call.is_v2() => ok(()),
-        None => Err(PARAMETER_INVALID.because("Source must not be null")),
+        Some(change) if change.key() != call.config()? => {
+            Err(Code(10_001, "access denied").with_status(403, "Please check dataId, group or namespaceId."))
+        }
+        None if !call.is_v2() => Err(PARAMETER_INVALID.because("Source must not be null")),
+        change => Ok(change),
     }
 }
 
-async fn one(call: Call<'_>) -> Outcome {
+/// The change with the id in `nid`.
+async fn numbered(call: Call<'_>) -> Result<Option<Change>, Failure> {
     call.configs()?.check(&call.config()?, Action::Read)?;
-    found(call, call.configs()?.change(call.required_number("nid", "Long")?).await?)
+    own(call, call.configs()?.change(call.required_number("nid", "Long")?).await?)
+}
+
+async fn one(call: Call<'_>) -> Outcome {
+    ok(numbered(call).await?.map(|change| shown(call, change)))
+}
+
+/// An entry has the content before its change. That after an update is in the next entry, or is the present one.
+async fn before_and_after(call: Call<'_>) -> Outcome {
+    let Some(change) = numbered(call).await? else { return ok(()) };
+    let kept = |it: Change| (it.md5.unwrap_or_default(), it.content.unwrap_or_default(), it.encrypted_data_key);
+    let (op_type, store) = (change.op_type.trim().to_owned(), &call.node.configs()?.store);
+    let (before, after) = match op_type.as_str() {
+        "I" => (Default::default(), kept(change.clone())),
+        "U" => {
+            // In this order, a change between the two reads is found as the next entry.
+            let (present, next) = (store.detail(&change.key()).await?, store.change_after(&change).await?);
+            let present = present.map(|it| (it.md5.unwrap_or_default(), it.content, it.encrypted_data_key));
+            (kept(change.clone()), next.map(kept).or(present).unwrap_or_default())
+        }
+        _ => (kept(change.clone()), Default::default()),
+    };
+    let Change { id, last_id, data_id, group, tenant, app_name, src_ip, src_user, .. } = change;
+    ok(BeforeAndAfter {
+        id,
+        last_id,
+        data_id,
+        group,
+        tenant,
+        op_type,
+        publish_type: "formal",
+        app_name,
+        src_ip,
+        src_user,
+        original_md5: before.0,
+        original_content: before.1,
+        original_encrypted_data_key: before.2,
+        updated_md5: after.0,
+        updated_content: after.1,
+        updated_encrypted_data_key: after.2,
+        created_time: zoned(&change.created_time),
+        last_modified_time: zoned(&change.last_modified_time),
+    })
 }
 
 async fn previous(call: Call<'_>) -> Outcome {
     call.configs()?.check(&call.config()?, Action::Read)?;
-    found(call, call.configs()?.latest_change(call.required_number("id", "Long")?).await?)
+    let latest = call.configs()?.latest_change(call.required_number("id", "Long")?).await?;
+    ok(own(call, latest)?.map(|change| shown(call, change)))
 }
 
 /// All configurations of a namespace that the user may read.

@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::json;
 use smol_str::SmolStr;
 use tandem_common::clock::next_ms;
+use tandem_common::compat::Behaviour;
 use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, Metadata, ServiceId, validate};
 use tandem_naming::read::service_info::InfoQuery;
 
@@ -68,9 +69,14 @@ async fn list(call: Call<'_>) -> Outcome {
     })
 }
 
-/// As at Nacos 3.1, the list has the default cluster unless others are named, and `healthyOnly` has no effect.
+/// The cluster that a list of `/v3` has. `None` for all.
+pub(super) fn listed_cluster(call: Call<'_>) -> Option<&str> {
+    call.given("clusterName").or((!call.node.compat().has(Behaviour::AllClusters)).then_some(DEFAULT_CLUSTER))
+}
+
+/// As at Nacos 3.1, `healthyOnly` has no effect.
 async fn client_list(call: Call<'_>) -> Outcome {
-    ok(served(call, &call.service()?, call.given("clusterName").unwrap_or(DEFAULT_CLUSTER), false).0)
+    ok(served(call, &call.service()?, listed_cluster(call).unwrap_or_default(), false).0)
 }
 
 /// The instances of one cluster or of all, disabled ones included.
@@ -88,7 +94,7 @@ pub(super) fn of_cluster(call: Call<'_>, cluster: Option<&str>) -> Result<Vec<Ho
 }
 
 async fn admin_list(call: Call<'_>) -> Outcome {
-    let mut hosts = of_cluster(call, Some(call.given("clusterName").unwrap_or(DEFAULT_CLUSTER)))?;
+    let mut hosts = of_cluster(call, listed_cluster(call))?;
     let healthy_only = call.flag("healthyOnly")? == Some(true);
     hosts.retain(|host| host.healthy || !healthy_only);
     ok(hosts)

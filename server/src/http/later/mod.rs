@@ -23,7 +23,7 @@ macro_rules! route {
                 request,
                 version: $crate::http::later::call::Version::$version,
             };
-            Box::pin(async move { $handler(call).await.or_else($crate::http::later::envelope::Failure::into_response) })
+            Box::pin(async move { $handler(call).await.or_else(|failure| failure.into_response_of(node.compat())) })
         })
     };
 }
@@ -31,6 +31,8 @@ macro_rules! route {
 mod ai;
 mod auth;
 mod call;
+mod capacity;
+mod client_metrics;
 mod clients;
 mod cluster;
 mod config;
@@ -44,6 +46,7 @@ mod instance;
 mod instance_list;
 mod instance_update;
 mod loader;
+mod log_level;
 mod namespace;
 mod prometheus;
 mod service;
@@ -73,8 +76,16 @@ pub(super) fn routes() -> Vec<Route> {
             cluster::routes(),
             clients::routes(),
         ]),
-        Family::Config.of([config::routes(), config_gray::routes(), config_list::routes(), history::routes(), ai::routes()]),
-        Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), auth::routes()]),
+        Family::Config.of([
+            config::routes(),
+            config_gray::routes(),
+            config_list::routes(),
+            history::routes(),
+            capacity::routes(),
+            client_metrics::routes(),
+            ai::routes(),
+        ]),
+        Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), log_level::routes(), auth::routes()]),
         Family::Prometheus.of([prometheus::routes()]),
     ]
     .concat();

@@ -56,10 +56,6 @@ pub(super) fn routes() -> Vec<Route> {
         route!(V2 "PUT" "/v2/core/cluster/node/list" => edit_members).writes(ADMIN),
         route!(V2 "DELETE" "/v2/core/cluster/nodes" => edit_members).writes(ADMIN),
         route!(V3 "PUT" "/v3/admin/core/cluster/node/list" => edit_members).writes(ADMIN),
-        route!(V2 "PUT" "/v2/core/ops/log" => set_log_level).writes(ADMIN),
-        route!(V3 "PUT" "/v3/admin/core/ops/log" => set_log_level).writes(ADMIN),
-        route!(V3 "PUT" "/v3/admin/ns/ops/log" => set_log_level).writes(ADMIN),
-        route!(V3 "PUT" "/v3/admin/cs/ops/log" => set_log_level).writes(ADMIN),
     ];
     [&open[..], &reads.map(|route| route.reads(ADMIN)), &writes.map(|route| route.meant_for(Caller::Operator))].concat()
 }
@@ -194,8 +190,4 @@ async fn raft(call: Call<'_>) -> Outcome {
 
 async fn edit_members(_: Call<'_>) -> Outcome {
     Err(SERVER_ERROR.with_status(405, "members are changed in cluster.conf, or at the address server"))
-}
-
-async fn set_log_level(_: Call<'_>) -> Outcome {
-    Err(SERVER_ERROR.with_status(405, "the setting tandem.log.level sets the log level"))
 }

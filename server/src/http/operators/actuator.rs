@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
+use indexmap::IndexMap;
+use serde::Serialize;
 use tandem_cluster::member::MemberState;
+use tandem_common::java::jackson;
 use tandem_common::telemetry::metrics::{self, Figures};
 
 use crate::http::content_type::{self, Accept};
@@ -18,10 +21,35 @@ const PROMETHEUS: &str = "text/plain; version=0.0.4;charset=utf-8";
 /// The endpoints.
 pub fn routes() -> Vec<Route> {
     vec![
+        Route::local("GET", "/actuator", links),
         Route::local("GET", "/actuator/health", health),
         Route::local("GET", "/actuator/info", info),
         Route::local("GET", "/actuator/prometheus", prometheus),
     ]
+}
+
+#[derive(Serialize)]
+struct Links {
+    #[serde(rename = "_links")]
+    links: IndexMap<&'static str, Link>,
+}
+
+#[derive(Serialize)]
+struct Link {
+    href: String,
+    templated: bool,
+}
+
+/// The endpoints that are exposed.
+fn links<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    Box::pin(async {
+        let scheme = if request.is_https { "https" } else { "http" };
+        let own = format!("{scheme}://{}{}", request.header("host"), request.raw_path.trim_end_matches('/'));
+        let exposed = ["health", "info"].into_iter().chain(node.settings.prometheus.then_some("prometheus"));
+        let links = [("self", own.clone())].into_iter().chain(exposed.map(|name| (name, format!("{own}/{name}"))));
+        let links = links.map(|(name, href)| (name, Link { href, templated: false })).collect();
+        Ok(json(jackson::to_vec(&Links { links }), 200, request))
+    })
 }
 
 /// Spring Boot answers 503 if a part is down.
@@ -84,7 +112,7 @@ pub(crate) fn figures(node: &Node) -> Figures {
     }
 }
 
-fn json(text: &'static str, status: u16, request: &Request) -> Response {
+fn json(text: impl Into<bytes::Bytes>, status: u16, request: &Request) -> Response {
     let accept = content_type::header(&request.headers);
     match Accept(&accept).of_actuator() {
         Some(content_type) => Response { status, content_type: Some(content_type), ..Response::json_text(text) },

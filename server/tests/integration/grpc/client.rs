@@ -127,7 +127,10 @@ impl Client {
             while let Some(Ok(next)) = incoming.next().await {
                 let (kind, json) = message(next);
                 if answers && kind != "SetupAckRequest" {
-                    let answer = json!({"resultCode": 200, "errorCode": 0, "requestId": json["requestId"]});
+                    let mut answer = json!({"resultCode": 200, "errorCode": 0, "requestId": json["requestId"]});
+                    if let Some(keys) = json.get("metricsKeys") {
+                        answer["metrics"] = json!({"asked": keys});
+                    }
                     let _ = back.send(payload(&kind.replace("Request", "Response"), &answer, &HashMap::new()));
                 }
                 let _ = told.send((kind, json));

@@ -1,6 +1,6 @@
 //! The endpoints of `/v1` that Nacos 1.4 lacks.
 
-use crate::http::later::{ADMIN, clients, cluster, console, service};
+use crate::http::later::{ADMIN, client_metrics, clients, cluster, console, log_level, service};
 use crate::http::response::Response;
 use crate::http::rest_result::success;
 use crate::http::routes::{Family, Handler, Route};
@@ -11,9 +11,11 @@ const SELECTOR_TYPES: &str = "/v1/ns/service/selector/types";
 const CHECKERS: &str = "/v1/ns/health/checkers";
 const OWNER_OF_CLIENT: [&str; 2] = ["/v1/ns/operator/distro/client", "/v1/ns/ops/distro/client"];
 
-/// Whether a path is one of these.
+/// Whether a path is one of these, or of those that share a handler with `/v3`.
 pub(in crate::http) fn is_new(path: &str) -> bool {
-    [ANNOUNCEMENT, GUIDE, SELECTOR_TYPES, CHECKERS].contains(&path) || OWNER_OF_CLIENT.contains(&path)
+    [ANNOUNCEMENT, GUIDE, SELECTOR_TYPES, CHECKERS, log_level::OF_V1].contains(&path)
+        || OWNER_OF_CLIENT.contains(&path)
+        || client_metrics::OF_V1.contains(&path)
 }
 
 pub(in crate::http::later) fn routes() -> Vec<Route> {

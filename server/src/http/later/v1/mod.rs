@@ -62,6 +62,7 @@ pub(in crate::http) fn route(node: &Node, route: Route) -> Route {
         ("POST", "/v1/cs/configs") => others::publish,
         ("GET", "/v1/console/namespaces") => boxed!(others::namespaces),
         ("GET", "/v1/console/server/state") => boxed!(others::state),
+        ("GET", "/v1/auth/permissions") => others::permissions,
         ("POST", "/v1/auth/login" | "/v1/auth/users/login") => others::login,
         _ => return route,
     };

@@ -1,4 +1,4 @@
-//! Publications, namespaces, logins and the state of the node.
+//! Publications, namespaces, logins, permissions and the state of the node.
 
 use std::sync::Arc;
 
@@ -6,8 +6,11 @@ use tandem_common::java;
 use tandem_common::limits::truncated;
 
 use crate::console::namespaces::all_details;
-use crate::http::api::{config, namespaces, users};
+use crate::http::api::{config, namespaces, roles, users};
+use crate::http::later::auth::has_permission;
+use crate::http::later::call::{Call, Version};
 use crate::http::later::console::state_for_consoles;
+use crate::http::later::envelope::Failure;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
 use crate::http::rest_result;
@@ -37,6 +40,17 @@ pub(super) async fn namespaces(node: &Arc<Node>, request: &Request) -> Result<Re
 
 pub(super) fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     users::log_in(node, request, true)
+}
+
+/// A request that names a whole permission asks whether it exists.
+pub(super) fn permissions<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
+    let has = |name| request.params.get(name).is_some();
+    if has("search") || !["role", "resource", "action"].into_iter().all(has) {
+        return roles::permissions(node, request);
+    }
+    Box::pin(async {
+        has_permission(Call { node, request, version: Version::V3 }).await.or_else(Failure::into_response)
+    })
 }
 
 /// The state of `/v3`, with the name that 2.x has for its mode.
