@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_distro::forward_writes::Kind;
 use tandem_naming::error::NamingError;
@@ -252,11 +253,13 @@ fn statuses<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             }
         };
         validate::service_name_format(name)?;
-        let service = node
-            .naming
-            .read()
-            .find(namespace, name)
-            .ok_or_else(|| NamingError::not_found(format!("service: {name} not found.")))?;
+        let service = match node.naming.read().find(namespace, name) {
+            Some(service) => service,
+            None if node.compat().has(Behaviour::LaterV1) => {
+                return Ok(Response::jackson(&Statuses { ips: Vec::new() }));
+            }
+            None => return Err(NamingError::not_found(format!("service: {name} not found.")).into()),
+        };
         let state = service.read();
         let instances = instances_in_order(&state).into_iter().flat_map(|(_, all)| all);
         let ips = instances.map(|it| format!("{}:{}_{}", it.ip, it.port, it.healthy)).collect();

@@ -58,13 +58,25 @@ pub(super) fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> 
     })
 }
 
+/// Nacos 2.x has the names with their groups, under this key, and counts them.
+#[derive(Serialize)]
+struct LaterNames<'a> {
+    #[serde(rename = "META-INF/services")]
+    grouped: IndexMap<&'a str, Vec<String>>,
+    /// For programs that read the key of 1.4.
+    services: IndexMap<&'a str, Vec<String>>,
+    count: usize,
+}
+
 /// `GET service/names`.
 pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let params = &request.params;
         let namespace = params.spring_optional("namespaceId", "");
         let expression = catalog::expression(&format!(".*{}.*", params.spring_optional("expr", "")));
-        let responsible_only = params.spring_bool("responsibleOnly")?;
+        let is_later = node.compat().has(Behaviour::LaterV1);
+        let responsible_only =
+            params.spring_bool("responsibleOnly").or_else(|error| if is_later { Ok(false) } else { Err(error) })?;
         let user = request.user.as_ref();
         let mut namespaces = vec![namespace.into()];
         if java::is_blank(namespace) {
@@ -72,9 +84,9 @@ pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
             namespaces.retain(|it| user.is_none_or(|user| user.may_some(Kind::Service, Some(it), Action::Read)));
         }
         java::hash_order(&mut namespaces, false, |name| name.to_string());
-        let mut found = IndexMap::new();
+        let (mut found, mut grouped) = (IndexMap::new(), IndexMap::new());
         for namespace in &namespaces {
-            let mut services = node.naming.readable(user, namespace)?.ok_or_else(|| {
+            let mut services = node.naming.readable(user, namespace)?.or(is_later.then(Vec::new)).ok_or_else(|| {
                 ApiError::internal(
                     "Cannot invoke \"java.util.Map.entrySet()\" because the return value of \
                      \"com.alibaba.nacos.naming.core.ServiceManager.chooseServiceMap(String)\" is null",
@@ -86,6 +98,16 @@ pub(super) fn names<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
                     && (!responsible_only || node.distro.responsible(&service.id().name))
             });
             found.insert(&**namespace, name_set(&services));
+            let mut names: Vec<_> = services.iter().map(|service| service.id().name.to_string()).collect();
+            java::hash_order(&mut names, false, String::clone);
+            grouped.insert(&**namespace, names);
+        }
+        if is_later {
+            return Response::json(&LaterNames {
+                count: grouped.values().map(Vec::len).sum(),
+                grouped,
+                services: found,
+            });
         }
         Ok(Response::jackson(&NamesByNamespace { count: found.len(), services: found }))
     })
