@@ -253,6 +253,11 @@ fn credentials(request: &Request, is_operator: bool) -> Credentials<'_> {
     }
 }
 
+/// The token of a request, wherever it stands.
+pub(super) fn token(request: &Request) -> Option<&str> {
+    credentials(request, false).token
+}
+
 fn has_credentials(request: &Request) -> bool {
     let Credentials { token, login, .. } = credentials(request, false);
     token.is_some() || login.is_some()

@@ -45,6 +45,9 @@ fn clients_at_all_members_report_their_contents() {
     ];
     let named = [("ip", "10.9.8.7"), ("dataId", "app"), ("groupName", "DEFAULT_GROUP")];
     assert_eq!(data(admin.ask("GET /v3/admin/cs/metrics/ip", &named)), json!({}));
+    for stranger in [Api { token: String::new(), ..admin }, admin.add_user("user", &[":*:*"])] {
+        assert_eq!(stranger.ask("GET /v3/admin/cs/metrics/ip", &named).0, 403);
+    }
     nodes[0].until("the other member's client reports", |_| {
         data(admin.ask("GET /v3/admin/cs/metrics/cluster", &named))["data"]["asked"][0]
             == json!({"type": "cacheData", "key": "app+DEFAULT_GROUP"})

@@ -39,7 +39,8 @@ fn since(path: &str) -> &'static str {
         _ if path.contains("/tandem/") || path == "/v1/core/ops/backup" => "Tandem only",
         _ if path.starts_with("/v3") => "3.x",
         _ if ["/v2", "/prometheus", "/v1/cs/history/configs"].iter().any(|it| path.starts_with(it)) => "2.x",
-        "/v1/auth/admin" | "/v1/auth/users/admin" => "2.x",
+        "/v1/auth/admin" | "/v1/auth/users/admin" | "/v1/core/ops/log" => "2.x",
+        _ if path.starts_with("/v1/cs/metrics") => "2.x",
         _ if ["/announcement", "/guide", "/selector/types", "/checkers", "/distro/client"]
             .iter()
             .any(|it| path.ends_with(it)) =>
@@ -50,8 +51,10 @@ fn since(path: &str) -> &'static str {
     }
 }
 
-fn permission(Guard { resource, action }: Guard) -> String {
+fn permission(path: &str, Guard { resource, action }: Guard) -> String {
     let what = match resource {
+        _ if path.contains("/ai/") => "[the entry](mcp-and-agents.md#permissions)".to_owned(),
+        _ if path.contains("/cs/metrics/") => format!("the configuration and `{ADMIN}`"),
         Resource::Service | Resource::LegacyService | Resource::NamedService => "the service".to_owned(),
         Resource::Config | Resource::NamedConfig(_) => "the configuration".to_owned(),
         Resource::Services | Resource::FoundServices => "each service".to_owned(),
@@ -63,7 +66,7 @@ fn permission(Guard { resource, action }: Guard) -> String {
 }
 
 fn access(route: &Route) -> String {
-    match (route.caller, route.guard.map(permission)) {
+    match (route.caller, route.guard.map(|guard| permission(route.path, guard))) {
         (Caller::Client, permission) => permission.unwrap_or_else(|| "none".to_owned()),
         (Caller::Member, None) => "none; only the messages of members count".to_owned(),
         (Caller::Member, Some(permission)) => format!("members, or {permission}"),

@@ -1,11 +1,12 @@
-//! Asks the gRPC clients at an address which content of a configuration they have in memory and on disk.
+//! Asks the gRPC clients at an address which content of a configuration they have in memory and on disk. A user needs the
+//! permissions to read that configuration and `nacos/admin`.
 
 use std::time::Duration;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use tandem_auth::resource;
+use tandem_auth::resource::{self, Action};
 use tandem_common::peers::client::encode;
 use tandem_config::key::ConfigKey;
 use tandem_config::releases::Reader;
@@ -13,7 +14,7 @@ use tandem_config::validate;
 
 use super::call::Call;
 use super::envelope::{Failure, Outcome, PARAMETER_INVALID, SUCCESS, bare, ok};
-use crate::http::guard::Resource;
+use crate::http::guard::{self, Resource};
 use crate::http::routes::Route;
 
 pub(super) const OF_V1: [&str; 2] = ["/v1/cs/metrics/current", "/v1/cs/metrics/cluster"];
@@ -33,7 +34,7 @@ pub(super) fn routes() -> Vec<Route> {
         route!(V3 "GET" OF_V3[0] => of_node),
         route!(V3 "GET" OF_V3[1] => of_cluster),
     ]
-    .map(|route| route.reads(Resource::Everything))
+    .map(|route| route.reads(Resource::Configs))
     .to_vec()
 }
 
@@ -52,6 +53,7 @@ fn parameters(call: Call<'_>) -> [(&'static str, &str); 4] {
 }
 
 async fn own_reports(call: Call<'_>) -> Result<Reports, Failure> {
+    call.request.user.iter().try_for_each(|user| user.check(resource::ADMIN, Action::Read))?;
     call.argument("ip", "String")?;
     let [address, data_id, group, namespace] = parameters(call).map(|(_, value)| value);
     validate::names(data_id, group)?;
@@ -79,7 +81,9 @@ async fn of_node(call: Call<'_>) -> Outcome {
 async fn of_cluster(call: Call<'_>) -> Outcome {
     let mut reports = own_reports(call).await?;
     let query = parameters(call).map(|(name, value)| format!("{name}={}", encode(value))).join("&");
-    let path = format!("{}?{query}", if call.is_v2() { OF_V1[0] } else { OF_V3[0] });
+    // The address of a member proves too little for contents, and the cluster may have no identity.
+    let token = encode(guard::token(call.request).unwrap_or_default());
+    let path = format!("{}?{query}&accessToken={token}", if call.is_v2() { OF_V1[0] } else { OF_V3[0] });
     let ask = async |address: String| -> Option<Reports> {
         let body = call.node.distro.client().get(&address, &path, MEMBER_TIMEOUT).await.ok()?;
         if call.is_v2() {
