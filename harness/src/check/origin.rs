@@ -3,9 +3,14 @@
 //! An official node must have the same error within a [settling time](super::lifetimes::settling_time). And the node that
 //! acknowledged the instance last must be an official one, because that node tells the others. An instance that is shown
 //! too long may also be of a node that a fault has taken away: members of both kinds keep its clients for three minutes.
+//!
+//! An official node of 2.x or 3.x that starts again copies all clients long before it answers a look. It misses the
+//! removals that follow, and then sends the HTTP clients that it owns to all members.
 
 use super::history_index::{HistoryIndex, Spell};
+use crate::cluster::ring::responsible;
 use crate::history::Us;
+use crate::history::addresses::client_address;
 
 /// Faults after which a node sends no deletions for its clients.
 const REMOVALS: [&str; 4] = ["kill", "stop", "empty", "become"];
@@ -16,16 +21,35 @@ const COPY_KEPT: Us = 180_000_000;
 
 /// Whether an official node is the origin of a missing instance, or of a listed one that has left.
 pub(super) fn is_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_missing: bool) -> bool {
+    let holder = history.holders(instance, at).last();
+    let is_of_official = holder.is_some_and(|(acknowledged, node)| !history.was_tandem(*node, *acknowledged));
+    is_wrong_at_official(history, instance, at, is_missing)
+        && (is_of_official || !is_missing && is_orphan(history, instance, at))
+}
+
+/// Whether an instance that has left at `left` and is back at `at` came from its official owner, which did not answer yet.
+pub(super) fn is_of_starting_owner(history: &HistoryIndex<'_>, instance: u32, left: Us, at: Us) -> bool {
+    let Some(node) = owner(history, instance).filter(|it| history.is_later_nacos(*it)) else { return false };
+    let mut kills = history.faults.iter().filter(|it| it.fault.kind == "kill" && it.involves(node));
+    kills.any(|it| it.fault.at <= left && at < it.over()) && is_wrong_at_official(history, instance, at, false)
+}
+
+/// The node that owns the address of the instance while all members are up.
+pub(super) fn owner(history: &HistoryIndex<'_>, instance: u32) -> Option<usize> {
+    let members: Vec<&str> = history.header.addresses.iter().map(String::as_str).collect();
+    let owner = responsible(&client_address(instance), &members)?;
+    members.iter().position(|it| *it == owner)
+}
+
+/// Whether an official node has the same error within a settling time.
+fn is_wrong_at_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_missing: bool) -> bool {
     let (service, local) = ((instance % history.services()) as usize, instance / history.services());
-    let has_error = |node: usize| {
-        let looks = history.nodes.get(node).and_then(|it| it.services.get(service)).map_or(&[][..], Vec::as_slice);
+    history.nodes.iter().enumerate().any(|(node, looks)| {
+        let looks = looks.services.get(service).map_or(&[][..], Vec::as_slice);
         let near = looks[looks.partition_point(|it| it.sent + history.settled < at)..].iter();
         let mut near = near.take_while(|it| it.sent <= at + history.settled);
         near.any(|it| !history.was_tandem(node, it.sent) && it.present.binary_search(&local).is_ok() != is_missing)
-    };
-    let holder = history.holders(instance, at).last();
-    let is_of_official = holder.is_some_and(|(acknowledged, node)| !history.was_tandem(*node, *acknowledged));
-    (0..history.nodes.len()).any(has_error) && (is_of_official || !is_missing && is_orphan(history, instance, at))
+    })
 }
 
 /// Whether members of Nacos 2.x or 3.x still keep the instance for a node that a fault has taken away.

@@ -18,8 +18,7 @@ use std::collections::BTreeSet;
 use super::finding::{Finding, when};
 use super::history_index::{HistoryIndex, Spell};
 use super::looks::Seen;
-use crate::cluster::ring::responsible;
-use crate::history::addresses::client_address;
+use super::origin;
 use crate::history::{Event, OpKind, Us};
 
 /// Official nodes send a registration on after a second, and read their lists anew half a second later.
@@ -86,9 +85,7 @@ fn is_withdrawn(history: &HistoryIndex<'_>, instance: u32, look: &Seen<'_>) -> b
 
 /// Whether the member that owns the address of the instance is an official node that starts or hangs.
 fn has_no_owner(history: &HistoryIndex<'_>, instance: u32, at: Us) -> bool {
-    let members: Vec<&str> = history.header.addresses.iter().map(String::as_str).collect();
-    let owner = responsible(&client_address(instance), &members);
-    let Some(node) = members.iter().position(|it| Some(*it) == owner) else { return false };
+    let Some(node) = origin::owner(history, instance) else { return false };
     let starts = |it: &Spell<'_>| {
         it.involves(node) && it.seated.is_some_and(|(from, _)| (from..it.until().saturating_add(RENEWAL)).contains(&at))
     };

@@ -22,7 +22,8 @@
 //!   because official nodes may also learn of a removal from a checksum, one after the other.
 //!
 //! A Tandem node that took an official seat after the deregistration has inherited the instance, and counts as official unless it
-//! alone shows it. For the client of a node that was taken away from a cluster of 2.x or 3.x, [`origin`] decides.
+//! alone shows it. For the client of a node that was taken away from a cluster of 2.x or 3.x, and for one whose official
+//! owner is starting, [`origin`] decides.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -86,6 +87,9 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
 fn began_at_tandem(history: &HistoryIndex<'_>, instance: u32, back: &Back) -> bool {
     if back.gone.is_none() && origin::is_orphan(history, instance, back.sent) {
         return !origin::is_official(history, instance, back.sent, false);
+    }
+    if origin::is_of_starting_owner(history, instance, back.departed.at, back.sent) {
+        return false;
     }
     let is_tandem = |node: usize| [back.departed.at, back.sent].iter().all(|at| history.was_tandem(node, *at));
     let (service, local) = ((instance % history.services()) as usize, instance / history.services());

@@ -1,6 +1,6 @@
 //! Each excuse for official nodes of 2.x and 3.x, with bugs of a Tandem node that are planted into its window.
 
-use super::super::{Check, Verdict};
+use super::super::{Check, Verdict, judge};
 use super::judged;
 use super::tale::{Fate, S, Tale, op};
 use crate::cluster::ring::responsible;
@@ -54,6 +54,30 @@ fn an_instance_that_a_tandem_node_brings_back_is_not_excused() {
     let back_at = |third, node| tale(third, Check::NoResurrection, &[(node, 12, 42, 44, true)]);
     assert!(is_excused(&back_at("tandem", 1), &back_at("nacos", 1)));
     assert!(!is_excused(&back_at("tandem", 2), &back_at("nacos", 1)));
+}
+
+#[test]
+fn a_starting_official_node_answers_only_for_what_it_owns_and_official_nodes_show_too() {
+    // Node 1 is killed from 20 s to 40 s. The instance leaves at 21 s, and is back at the Tandem node first.
+    let of_tandem = |owner, fault, shown: &[(usize, Us)]| {
+        let instance = owned_by(owner);
+        let lies: Vec<_> = shown.iter().map(|(node, from)| (*node, instance, *from, 48, true)).collect();
+        let mut tale = Tale { fault, ..tale("tandem", Check::NoResurrection, &lies) };
+        tale.fates[instance as usize] = Fate::LeavesAt(21);
+        let mut events = tale.events();
+        for event in &mut events {
+            if let Event::Fault(fault) = event {
+                fault.nodes = vec![1];
+            }
+        }
+        judge(&events).unwrap().finding(Check::NoResurrection).map(|it| (it.count, it.of_tandem)).unwrap()
+    };
+    assert_eq!(of_tandem(1, "kill", &[(2, 30), (0, 31)]), (1, 0));
+    assert_eq!(of_tandem(1, "kill", &[(2, 30)]), (1, 1), "only the Tandem node shows it");
+    assert_eq!(of_tandem(1, "kill", &[(2, 30), (0, 39)]), (1, 1), "the Tandem node had it long before");
+    assert_eq!(of_tandem(0, "kill", &[(2, 30), (0, 31)]), (1, 1), "its owner runs");
+    assert_eq!(of_tandem(1, "kill", &[(2, 42), (0, 43)]), (1, 1), "its owner answers, and does not show it");
+    assert_eq!(of_tandem(1, "partition", &[(2, 30), (0, 31)]), (1, 1), "its owner does not start");
 }
 
 #[test]
