@@ -6,7 +6,7 @@ use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
 use tandem_naming_service::rules::Rejection;
 
-pub(crate) type Result<T> = std::result::Result<T, RegistryError>;
+pub(crate) type Result<T> = std::result::Result<T, AiError>;
 
 /// An official error code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,15 +34,15 @@ pub(crate) const NO_AGENT: Code = Code { status: 404, number: 50_100, title: "Ag
 pub(crate) const NO_AGENT_VERSION: Code = Code { status: 404, number: 50_101, title: "Agent version not found" };
 
 impl Code {
-    pub(crate) fn because(self, cause: impl Into<String>) -> RegistryError {
-        RegistryError::Refused(self, cause.into())
+    pub(crate) fn because(self, cause: impl Into<String>) -> AiError {
+        AiError::Refused(self, cause.into())
     }
 }
 
 /// The error of every function of the registries.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum RegistryError {
+pub enum AiError {
     /// The registry itself refuses, for this cause.
     #[error("{1}")]
     Refused(Code, String),
@@ -57,28 +57,28 @@ pub enum RegistryError {
     Naming(#[from] Rejection),
 }
 
-impl RegistryError {
+impl AiError {
     /// The error of an adapter.
     pub fn convert<E>(self, refused: impl FnOnce(Code, String) -> E) -> E
     where
         E: From<Denied> + From<ConfigError> + From<Rejection>,
     {
         match self {
-            RegistryError::Refused(code, cause) => refused(code, cause),
-            RegistryError::Denied(denied) => denied.into(),
-            RegistryError::Config(error) => error.into(),
-            RegistryError::Naming(rejection) => rejection.into(),
+            AiError::Refused(code, cause) => refused(code, cause),
+            AiError::Denied(denied) => denied.into(),
+            AiError::Config(error) => error.into(),
+            AiError::Naming(rejection) => rejection.into(),
         }
     }
 }
 
-impl From<DatabaseError> for RegistryError {
+impl From<DatabaseError> for AiError {
     fn from(error: DatabaseError) -> Self {
         ConfigError::from(error).into()
     }
 }
 
-impl From<NamingError> for RegistryError {
+impl From<NamingError> for AiError {
     fn from(error: NamingError) -> Self {
         Rejection::from(error).into()
     }

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use tandem_ai::error::RegistryError;
+use tandem_ai::error::AiError;
 use tandem_auth::Denied;
 use tandem_auth::manage::ManageError;
 use tandem_config::error::ConfigError;
@@ -87,8 +87,8 @@ impl From<AccessError> for Failure {
     }
 }
 
-impl From<RegistryError> for Failure {
-    fn from(error: RegistryError) -> Self {
+impl From<AiError> for Failure {
+    fn from(error: AiError) -> Self {
         error.convert(|code, cause| Failure::new(code.status, cause))
     }
 }

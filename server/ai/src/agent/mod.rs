@@ -13,7 +13,7 @@ use tandem_common::compat::Parameter;
 use tandem_database::page::Page;
 
 pub use self::model::*;
-use crate::error::{INVALID, NO_AGENT, NO_AGENT_VERSION, RegistryError, Result};
+use crate::error::{AiError, INVALID, NO_AGENT, NO_AGENT_VERSION, Result};
 use crate::{Listing, Registries};
 
 /// The `registrationType` of an agent whose clients register its endpoints.
@@ -38,7 +38,7 @@ fn card_id(name: &str, version: &str) -> String {
     format!("{}-{version}", encoded(name))
 }
 
-fn unknown_agent(name: &str) -> RegistryError {
+fn unknown_agent(name: &str) -> AiError {
     NO_AGENT.because(format!("Agent not found: {name}"))
 }
 

@@ -6,7 +6,7 @@ use tandem_config::store::write::Source;
 
 use super::model::{Card, Detail, Summary, Version};
 use super::{BY_SERVICE, BY_URL, card_id, encoded, unknown_agent};
-use crate::error::{CONFLICT, INVALID, MISSING, RegistryError, Result};
+use crate::error::{AiError, CONFLICT, INVALID, MISSING, Result};
 use crate::{Registries, check_room, date_of, endpoint_service};
 
 impl Card {
@@ -132,7 +132,7 @@ impl Registries<'_> {
         match self.admit(&card).await? {
             None => match self.register_agent(card.clone(), registration_type, source).await {
                 // Another replica was first, maybe with another version.
-                Err(RegistryError::Refused(CONFLICT, _)) => {}
+                Err(AiError::Refused(CONFLICT, _)) => {}
                 registered => return registered,
             },
             Some(known) => {

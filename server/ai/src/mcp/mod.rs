@@ -15,7 +15,7 @@ use tandem_database::page::Page;
 use self::model::StoredServer;
 pub use self::model::*;
 pub use self::write::Release;
-use crate::error::{NO_SERVER, NO_SERVER_VERSION, RegistryError, Result};
+use crate::error::{AiError, NO_SERVER, NO_SERVER_VERSION, Result};
 use crate::{Listing, Registries};
 
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
@@ -82,7 +82,7 @@ impl Registries<'_> {
         Ok(Some(summary))
     }
 
-    fn unknown_server(self, id: &str, name: &str) -> RegistryError {
+    fn unknown_server(self, id: &str, name: &str) -> AiError {
         let named = if id.is_empty() { name } else { id };
         NO_SERVER.because(format!("MCP server `{named}` not found in namespaceId: `{}`", self.namespace()))
     }
@@ -119,6 +119,6 @@ impl Registries<'_> {
     }
 }
 
-fn unknown_version(id: &str, version: &str) -> RegistryError {
+fn unknown_version(id: &str, version: &str) -> AiError {
     NO_SERVER_VERSION.because(format!("mcp server `{id}` for version `{version}` not found"))
 }

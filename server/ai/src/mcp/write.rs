@@ -13,7 +13,7 @@ use super::endpoints::Backend;
 use super::model::{Capability, EndpointSpec, Server, StoredServer, Summary, Tools, Version};
 use super::{server_id, summary_id, tools_id, unknown_version};
 use crate::documents::Document as _;
-use crate::error::{CONFLICT, INVALID, MISSING, RegistryError, Result, VERSION_EXISTS};
+use crate::error::{AiError, CONFLICT, INVALID, MISSING, Result, VERSION_EXISTS};
 use crate::{Registries, check_room, date_of};
 
 /// A version of a server, as its publisher sends it.
@@ -75,7 +75,7 @@ fn is_uuid(text: &str) -> bool {
     text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(|it| it == b'-' || it.is_ascii_hexdigit())
 }
 
-fn name_taken(name: &str) -> RegistryError {
+fn name_taken(name: &str) -> AiError {
     CONFLICT.because(format!("mcp server `{name}` has existed, please update it rather than create."))
 }
 
@@ -220,7 +220,7 @@ impl Registries<'_> {
             Some(known) => known,
             None => match self.create_mcp_server(release.clone(), source).await {
                 // Another replica was first, maybe with another version.
-                Err(RegistryError::Refused(CONFLICT, _)) => {
+                Err(AiError::Refused(CONFLICT, _)) => {
                     self.find_to_change(&id, &name).await?.ok_or_else(|| name_taken(&name))?
                 }
                 created => return created,

@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tandem_ai::error::{NO_SERVER_VERSION, RegistryError};
+use tandem_ai::error::{AiError, NO_SERVER_VERSION};
 use tandem_ai::{Registries, agent, json, mcp};
 use tandem_auth::User;
 use tandem_naming::model::{Instance, ServiceId};
@@ -62,8 +62,8 @@ enum Field<'a> {
     Type(&'a str),
 }
 
-impl From<RegistryError> for Refusal {
-    fn from(error: RegistryError) -> Self {
+impl From<AiError> for Refusal {
+    fn from(error: AiError) -> Self {
         error.convert(|code, cause| Refusal::answer(code.status, cause))
     }
 }
@@ -111,7 +111,7 @@ pub(super) async fn query_server(request: Request<'_>) -> Answer {
     let (fields, user): (AboutServer, _) = request.about_entry().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     match registries.mcp_server("", required("mcpName", &fields.mcp_name)?, &fields.version).await {
-        Err(RegistryError::Refused(NO_SERVER_VERSION, cause)) => Err(Refusal::thrown(NO_SERVER_VERSION.status, cause)),
+        Err(AiError::Refused(NO_SERVER_VERSION, cause)) => Err(Refusal::thrown(NO_SERVER_VERSION.status, cause)),
         found => Ok(success_with(&Field::McpServerDetailInfo(json::without_nulls(&found?)))),
     }
 }

@@ -1,7 +1,7 @@
 //! MCP servers and agents (compat/spec/ai-registries.md). Specifications and cards are JSON in parameters.
 
 use serde::de::DeserializeOwned;
-use tandem_ai::error::RegistryError;
+use tandem_ai::error::AiError;
 use tandem_ai::{Listing, Registries, agent, json, mcp};
 use tandem_common::compat::Parameter;
 
@@ -29,8 +29,8 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-impl From<RegistryError> for Failure {
-    fn from(error: RegistryError) -> Self {
+impl From<AiError> for Failure {
+    fn from(error: AiError) -> Self {
         error.convert(|code, cause| Code(code.number, code.title).with_status(code.status, cause))
     }
 }
