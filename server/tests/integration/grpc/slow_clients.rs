@@ -40,7 +40,8 @@ impl SlowClient {
         let request = http::Request::post(format!("http://nacos{path}")).body(()).unwrap();
         poll_fn(|context| self.0.poll_ready(context)).await.unwrap();
         let (answer, mut outgoing) = self.0.send_request(request, false).unwrap();
-        outgoing.send_data(message, is_last).unwrap();
+        // The node may have refused the call by its head already. The answer tells that.
+        let _ = outgoing.send_data(message, is_last);
         (answer, outgoing)
     }
 }
