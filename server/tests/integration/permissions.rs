@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::RegexSet;
-use serde_json::Value;
+use serde_json::{Value, json};
+use tandem_common::peers::client::encode;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::SigningKey;
 use tandem_server::http::connection::head::Head;
@@ -20,7 +21,17 @@ const SECRET_IP: &str = "10.66.66.66";
 const QUERY: &str = "namespaceId=own&tenant=own&serviceName=s&dom=s&groupName=G&group=G&dataId=d&ip=10.0.0.1&port=80\
     &clusterName=DEFAULT&content=changed&pageNo=1&pageSize=9&id=1&nid=1&ids=1&metadata=a%3Db&weight=2&enabled=true\
     &protectThreshold=0&healthy=true&key=own%23%23G@@s&clientId=10.66.66.66:80%23true&withInstances=true&search=accurate\
-    &username=nacos&newPassword=taken&targetNamespaceId=own&customNamespaceId=own";
+    &username=nacos&newPassword=taken&targetNamespaceId=own&customNamespaceId=own&mcpName=e&agentName=e";
+
+/// The specification of an MCP server, and also the card of an agent.
+static ENTRY: LazyLock<String> = LazyLock::new(|| {
+    let entry = json!({
+        "name": "e", "description": SECRET_CONTENT, "version": "1", "versionDetail": {"version": "1"}, "protocol": "stdio",
+        "protocolVersion": "0.3.0", "preferredTransport": "JSONRPC", "url": "http://agent.test",
+    });
+    let entry = encode(&entry.to_string());
+    format!("serverSpecification={entry}&agentCard={entry}")
+});
 
 /// The routes that need no token. None shows or changes a service, a configuration or a user.
 static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
@@ -34,7 +45,7 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
         // The console's login form and its files. Its pages ignore these tokens; `tests/data/console` asks with cookies.
         "GET /(|index.html|console/|console/(login|console.css|console.js|editor.js|icon.svg))",
         // Figures about the node and its members, and the names of namespaces, as at official nodes.
-        "GET /actuator/(health|info|prometheus)",
+        "GET /actuator(|/health|/info|/prometheus)",
         "GET /v1/(cs/health|ns/health/server|ns/catalog/rt/service|core/ops/idInfo)",
         "GET /v1/core/cluster/(health|nodes|self|simple/nodes)",
         "GET /v1/ns/(operator|ops)/(cluster/state|distro/server|distro/status|push/state|server/status|servers)",
@@ -54,7 +65,7 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
 /// What a user may also ask who can only read.
 static READS: LazyLock<RegexSet> = LazyLock::new(|| {
     let reads = [
-        "^GET /(v1|v2|v3/admin|v3/client|v3/console)/(ns|cs)/",
+        "^GET /(v1|v2|v3/admin|v3/client|v3/console)/(ns|cs|ai)/",
         "^GET /(prometheus|v3/(admin|console)/core/namespace/(list|check|exist)$)",
         "^POST /v1/cs/configs/listener$",
     ];
@@ -66,6 +77,7 @@ pub(crate) fn is_later(route: &Route) -> bool {
     let begins = ["/v2/", "/v3/", "/prometheus", "/v1/cs/history/configs", "/v1/auth/admin", "/v1/auth/users/admin"];
     let ends = ["/server/announcement", "/server/guide", "/selector/types", "/health/checkers", "/distro/client"];
     route.family == routes::Family::Console
+        || ["/v1/cs/metrics/current", "/v1/cs/metrics/cluster", "/v1/core/ops/log"].contains(&route.path)
         || ends.iter().any(|end| route.path.ends_with(end))
         || begins.iter().any(|begin| route.path.starts_with(begin))
 }
@@ -106,7 +118,7 @@ impl Stranger<'_> {
         for Route { method, path, .. } in routes::all() {
             let filled =
                 path.replace("{namespaceId}", "own").replace("{service}", "s").replace("{key}", "own%23%23G@@s");
-            let (status, body) = self.ask(&format!("{method} {filled}?{QUERY}"), token).await;
+            let (status, body) = self.ask(&format!("{method} {filled}?{QUERY}&{}", *ENTRY), token).await;
             let name = format!("{method} {path}");
             leaks.extend((body.contains(SECRET_CONTENT) || body.contains(SECRET_IP)).then(|| name.clone()));
             passed.extend((status != 403 && !OPEN.is_match(&name)).then_some(name));
@@ -140,6 +152,9 @@ async fn no_route_is_open_that_should_be_closed() {
     stranger.done(&format!("POST /v3/admin/cs/config?{config}&content={SECRET_CONTENT}"), &admin).await;
     let instance = format!("ip={SECRET_IP}&port=80&metadata=preserved.ip.delete.timeout%3D600000");
     stranger.done(&format!("POST /v3/admin/ns/instance?{service}&{instance}"), &admin).await;
+    for registry in ["mcp", "a2a"] {
+        stranger.done(&format!("POST /v3/admin/ai/{registry}?namespaceId=own&{}", *ENTRY), &admin).await;
+    }
 
     assert_eq!(stranger.passes("").await, Default::default());
     let typed =
@@ -149,6 +164,7 @@ async fn no_route_is_open_that_should_be_closed() {
     let (passed, leaks) = stranger.passes(&stranger.token("reader").await).await;
     assert_eq!(passed.iter().filter(|name| !READS.is_match(name)).collect::<Vec<_>>(), [""; 0]);
     assert!(leaks.len() > 10, "the parameters find the data: {leaks:?}");
+    assert!(["mcp", "a2a"].iter().all(|registry| leaks.contains(&format!("GET /v3/admin/ai/{registry}"))), "{leaks:?}");
     assert!(!passed.contains("GET /v1/ns/api/clientBeat"));
 
     assert_eq!(stranger.passes(&stranger.token("neighbour").await).await.1, [""; 0]);

@@ -179,8 +179,8 @@ fn access(tab: &mut Tab) {
 fn reader(tab: &mut Tab, api: &Api<'_>) {
     tab.log_in("reader", "two").shows("tbody", "app.yaml");
     assert_eq!(
-        [tab.text("option"), tab.text("header nav .wide, header nav a + a")],
-        ["dev", "Configurations\nServices\nNamespaces"]
+        [tab.text("[name=ns] option"), tab.text("header nav .wide, header nav a + a")],
+        ["dev", "Configurations\nServices\nAI\nNamespaces"]
     );
     let shop = "ns=dev&service=DEFAULT_GROUP@@shop";
     let views = ["config", "history", "listeners"].map(|page| format!("{page}?{APP}"));
