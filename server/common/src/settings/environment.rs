@@ -229,8 +229,8 @@ pub fn misspelt(layers: &Layers) -> Vec<(String, String)> {
     const LENGTH_FOR_SLIPS: usize = 8;
     const SLIPS_MAX: usize = 2;
     const OWN_PREFIX: &str = "TANDEM_";
-    let of_keys = keys::names()
-        .filter(|key| matches!(keys::usage(key), Some(keys::Use::Honoured(_))) && key.contains('.'))
+    let of_keys = keys::honoured_names()
+        .filter(|key| key.contains('.'))
         .flat_map(environment_names)
         .filter(|name| !name.contains('.'));
     let known: BTreeSet<String> = VARIABLES.iter().map(|(name, ..)| (*name).to_owned()).chain(of_keys).collect();

@@ -508,6 +508,13 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     main.chain(NEWER_NAMES.iter().map(|(_, newer)| *newer))
 }
 
+/// All names of the single keys that have their official effect.
+pub(super) fn honoured_names() -> impl Iterator<Item = &'static str> {
+    let main = KEYS.iter().filter(|(name, usage)| matches!(usage, Honoured(_)) && !name.ends_with(['.', '[']));
+    let newer = NEWER_NAMES.iter().filter(|(main, _)| matches!(usage(main), Some(Honoured(_))));
+    main.map(|(name, _)| *name).chain(newer.map(|(_, newer)| *newer))
+}
+
 /// The known key that is most similar to an unknown one, if it is similar enough.
 pub fn nearest(wrong: &str) -> Option<&'static str> {
     /// Keys with more differences count as different.
@@ -529,10 +536,11 @@ fn within(wrong: &str, slips_max: usize) -> Option<&'static str> {
         .map(|(_, name)| name)
 }
 
-/// The number of slips between two names. `None` if there are more than `max`. Most names differ in length by more, so they
-/// are not compared by letters, which would take long before each start.
+/// The number of slips between two names. `None` if there are more than `max`. Most names differ by more in their length or
+/// in the letters that they use, so their distance is not computed, which would take long before each start.
 pub(super) fn slips(left: &str, right: &str, max: usize) -> Option<usize> {
-    let may_be_near = left.chars().count().abs_diff(right.chars().count()) <= max;
+    let may_be_near = left.chars().count().abs_diff(right.chars().count()) <= max
+        && left.chars().filter(|letter| !right.contains(*letter)).nth(max).is_none();
     may_be_near.then(|| strsim::damerau_levenshtein(left, right)).filter(|slips| *slips <= max)
 }
 
@@ -548,6 +556,12 @@ mod tests {
         assert_eq!(nearest("nacos.something.else.entirely"), None);
         assert_eq!(nearest_honoured("server.prot"), Some("server.port"));
         assert_eq!(nearest_honoured("server.ssl.port"), None);
+    }
+
+    #[test]
+    fn the_honoured_names_are_those_that_have_this_usage() {
+        let by_usage: Vec<_> = names().filter(|name| matches!(usage(name), Some(Honoured(_)))).collect();
+        assert_eq!(honoured_names().collect::<Vec<_>>(), by_usage);
     }
 
     #[test]
