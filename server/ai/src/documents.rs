@@ -88,7 +88,7 @@ impl Registries<'_> {
                 self.configs.look(&key).await;
                 let present = self.content(&key).await?;
                 let (name, next) = change(present.as_ref().map(|(content, _)| parsed(&key, content)).transpose()?)?;
-                // No content has an empty MD5, so that one only creates.
+                // No content has an empty MD5, so this condition only creates.
                 let replaces = Some(present.map(|(_, md5)| md5.to_string()).unwrap_or_default());
                 Publication { replaces, ..self.publication(data_id, &name, &next)? }
             };

@@ -36,7 +36,7 @@ impl Registries<'_> {
         Ok(self.naming.service(self.namespace(), GROUP, &endpoint_service(&encoded(name), version)?)?)
     }
 
-    /// Puts the registered endpoints into a card, if there are any. Its URL becomes a random one, if possible of the preferred
+    /// Puts the registered endpoints into a card, if there are any. The URL becomes a random one, if possible of the preferred
     /// transport.
     pub(super) fn fill_endpoints(self, card: &mut Card, version: &str) {
         let instances = self.agent_service(&card.profile.name, version).map(|id| self.healthy_instances(&id));

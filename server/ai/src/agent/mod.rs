@@ -18,7 +18,7 @@ use crate::{Listing, Registries};
 
 /// The `registrationType` of an agent whose clients register its endpoints.
 pub const BY_SERVICE: &str = "SERVICE";
-/// That of an agent which is reached at the URL of its card.
+/// The `registrationType` of an agent that is reached at the URL of its card.
 pub const BY_URL: &str = "URL";
 
 const ENCODED_PREFIX: &str = "____:";

@@ -83,6 +83,11 @@ impl Registries<'_> {
     /// If it exists, the card is invalid, and without the permission.
     pub async fn register_agent(self, card: Card, registration_type: &str, source: &Source) -> Result<()> {
         self.admit(&card).await?;
+        self.create_agent(card, registration_type, source).await
+    }
+
+    /// Stores an admitted card as the first version of its agent.
+    async fn create_agent(self, card: Card, registration_type: &str, source: &Source) -> Result<()> {
         let (publication, detail) = self.stored(card, registration_type)?;
         let name = &detail.card.profile.name;
         self.change(&encoded(name), source, |present: Option<Summary>| match present {
@@ -105,6 +110,18 @@ impl Registries<'_> {
         source: &Source,
     ) -> Result<()> {
         let known = self.admit(&card).await?.ok_or_else(|| unknown_agent(&card.profile.name))?;
+        self.store_card(&known, card, registration_type, is_latest, source).await
+    }
+
+    /// Stores an admitted card of a known agent.
+    async fn store_card(
+        self,
+        known: &Summary,
+        card: Card,
+        registration_type: &str,
+        is_latest: bool,
+        source: &Source,
+    ) -> Result<()> {
         if !known.has_version(card.version()) {
             check_room(known.version_details.len())?;
         }
@@ -129,20 +146,20 @@ impl Registries<'_> {
         is_latest: bool,
         source: &Source,
     ) -> Result<()> {
-        match self.admit(&card).await? {
-            None => match self.register_agent(card.clone(), registration_type, source).await {
+        let Some(known) = self.admit(&card).await? else {
+            return match self.create_agent(card.clone(), registration_type, source).await {
                 // Another replica was first, maybe with another version.
-                Err(AiError::Refused(CONFLICT, _)) => {}
-                registered => return registered,
-            },
-            Some(known) => {
-                let stored = self.read::<Detail>(&card_id(&card.profile.name, card.version())).await?;
-                if stored.is_some() && known.has_version(card.version()) {
-                    return Ok(());
+                Err(AiError::Refused(CONFLICT, _)) => {
+                    self.update_agent(card, registration_type, is_latest, source).await
                 }
-            }
+                created => created,
+            };
+        };
+        let stored = self.read::<Detail>(&card_id(&card.profile.name, card.version())).await?;
+        if stored.is_some() && known.has_version(card.version()) {
+            return Ok(());
         }
-        self.update_agent(card, registration_type, is_latest, source).await
+        self.store_card(&known, card, registration_type, is_latest, source).await
     }
 
     /// Deletes a version of an agent, or all if `version` is empty. The agent ends with its last version. Neither needs to exist.

@@ -57,7 +57,7 @@ pub(super) async fn listening(visit: &Visit<'_>) -> Outcome {
     Ok(Reply::Page("listening", context! { list => visit.list(visit.on_page(&all).map(row).collect(), all.len()) }))
 }
 
-/// The diff from a configuration to one in the namespace `with`. That one has the same group and data id, unless others are named.
+/// The diff from a configuration to one in the namespace `with`. Both have the same group and data id, unless others are named.
 pub(super) async fn compare(visit: &Visit<'_>) -> Outcome {
     let (key, configs) = (config::key(visit, Action::Read)?, visit.configs()?);
     let mut compared = Value::UNDEFINED;
