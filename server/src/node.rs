@@ -82,7 +82,7 @@ pub struct Node {
     /// Settings of the operator.
     pub settings: Settings,
     this: Weak<Node>,
-    safeguards: Safeguards,
+    pub(crate) safeguards: Safeguards,
     compat: Compat,
     health: Health,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.

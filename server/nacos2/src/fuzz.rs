@@ -5,6 +5,7 @@ use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::archive;
 use tandem_raft::fuzz::Target;
 
+use crate::groups::locks::Locks;
 use crate::groups::machine::{Records, Shown};
 use crate::groups::overrides::Overrides;
 use crate::groups::persistent::Persistent;
@@ -21,13 +22,14 @@ fn run(bytes: &[u8]) {
         take::<Persistent>(bytes);
         take::<Services>(bytes);
         take::<Overrides>(bytes);
+        take::<Locks>(bytes);
     }
 }
 
 fn take<R: Records>(bytes: &[u8]) {
     let (mut records, shown) = (R::default(), Shown::default());
     let _ = records.load(&[(Bytes::new(), Bytes::copy_from_slice(bytes))].into(), &shown);
-    for operation in ["ADD", "CHANGE", "ADD", "DELETE"] {
+    for operation in ["ADD", "CHANGE", "ADD", "DELETE", "ACQUIRE", "RELEASE"] {
         let request = WriteRequest { operation: operation.to_owned(), data: bytes.to_vec(), ..WriteRequest::default() };
         R::parse(&request).into_iter().for_each(|write| records.apply(write, &shown));
         records.save(&shown);

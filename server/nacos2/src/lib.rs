@@ -84,7 +84,7 @@ impl Membership {
     /// # Errors
     /// One sentence about the Raft port or the disk.
     pub async fn open(version: Version, settings: &Settings, parts: Parts, tasks: &Tasks) -> anyhow::Result<Arc<Self>> {
-        let groups = Groups::open(settings, &parts, &survey::folder(&settings.home), tasks).await?;
+        let groups = Groups::open(version, settings, &parts, &survey::folder(&settings.home), tasks).await?;
         let protocol = MemberProtocol::new(version, settings, parts);
         Ok(Arc::new(Membership { protocol, groups, wants_restart: OnceLock::new() }))
     }

@@ -224,10 +224,7 @@ impl Cluster {
             "Tandem is tested beside Nacos {}, {} and {}, and not beside {version}",
             TESTED[0], TESTED[1], TESTED[2]
         );
-        let locks = "clients of Tandem nodes get no distributed locks, and locks stop for all clients when official nodes \
-                     are no majority";
-        let caveats = [(!TESTED.contains(&version), untested), (version.has(Behaviour::Locks), locks.to_owned())];
-        caveats.into_iter().filter_map(|(holds, text)| holds.then_some(text)).collect()
+        (!TESTED.contains(&version)).then_some(untested).into_iter().collect()
     }
 
     /// Notes on the disk that this home belongs to such a cluster, also when no official member is left.

@@ -12,6 +12,7 @@
 //! - [`entries`]: entries for the log, and what must never get into it
 //! - [`plan`]: the log entries that a write needs
 //! - [`persisted`]: the part of a service that the group keeps
+//! - [`locks`]: the rules for the locks of clients
 //! - [`member`]: this node as a member of Raft groups: their files, their port, the voters
 //! - [`messages`]: Nacos' own messages on the port of the group
 //! - [`before_jraft`]: official members that still use the protocol before JRaft
@@ -21,6 +22,7 @@ pub mod before_jraft;
 pub mod cluster_id;
 pub mod disk;
 pub mod entries;
+pub mod locks;
 pub mod member;
 pub mod messages;
 pub mod persisted;

@@ -196,7 +196,8 @@ impl Client {
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
             let of_ai = if self.node.ai_names().is_ok() { r#","mcp":true,"agent":true"# } else { "" };
-            let table = format!(r#"{{"supportPersistentInstanceByGrpc":true,"fuzzyWatch":true{of_ai}}}"#);
+            let of_locks = if self.node.replication.has_locks() { r#","lock":true"# } else { "" };
+            let table = format!(r#"{{"supportPersistentInstanceByGrpc":true,"fuzzyWatch":true{of_locks}{of_ai}}}"#);
             let acknowledgement = format!(r#"{{"headers":{{}},"abilityTable":{table},"module":"internal"}}"#);
             self.outbox.tell("SetupAckRequest", acknowledgement.into_bytes());
         }

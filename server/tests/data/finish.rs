@@ -27,7 +27,7 @@ fn stage(node: &Node) -> Option<String> {
 }
 
 #[track_caller]
-fn until_finished(nodes: &[Node]) {
+pub(super) fn until_finished(nodes: &[Node]) {
     for node in nodes {
         node.until("it has finished", |node| stage(node).as_deref() == Some("finished") && node.is_ready());
     }

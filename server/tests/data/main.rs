@@ -31,6 +31,7 @@ mod layouts;
 mod ldap;
 mod limits;
 mod loading;
+mod locks;
 mod long_lists;
 mod mending;
 mod metrics;

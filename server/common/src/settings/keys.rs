@@ -64,6 +64,11 @@ pub const KEYS: &[(&str, Use)] = &[
     ("nacos.standalone", Honoured("run as a single node without members [false]")),
     ("nacos.functionMode", Honoured("all, microservice (the same here) or naming [all]")),
     ("nacos.extension.ai.enabled", Honoured("serve the registries of MCP servers and agents [true]")),
+    (
+        "nacos.lock.default_expire_time",
+        Honoured("milliseconds until a lock expires, if its client names no time [30000]"),
+    ),
+    ("nacos.lock.max_expire_time", Honoured("most milliseconds that a client can ask for [1800000]")),
     ("nacos.server.ip", Honoured("address of this node in the member lists of its peers")),
     ("nacos.inetutils.ip-address", Honoured("address of this node, if nacos.server.ip is not set")),
     ("nacos.inetutils.prefer-hostname-over-ip", Honoured("use the host name instead of an address [false]")),

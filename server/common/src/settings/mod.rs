@@ -37,6 +37,7 @@ pub mod jdbc;
 pub mod keys;
 pub mod layers;
 pub mod ldap;
+pub mod locks;
 mod notes;
 pub mod properties;
 pub mod push;

@@ -9,6 +9,7 @@ use super::auth::{self, OperatorSide};
 use super::exceptions::{self, Allowance, Topic};
 use super::layers::{Layers, SettingsError};
 use super::ldap::{self, LdapSettings};
+use super::locks::LockExpiry;
 use super::push::LongestPause;
 use crate::key_files::{Identity, KeyFile};
 use crate::peers::tls::PeerTls;
@@ -40,6 +41,8 @@ pub struct Safeguards {
     pub longest_pause: LongestPause,
     /// `nacos.extension.ai.enabled=false`: there are no registries of MCP servers and agents.
     pub lacks_ai_registries: bool,
+    /// The times after which the locks of clients expire.
+    pub lock_expiry: LockExpiry,
 }
 
 pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsError> {
@@ -62,6 +65,7 @@ pub(super) fn read(home: &Path, layers: &Layers) -> Result<Safeguards, SettingsE
         open_side: auth::open_side(layers)?,
         longest_pause: LongestPause::read(layers)?,
         lacks_ai_registries: !layers.switch("nacos.extension.ai.enabled", true)?,
+        lock_expiry: LockExpiry::read(layers)?,
     })
 }
 

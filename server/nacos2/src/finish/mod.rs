@@ -111,7 +111,7 @@ impl Membership {
             }
             Frozen => match awaited(&|it| it.stage < Some(Frozen), "to run; persistent data cannot change meanwhile") {
                 None if !progress.is_first => Some("the first member".to_owned()),
-                None => (!self.groups.host().is_current().await).then(|| "a leader of each Raft group".to_owned()),
+                None => (!self.groups.has_every_write().await).then(|| "a leader of each Raft group".to_owned()),
                 awaited => awaited,
             },
             Decided | Finished => awaited(&|it| progress.is_first && it.runs_as_before(), "to stop"),
@@ -186,7 +186,7 @@ fn seed(groups: &Folder, ordinary: &Folder) -> anyhow::Result<()> {
         ensure!(salvage.loss().is_none(), "the group {name} is damaged: {CANCEL}");
     }
     let (registry, switches) = stored.shown();
-    seed_from_registry(ordinary, REASON, registry, &switches).map(drop)
+    seed_from_registry(ordinary, REASON, registry, &switches, &stored.locks()).map(drop)
 }
 
 /// Whether the member in this home takes no persistent write.

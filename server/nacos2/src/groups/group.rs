@@ -51,9 +51,11 @@ pub(super) struct Group {
     /// Whether it has started with a log.
     pub(super) had_log: bool,
     common: Arc<Common>,
-    /// Fails for a write that members could not apply.
-    check: fn(&WriteRequest) -> anyhow::Result<()>,
+    prepare: Prepare,
 }
+
+/// [`Records::prepare`].
+type Prepare = fn(&mut WriteRequest, &Shown) -> anyhow::Result<Option<Vec<u8>>>;
 
 impl Group {
     /// Loads log and snapshot from a folder of the group's name, and gives the group to the host. Blocks.
@@ -66,9 +68,9 @@ impl Group {
             let replica = GroupReplica::<R>::new(common, Arc::clone(&log), archive.clone());
             let parts = GroupParts::new(log, Arc::new(archive), replica.machine());
             let raft = Arc::new(host.start_group(R::GROUP, parts, Options::default().proposal_bytes_max)?);
-            host.add(Arc::clone(&raft), folder.clone(), replica);
-            let check = |request: &_| R::parse(request).map(drop);
-            anyhow::Ok(Group { raft, had_log, common: Arc::clone(common), check })
+            let add = if R::IS_OPTIONAL { RaftHost::add_optional } else { RaftHost::add };
+            add(host, Arc::clone(&raft), folder.clone(), replica);
+            anyhow::Ok(Group { raft, had_log, common: Arc::clone(common), prepare: R::prepare })
         };
         start().with_context(|| format!("{} cannot be used", folder.path().display()))
     }
@@ -87,8 +89,18 @@ impl Group {
         timeout_at(Instant::now() + REQUEST_MAX, read).await.map_err(|_| self.without_leader())
     }
 
-    /// Commits a write. A write with an unknown outcome is not repeated, because that could undo a later write.
+    /// Commits a write, and waits a moment until it shows here.
     pub(super) async fn write(&self, request: WriteRequest) -> Result<(), NamingError> {
+        self.send(request).await?;
+        if self.raft.status().role != Role::Leader {
+            let _ = tokio::time::timeout(APPLIED_MAX, self.raft.read()).await;
+        }
+        Ok(())
+    }
+
+    /// Commits a write, and returns the data of the leader's response. A write with an unknown outcome is not repeated, because that
+    /// could undo a later write.
+    pub(super) async fn send(&self, request: WriteRequest) -> Result<Vec<u8>, NamingError> {
         let Common { me, client, forward_timeout, .. } = &*self.common;
         let end = Instant::now() + REQUEST_MAX;
         while Instant::now() < end {
@@ -102,12 +114,7 @@ impl Group {
                 Some(leader) => messages::forward(client, leader, request.clone(), *forward_timeout).await,
             };
             match sent {
-                Forwarded::Answered(Response { success: true, .. }) => {
-                    if leader.as_ref() != Some(me) {
-                        let _ = tokio::time::timeout(APPLIED_MAX, self.raft.read()).await;
-                    }
-                    return Ok(());
-                }
+                Forwarded::Answered(Response { success: true, data, .. }) => return Ok(data),
                 Forwarded::Answered(Response { err_msg, .. }) if err_msg.starts_with(NO_LEADER) => sleep(RETRY).await,
                 Forwarded::NotSent(_) => sleep(RETRY).await,
                 Forwarded::Answered(Response { err_msg: why, .. }) | Forwarded::Unknown(why) => {
@@ -120,20 +127,23 @@ impl Group {
     }
 
     /// Handles a write as the leader.
-    pub(super) async fn on_write(&self, request: WriteRequest) -> Response {
+    pub(super) async fn on_write(&self, mut request: WriteRequest) -> Response {
         let failed = |err_msg| Response { err_msg, ..Response::default() };
-        if let Err(error) = (self.check)(&request) {
-            return failed(format!("{error:#}"));
+        let done = |data| Response { success: true, data, ..Response::default() };
+        let not_leading = || failed(format!("{NO_LEADER} : {}", self.raft.name()));
+        match (self.prepare)(&mut request, &self.common.shown) {
+            Err(error) => return failed(format!("{error:#}")),
+            Ok(Some(data)) if self.raft.status().role == Role::Leader => return done(data),
+            Ok(Some(_)) => return not_leading(),
+            Ok(None) => {}
         }
         let is_frozen = self.common.is_frozen.read().await;
         if *is_frozen {
             return failed("`tandem-server finish` is under way".to_owned());
         }
         match self.raft.propose(machine::entry(&request)).await {
-            Ok(_) => Response { success: true, ..Response::default() },
-            Err(NotDone::Refused(_)) if self.raft.status().role != Role::Leader => {
-                failed(format!("{NO_LEADER} : {}", self.raft.name()))
-            }
+            Ok((_, applied)) => done(applied.data.into()),
+            Err(NotDone::Refused(_)) if self.raft.status().role != Role::Leader => not_leading(),
             Err(error) => failed(error.to_string()),
         }
     }

@@ -19,6 +19,7 @@ use twox_hash::XxHash3_64;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
+use super::locks::LockTable;
 use super::rescue::Rescue;
 use crate::hessian::{self, Value};
 
@@ -32,6 +33,7 @@ pub(crate) struct Shown {
     pub(crate) registry: Arc<Registry>,
     pub(crate) switches: Arc<Switches>,
     pub(crate) rescue: Arc<Rescue>,
+    pub(crate) locks: Arc<parking_lot::Mutex<LockTable>>,
 }
 
 /// The data of one group. The groups have no common order, so what they show must not depend on one.
@@ -39,10 +41,21 @@ pub(crate) trait Records: Default + Send + 'static {
     const GROUP: &'static str;
     /// The name of the zip file in a snapshot.
     const ARCHIVE: &'static str;
+    /// Whether the node serves without this group.
+    const IS_OPTIONAL: bool = false;
     /// A parsed entry.
     type Write;
 
     fn parse(request: &WriteRequest) -> Result<Self::Write>;
+    /// As the leader, makes a write ready for the log, or fails if members could not apply it. Returns the data of the response if
+    /// the write needs no entry.
+    fn prepare(request: &mut WriteRequest, _: &Shown) -> Result<Option<Vec<u8>>> {
+        Self::parse(request).map(|_| None)
+    }
+    /// The data of the response to a write that is applied next.
+    fn outcome(_: &Self::Write, _: &Shown) -> Vec<u8> {
+        Vec::new()
+    }
     fn apply(&mut self, write: Self::Write, shown: &Shown);
     /// A hash of what the records mean, whether they came by entries or in a snapshot.
     fn hash(&self) -> u64;
@@ -101,12 +114,14 @@ pub(super) struct Machine<R> {
 
 impl<R: Records> StateMachine for Machine<R> {
     fn apply(&mut self, index: Index, data: &Bytes) -> Result<Applied, ApplyError> {
+        let mut applied = Applied { success: true, ..Applied::default() };
         if !data.starts_with(&READ) {
             let write = WriteRequest::decode(&**data).map_err(Into::into).and_then(|request| R::parse(&request));
             let write = write.map_err(|error| ApplyError { index, reason: format!("{error:#}") })?;
+            applied.data = R::outcome(&write, &self.shown).into();
             self.records.apply(write, &self.shown);
         }
-        Ok(Applied { success: true, ..Applied::default() })
+        Ok(applied)
     }
 
     fn save(&mut self, meta: &SnapshotMeta) -> Result<(), StoreError> {

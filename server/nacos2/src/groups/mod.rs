@@ -1,15 +1,16 @@
-//! The four Raft groups of naming (compat/spec/members-2.md §5). A [`RaftHost`] runs them. Their entries and snapshots keep the
-//! official form for good, so that an official member can always return.
+//! The four Raft groups of naming, and from Nacos 3.0 on the group of locks (compat/spec/members-2.md §5). A [`RaftHost`] runs them.
+//! Their entries and snapshots keep the official form for good, so that an official member can always return.
 //!
 //! # Layout
 //! - `group`: this node in one group; `machine`: its entries and snapshots; `replica`: what the host needs of them
-//! - `persistent`, `services`, `overrides`, `switches`: the records of each group; `beans`: objects that they share
+//! - `persistent`, `services`, `overrides`, `switches`, `locks`: the records of each group; `beans`: objects that they share
 //! - `writes`: turns the writes of this node into entries
 //! - `upkeep`: the writes that no client asks for; `rescue`: those that undo a mistake of official members
 //! - `stored`: the groups of a stopped node
 
 mod beans;
 mod group;
+pub(crate) mod locks;
 pub(crate) mod machine;
 pub(crate) mod overrides;
 pub(crate) mod persistent;
@@ -30,6 +31,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use prost::Message as _;
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
 use tandem_common::tasks::{self, Tasks};
 use tandem_database::Database;
@@ -44,6 +46,7 @@ use self::group::{Common, Group};
 use self::machine::{Records as _, Shown};
 use crate::{Parts, finish};
 
+/// The groups that every version has.
 const NAMES: [&str; 4] = [
     persistent::Persistent::GROUP,
     services::Services::GROUP,
@@ -51,7 +54,7 @@ const NAMES: [&str; 4] = [
     switches::SwitchRecord::GROUP,
 ];
 
-/// This node in the four groups.
+/// This node in the groups.
 pub struct Groups {
     common: Arc<Common>,
     host: Arc<RaftHost>,
@@ -60,6 +63,7 @@ pub struct Groups {
     services: Group,
     overrides: Group,
     switches: Group,
+    locks: Option<Group>,
 }
 
 impl std::fmt::Debug for Groups {
@@ -71,6 +75,7 @@ impl std::fmt::Debug for Groups {
 impl Groups {
     /// Starts the groups in the folders below this one. A damaged group waits until it can get its data from a leader.
     pub(crate) async fn open(
+        version: Version,
         settings: &Settings,
         parts: &Parts,
         folder: &Path,
@@ -81,15 +86,17 @@ impl Groups {
         if let Some(why) = identity::obstacle_of_groups(&Folder::at(folder.to_owned()), &parts.members) {
             bail!(why);
         }
-        for name in NAMES {
+        let has_locks = version.has(Behaviour::Locks);
+        for name in NAMES.into_iter().chain(has_locks.then_some(locks::Locks::GROUP)) {
             reload_if_damaged(name, &Folder::at(folder.join(name)), &me, &parts.members, settings).await?;
         }
-        tasks::wait(|| Groups::start(me, settings, parts, folder, tasks))
+        tasks::wait(|| Groups::start(me, has_locks, settings, parts, folder, tasks))
     }
 
     /// Loads the groups, and opens the Raft port. Blocks.
     fn start(
         me: PeerId,
+        has_locks: bool,
         settings: &Settings,
         parts: &Parts,
         folder: &Path,
@@ -105,7 +112,7 @@ impl Groups {
             shown: Shown {
                 registry: Arc::clone(&parts.registry),
                 switches: Arc::clone(&parts.switches),
-                rescue: Arc::default(),
+                ..Shown::default()
             },
             applying: Default::default(),
             is_frozen: finish::is_frozen(&settings.home)?.into(),
@@ -116,16 +123,23 @@ impl Groups {
             Group::start::<overrides::Overrides>(&mut host, &common, folder)?,
             Group::start::<switches::SwitchRecord>(&mut host, &common, folder)?,
         ];
+        let locks = has_locks.then(|| Group::start::<locks::Locks>(&mut host, &common, folder)).transpose()?;
         Folder::at(folder.to_owned()).note_port(settings.port)?;
         let has_log = groups.iter().any(|group| group.had_log);
-        let host = host.run(has_log, Arc::new(Calls(groups.clone())), tasks);
+        let host = host.run(has_log, Arc::new(Calls(groups.iter().chain(&locks).cloned().collect())), tasks);
         let [persistent, services, overrides, switches] = groups;
-        Ok(Arc::new(Groups { common, host, tasks: tasks.clone(), persistent, services, overrides, switches }))
+        Ok(Arc::new(Groups { common, host, tasks: tasks.clone(), persistent, services, overrides, switches, locks }))
     }
 
     /// The host of the groups.
     pub fn host(&self) -> &RaftHost {
         &self.host
+    }
+
+    /// Waits until all that the groups have committed is applied here, locks included. Returns false without a leader.
+    pub(crate) async fn has_every_write(&self) -> bool {
+        let Some(locks) = &self.locks else { return self.host.is_current().await };
+        self.host.is_current().await && locks.raft.read().await.is_ok()
     }
 
     /// Waits for the writes that this node leads, and takes no further ones.
@@ -149,11 +163,11 @@ impl Groups {
 }
 
 /// The writes that other members send to this node as the leader.
-struct Calls([Group; 4]);
+struct Calls(Arc<[Group]>);
 
 impl Application for Calls {
     fn call(&self, path: &str, message: Bytes) -> Option<ApplicationCall> {
-        let groups = (path.strip_prefix(messages::PREFIX)? == "WriteRequest").then(|| self.0.clone())?;
+        let groups = (path.strip_prefix(messages::PREFIX)? == "WriteRequest").then(|| Arc::clone(&self.0))?;
         Some(Box::pin(async move {
             let request = WriteRequest::decode(message)?;
             let response = match groups.iter().find(|group| group.raft.name() == request.group) {

@@ -19,6 +19,7 @@ use tandem_raft::snapshot::Archive;
 use tandem_raft::{Configuration, Payload, SnapshotMeta};
 
 use super::NAMES;
+use super::locks::{LockTable, Locks};
 use super::machine::{Machine, Operation, Records, Shown};
 use super::overrides::Overrides;
 use super::persistent::Persistent;
@@ -30,7 +31,7 @@ use crate::survey;
 pub struct Stored {
     version: Version,
     shown: Shown,
-    groups: [StoredGroup; 4],
+    groups: Vec<StoredGroup>,
 }
 
 /// Writes the records of a group as a snapshot.
@@ -113,12 +114,15 @@ impl Stored {
         let Some(version) = Self::version_in(folder)? else { return Ok(None) };
         ensure!(!Self::is_in_use(folder), "a node runs in {}: stop it first", folder.display());
         let shown = Shown::default();
-        let groups = [
+        let mut groups = vec![
             StoredGroup::replay::<Persistent>(folder, &shown)?,
             StoredGroup::replay::<Services>(folder, &shown)?,
             StoredGroup::replay::<Overrides>(folder, &shown)?,
             StoredGroup::replay::<SwitchRecord>(folder, &shown)?,
         ];
+        if folder.join(Locks::GROUP).is_dir() {
+            groups.push(StoredGroup::replay::<Locks>(folder, &shown)?);
+        }
         Ok(Some(Stored { version, shown, groups }))
     }
 
@@ -150,7 +154,7 @@ impl Stored {
         for (id, all) in given.registry.all_overrides() {
             overrides.extend(all.iter().map(|(address, changes)| Overrides::request(&id, address, Some(changes))));
         }
-        let groups = [
+        let groups = vec![
             StoredGroup::write::<Persistent>(&instances, &shown)?,
             StoredGroup::write::<Services>(&services, &shown)?,
             StoredGroup::write::<Overrides>(&overrides, &shown)?,
@@ -167,6 +171,10 @@ impl Stored {
     /// The services and the switches.
     pub fn shown(&self) -> (&Registry, Arc<SwitchDomain>) {
         (&self.shown.registry, self.shown.switches.get())
+    }
+
+    pub(crate) fn locks(&self) -> LockTable {
+        self.shown.locks.lock().clone()
     }
 
     /// The name, the files and the voters of each group that was read from a folder.

@@ -3,9 +3,11 @@ use std::path::PathBuf;
 
 use prost::Message as _;
 use tandem_naming::model::{HealthChecker, InstanceKey, Selector, ServiceId, ServiceState};
+use tandem_persistent::locks::{LOCKS_MAX, LockOperation};
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::archive;
 
+use super::locks::Locks;
 use super::machine::{Operation, Records, Shown};
 use super::overrides::Overrides;
 use super::persistent::Persistent;
@@ -133,4 +135,32 @@ fn overrides_are_found_at_addresses_with_colons() {
         apply(&mut records, &Overrides::request(&id("stored"), &address, changes), &shown);
         assert_eq!(shown.registry.overrides(&id("stored")).unwrap().get(&address), changes);
     }
+}
+
+#[test]
+fn an_acquisition_of_an_official_leader_counts_as_granted_and_never_shortens_a_lock() {
+    let shown = Shown::default();
+    let after = |operation, leader_ms: Option<i64>| {
+        let mut request = Locks::request("a", operation);
+        request.extend_info.extend(leader_ms.map(|ms| ("tandemTime".to_owned(), ms.to_string())));
+        apply(&mut Locks, &request, &shown);
+        shown.locks.lock().get("a").copied()
+    };
+    let acquire = |until_ms, leader_ms| after(LockOperation::Acquire(until_ms), leader_ms);
+    assert_eq!([acquire(50, None), acquire(30, None), acquire(60, None)], [50, 50, 60].map(Some));
+    assert_eq!([acquire(90, Some(59)), acquire(80, Some(60))], [60, 80].map(Some));
+    assert_eq!(after(LockOperation::Release, None), None);
+}
+
+#[test]
+fn expired_locks_make_room_and_held_ones_do_not() {
+    let shown = Shown::default();
+    shown.locks.lock().extend((0..LOCKS_MAX).map(|number| (number.to_string(), i64::MAX)));
+    let mut request = Locks::request("new", LockOperation::Acquire(i64::MAX));
+    assert!(Locks::prepare(&mut request, &shown).unwrap_err().to_string().contains("50000 locks"));
+    shown.locks.lock().insert("7".to_owned(), 1);
+    assert_eq!(Locks::prepare(&mut request, &shown).unwrap(), None);
+    apply(&mut Locks, &request, &shown);
+    let table = shown.locks.lock();
+    assert!(table.len() == LOCKS_MAX && table.contains_key("new") && !table.contains_key("7"));
 }

@@ -80,6 +80,10 @@ impl Value {
         if let Value::Int(number) = self { Some(*number) } else { None }
     }
 
+    pub(crate) fn long(&self) -> Option<i64> {
+        if let Value::Long(number) = self { Some(*number) } else { self.int().map(i64::from) }
+    }
+
     pub(crate) fn double(&self) -> Option<f64> {
         if let Value::Double(number) = self { Some(*number) } else { self.int().map(f64::from) }
     }

@@ -1,5 +1,6 @@
 //! Seeds a node from a backup. It becomes a cluster of one, which takes in the members that start without data.
 
+use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::path::PathBuf;
 
@@ -15,6 +16,7 @@ use super::file::Piece;
 use crate::disk::folder::{Folder, Seed};
 use crate::disk::salvage::Salvage;
 use crate::state::KeyValues;
+use crate::writer::locks::record_key;
 
 /// Replaces the data of a stopped node, and of its database server if it has one. Returns where its former folder is now.
 ///
@@ -52,8 +54,8 @@ pub fn restore(
     })
 }
 
-/// Seeds a stopped node with the naming data that another kind of member shows. Its database server stays as it is. Returns
-/// where its former folder is now.
+/// Seeds a stopped node with the naming data that another kind of member shows, and with the keys and expiries of its locks.
+/// Its database server stays as it is. Returns where its former folder is now.
 ///
 /// # Errors
 /// Those of the disk.
@@ -62,8 +64,10 @@ pub fn seed_from_registry(
     reason: &str,
     registry: &Registry,
     switches: &SwitchDomain,
+    locks: &BTreeMap<String, i64>,
 ) -> anyhow::Result<Option<PathBuf>> {
-    let naming = super::naming_of(registry, switches)?;
+    let mut naming = super::naming_of(registry, switches)?;
+    naming.extend(locks.iter().map(|(key, expiry_ms)| (record_key(key).into(), expiry_ms.to_string().into())));
     folder.seed(reason, |_| Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 }))
 }
 

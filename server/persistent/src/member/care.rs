@@ -31,7 +31,7 @@ pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 impl RaftHost {
     /// Why this node does not keep up with a group.
     pub fn trouble(&self) -> Option<String> {
-        self.groups.iter().find_map(|group| match group.raft.condition() {
+        self.required().find_map(|group| match group.raft.condition() {
             Condition::Working => self.restart.get().cloned().or_else(|| group.state.stalled()),
             Condition::Unwritable(why) | Condition::Failed(why) | Condition::NotUnderstood(why) => Some(why),
         })
@@ -53,11 +53,11 @@ impl RaftHost {
     }
 
     async fn watch_groups(&self, tasks: &Tasks) {
-        let mut checks: Vec<_> = (0..self.groups.len()).map(Checks::of_group).collect();
-        let mut said = Digest::join(self.groups.iter().map(|_| None));
+        let mut checks: Vec<_> = (0..self.required().count()).map(Checks::of_group).collect();
+        let mut said = Digest::join(self.required().map(|_| None));
         loop {
             clock::next_tick(PERIOD).await;
-            for group in &self.groups {
+            for group in self.required() {
                 match group.raft.condition() {
                     Condition::NotUnderstood(why) => tasks.fail(why),
                     Condition::Failed(why) => self.restart(&why, tasks),
@@ -69,18 +69,20 @@ impl RaftHost {
             }
             self.name_cluster().await;
             self.reason_to_stop().into_iter().for_each(|why| tasks.fail(why));
-            let digests = Digest::join(self.groups.iter().map(|group| group.state.digest()));
+            let digests = Digest::join(self.required().map(|group| group.state.digest()));
             if digests != said {
                 said = digests;
                 self.members.say(DIGEST, said.as_str().into());
             }
-            for (group, checks) in self.groups.iter().zip(&mut checks) {
+            if let Some(why) = self.groups.iter().find_map(|group| group.state.damage()) {
+                self.restart(&format!("persistent data is damaged: {why}"), tasks);
+                continue;
+            }
+            for (group, checks) in self.required().zip(&mut checks) {
                 if group.state.stalled().is_some() && group.is_led_here() {
                     let _ = timeout(WAIT_MAX, group.raft.transfer(None)).await;
                 }
-                if let Some(why) = group.state.damage() {
-                    self.restart(&format!("persistent data is damaged: {why}"), tasks);
-                } else if let Some(why) = self.compare(group, checks).await {
+                if let Some(why) = self.compare(group, checks).await {
                     self.restart(&why, tasks);
                 }
             }

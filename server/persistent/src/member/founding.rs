@@ -107,7 +107,7 @@ impl RaftHost {
     }
 
     /// Founds a group, unless there is one or may be one.
-    pub(super) async fn found(&self, HostedGroup { raft, state, .. }: &HostedGroup) {
+    pub(super) async fn found(&self, HostedGroup { raft, state, is_optional, .. }: &HostedGroup) {
         let (members, group) = (&self.members, raft.name());
         let size = self.settings.members.discovery.as_ref().map(|discovery| discovery.size);
         let (mut since, mut down_since, mut said) = (Instant::now(), Instant::now(), String::new());
@@ -160,7 +160,10 @@ impl RaftHost {
                 }
                 sleep(ASK_TIMEOUT).await;
             } else if obstacle != said && since.elapsed() >= FOUNDING_QUIET {
-                tracing::warn!(group, "persistent data is not served yet: {obstacle}");
+                match is_optional {
+                    true => tracing::info!(group, "this group has not begun: {obstacle}"),
+                    false => tracing::warn!(group, "persistent data is not served yet: {obstacle}"),
+                }
                 (said, since) = (obstacle, Instant::now());
             }
             // A look at an official member is a call.

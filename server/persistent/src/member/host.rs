@@ -86,6 +86,7 @@ pub(super) struct HostedGroup {
     pub(super) raft: Arc<RaftGroup>,
     pub(super) folder: Folder,
     pub(super) state: Arc<dyn HostedState>,
+    pub(super) is_optional: bool,
 }
 
 impl HostedGroup {
@@ -181,7 +182,18 @@ impl RaftHost {
 
     /// Takes a started group under its care. `folder` has its log and snapshots.
     pub fn add(&mut self, raft: Arc<RaftGroup>, folder: Folder, state: Arc<dyn HostedState>) {
-        self.groups.push(HostedGroup { raft, folder, state });
+        self.groups.push(HostedGroup { raft, folder, state, is_optional: false });
+    }
+
+    /// As [`Self::add`], for a group that not all members host. The node neither waits for such a group nor stops with it, and does
+    /// not compare its replicas.
+    pub fn add_optional(&mut self, raft: Arc<RaftGroup>, folder: Folder, state: Arc<dyn HostedState>) {
+        self.groups.push(HostedGroup { raft, folder, state, is_optional: true });
+    }
+
+    /// The groups without which the node does not serve.
+    pub(super) fn required(&self) -> impl Iterator<Item = &HostedGroup> {
+        self.groups.iter().filter(|group| !group.is_optional)
     }
 
     /// Serves the port, and begins the upkeep. `has_log` says whether any group has started with a log.
@@ -227,14 +239,14 @@ impl RaftHost {
         &self.client
     }
 
-    /// Whether this node knows a leader of each group.
+    /// Whether this node knows a leader of each required group.
     pub fn has_leaders(&self) -> bool {
-        self.groups.iter().all(|group| group.raft.status().leader.is_some())
+        self.required().all(|group| group.raft.status().leader.is_some())
     }
 
-    /// Waits until all that the groups have committed is applied here. Returns false if a leader does not confirm that.
+    /// Waits until all that the required groups have committed is applied here. Returns false if a leader does not confirm that.
     pub async fn is_current(&self) -> bool {
-        join_all(self.groups.iter().map(|group| group.raft.read())).await.iter().all(Result::is_ok)
+        join_all(self.required().map(|group| group.raft.read())).await.iter().all(Result::is_ok)
     }
 
     /// Whether this node leads the first group.
@@ -296,7 +308,7 @@ impl RaftHost {
         loop {
             // A member that still receives the log is not a voter yet.
             let is_voter = |status: Status| status.leader.is_some() && status.configuration.contains(&self.me);
-            if says_log && self.groups.iter().all(|group| is_voter(group.raft.status())) {
+            if says_log && self.required().all(|group| is_voter(group.raft.status())) {
                 self.members.say(HAS_LOG, true.to_string().into());
             }
             let groups: serde_json::Map<_, _> = self.groups.iter().map(HostedGroup::described).collect();

@@ -12,11 +12,12 @@
 //! - `single_instances`: writes that cost one instance, and not its whole list
 //! - `remote_writes`: writes and reads that other members send to this node as the leader
 //! - `service_lock`: one change of a service at a time
-//! - `notes`: records of Tandem itself
+//! - `notes`: records of Tandem itself; `locks`: the locks of clients among them
 //! - `overrides`: an operator's changes to instances, their health included
 //! - `transactions`: changes of the embedded database
 
 pub mod consensus;
+pub(crate) mod locks;
 pub(crate) mod notes;
 mod overrides;
 mod remote_writes;
@@ -171,15 +172,15 @@ impl Writer {
     }
 
     /// Repeats an attempt until it succeeds, fails for good, or the time is over.
-    async fn until_done<F: Future<Output = Result<(), Failure>>>(
+    async fn until_done<T, F: Future<Output = Result<T, Failure>>>(
         &self,
         attempt: impl Fn() -> F,
-    ) -> Result<(), NamingError> {
+    ) -> Result<T, NamingError> {
         let last = Mutex::new(None);
         let attempts = async {
             loop {
                 match attempt().await {
-                    Ok(()) => return Ok(()),
+                    Ok(done) => return Ok(done),
                     Err(Failure::Final(error)) => return Err(error),
                     Err(Failure::Again(reason)) => {
                         tracing::debug!(?reason, "a persistent write is repeated");

@@ -107,7 +107,7 @@ impl Writer {
         Ok(Route::To(leader))
     }
 
-    async fn read(&self) -> Result<(), Failure> {
+    pub(super) async fn read(&self) -> Result<(), Failure> {
         self.consensus.read().await.map_err(Failure::again)
     }
 

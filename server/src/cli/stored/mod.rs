@@ -2,7 +2,7 @@
 //!
 //! # Layout
 //! - `own`: one Raft group
-//! - `nacos2`: the four groups of a cluster of Nacos 2.x or 3.x
+//! - `nacos2`: the groups of a cluster of Nacos 2.x or 3.x
 
 mod nacos2;
 mod own;

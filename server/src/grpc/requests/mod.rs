@@ -4,6 +4,7 @@
 mod ai;
 mod config;
 mod fuzzy_watch;
+mod lock;
 mod naming;
 
 use std::collections::HashMap;
@@ -50,7 +51,7 @@ const NOT_IMPLEMENTED: u16 = 501;
 const HEALTH_CHECK: &str = "HealthCheckRequest";
 
 /// Every request with the type of its answer.
-const ANSWERS: [(&str, &str); 21] = [
+const ANSWERS: [(&str, &str); 22] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
     (HEALTH_CHECK, "HealthCheckResponse"),
     ("InstanceRequest", "InstanceResponse"),
@@ -72,10 +73,11 @@ const ANSWERS: [(&str, &str); 21] = [
     (ai::QUERY_CARD, "QueryAgentCardResponse"),
     (ai::AGENT_ENDPOINT, "AgentEndpointResponse"),
     (ai::AGENT_ENDPOINTS, "AgentEndpointResponse"),
+    (lock::OPERATION, "LockOperationResponse"),
 ];
 
 /// Words in the requests of the modules of Nacos 3 that this node lacks.
-const NOT_OFFERED: [&str; 5] = ["Mcp", "Agent", "Prompt", "Skill", "Lock"];
+const NOT_OFFERED: [&str; 4] = ["Mcp", "Agent", "Prompt", "Skill"];
 
 /// The type of the answer to a request. `None` if no Nacos knows the request.
 fn answer_to(request: &str) -> Option<&'static str> {
@@ -317,8 +319,9 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         ai::RELEASE_CARD => Box::pin(ai::release_card(request)),
         ai::QUERY_CARD => Box::pin(ai::query_card(request)),
         ai::AGENT_ENDPOINT | ai::AGENT_ENDPOINTS => Box::pin(ai::agent_endpoints(request, kind == ai::AGENT_ENDPOINTS)),
+        lock::OPERATION => Box::pin(lock::operation(request)),
         _ => {
-            let why = "This server offers no locks, and of the AI registries only those of Nacos 3.1.";
+            let why = "Of the AI registries, this server offers only those of Nacos 3.1.";
             return Err(Refusal::answer(NOT_IMPLEMENTED, why));
         }
     };
@@ -349,6 +352,7 @@ pub(super) fn parse(json: &[u8]) {
     let _ = jackson::read_bytes::<config::Listening>(json);
     fuzzy_watch::parse(json);
     ai::parse(json);
+    let _ = serde_json::from_slice::<lock::LockOperationRequest>(json);
 }
 
 /// A list of limited length.

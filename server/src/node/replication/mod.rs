@@ -15,11 +15,19 @@ use tandem_common::compat::Compat;
 use tandem_common::settings::auth::Access;
 use tandem_config::notices::Messenger;
 use tandem_nacos2::Membership;
+use tandem_naming::error::NamingError;
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
+use tandem_persistent::locks::LockOperation;
 use tandem_persistent::member::RaftHost;
 
 use super::Node;
+
+type LockOutcome<'a> = BoxFuture<'a, Result<bool, NamingError>>;
+
+fn still_starting() -> NamingError {
+    NamingError::Nacos(500, "this node still starts".to_owned())
+}
 
 /// What a node needs from its kind of cluster. No method has a default, so no kind can forget one.
 pub(crate) trait Replication: Debug + Send + Sync {
@@ -56,6 +64,12 @@ pub(crate) trait Replication: Debug + Send + Sync {
 
     /// The persistent data, with every write that was acknowledged.
     fn backup<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, anyhow::Result<Source>>;
+
+    /// Whether the cluster keeps locks for clients.
+    fn has_locks(&self) -> bool;
+
+    /// Acquires or releases the lock of a client. Returns false if it is held, or was not.
+    fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: LockOperation) -> LockOutcome<'a>;
 
     /// Fields of the server's state, by which other nodes know the cluster before they join it.
     fn state_fields(&self) -> Vec<(&'static str, String)>;

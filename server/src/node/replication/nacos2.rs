@@ -1,10 +1,10 @@
-//! The protocol of Nacos 2.x ([`tandem_nacos2`]): whole clients, and four Raft groups for persistent data.
+//! The protocol of Nacos 2.x ([`tandem_nacos2`]): whole clients, and the official Raft groups for persistent data.
 
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
 use futures::future::{BoxFuture, join_all};
-use tandem_common::compat::Version;
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::Access;
 use tandem_common::settings::safeguards::Safeguards;
@@ -14,9 +14,10 @@ use tandem_nacos2::watch::Watch;
 use tandem_nacos2::{Membership, Parts, survey};
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
+use tandem_persistent::locks::LockOperation;
 use tandem_persistent::member::RaftHost;
 
-use super::Replication;
+use super::{LockOutcome, Replication, still_starting};
 use crate::connections::Balancing;
 use crate::node::Node;
 use crate::node::health::Alarm;
@@ -136,6 +137,14 @@ impl Replication for Nacos2Replication {
             let groups = self.membership.get().context("this node still starts")?.groups();
             groups.backup(node.database()?, node.settings.address()).await
         })
+    }
+
+    fn has_locks(&self) -> bool {
+        self.version.has(Behaviour::Locks)
+    }
+
+    fn lock<'a>(&'a self, _: &'a Node, key: &'a str, operation: LockOperation) -> LockOutcome<'a> {
+        Box::pin(async move { self.membership.get().ok_or_else(still_starting)?.groups().lock(key, operation).await })
     }
 
     fn state_fields(&self) -> Vec<(&'static str, String)> {

@@ -15,9 +15,10 @@ use tandem_nacos2::Membership;
 use tandem_nacos2::watch::remembered_zone;
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
+use tandem_persistent::locks::LockOperation;
 use tandem_persistent::member::{Dependencies, GroupMember, RaftHost, Stored};
 
-use super::Replication;
+use super::{LockOutcome, Replication, still_starting};
 use crate::node::Node;
 use crate::node::health::REMINDER;
 
@@ -112,6 +113,14 @@ impl Replication for OwnReplication {
             let group = node.persistent.get().context("this node still starts")?;
             Source::of_node(group, database, node.settings.address()).await
         })
+    }
+
+    fn has_locks(&self) -> bool {
+        true
+    }
+
+    fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: LockOperation) -> LockOutcome<'a> {
+        Box::pin(async move { node.persistent.get().ok_or_else(still_starting)?.writer.lock(key, operation).await })
     }
 
     fn state_fields(&self) -> Vec<(&'static str, String)> {

@@ -198,7 +198,7 @@ async fn a_push_without_acknowledgement_is_repeated() {
 async fn a_request_that_is_not_offered_gets_no_error_response() {
     let server = server(|_| {}).await;
     let client = Client::start(port(&server)).await;
-    for request in ["QueryAgentSpecRequest", "QueryPromptRequest", "LockOperationRequest"] {
+    for request in ["QueryAgentSpecRequest", "QueryPromptRequest"] {
         let (kind, answer) = client.ask(request, json!({})).await;
         assert!(
             kind != "ErrorResponse" && answer["resultCode"] == 500 && answer["errorCode"] == 501,

@@ -1,0 +1,35 @@
+//! `nacos.lock.*`: how long a client may hold a lock (docs/locks.md).
+
+use super::layers::{Layers, SettingsError};
+use super::read::number;
+
+/// The highest value of both settings: a year.
+const MOST_MS: u64 = 365 * 24 * 3_600_000;
+
+/// The times after which locks expire.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LockExpiry {
+    default_ms: u64,
+    max_ms: u64,
+}
+
+impl LockExpiry {
+    /// How long a lock lasts whose client asks for this time, ms. A negative time stands for the default.
+    pub fn granted_ms(self, asked_ms: i64) -> i64 {
+        u64::try_from(asked_ms).map_or(self.default_ms, |asked_ms| asked_ms.min(self.max_ms)).cast_signed()
+    }
+
+    pub(super) fn read(layers: &Layers) -> Result<Self, SettingsError> {
+        let usual = Self::default();
+        Ok(LockExpiry {
+            default_ms: number(layers, "nacos.lock.default_expire_time", usual.default_ms, 1, MOST_MS)?,
+            max_ms: number(layers, "nacos.lock.max_expire_time", usual.max_ms, 1, MOST_MS)?,
+        })
+    }
+}
+
+impl Default for LockExpiry {
+    fn default() -> Self {
+        LockExpiry { default_ms: 30_000, max_ms: 1_800_000 }
+    }
+}

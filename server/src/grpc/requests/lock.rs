@@ -1,0 +1,76 @@
+//! The distributed locks of Nacos 3 clients (compat/spec/grpc.md §9).
+
+use serde::{Deserialize, Serialize};
+use tandem_common::clock::now_ms;
+use tandem_naming::error::NamingError;
+use tandem_persistent::locks::{KEY_BYTES_MAX, LOCK_TYPE, LockOperation};
+
+use super::{Answer, INVALID_PARAM, NOT_IMPLEMENTED, Refusal, Request, SERVER_ERROR, success_with};
+
+pub(super) const OPERATION: &str = "LockOperationRequest";
+
+/// Official nodes give no code when they refuse an operation.
+const NO_CODE: u16 = 0;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct LockOperationRequest {
+    lock_operation_enum: Action,
+    lock_instance: LockInstance,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+enum Action {
+    Acquire,
+    Release,
+    #[serde(other)]
+    Other,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct LockInstance {
+    key: Option<String>,
+    lock_type: Option<String>,
+    /// A duration, ms.
+    expired_time: Option<i64>,
+}
+
+#[derive(Serialize)]
+struct LockOperationResponse {
+    result: bool,
+}
+
+pub(super) async fn operation(request: Request<'_>) -> Answer {
+    let node = &request.client.node;
+    if !node.replication.has_locks() {
+        return Err(Refusal::answer(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
+    }
+    // Nacos has no permission for locks, so a login is enough.
+    request.user().await?;
+    let LockOperationRequest { lock_operation_enum, lock_instance: LockInstance { key, lock_type, expired_time } } =
+        serde_json::from_slice(request.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?;
+    let operation = match lock_operation_enum {
+        Action::Acquire => {
+            LockOperation::Acquire(now_ms() + node.safeguards.lock_expiry.granted_ms(expired_time.unwrap_or(-1)))
+        }
+        Action::Release => LockOperation::Release,
+        Action::Other => return Err(Refusal::answer(NO_CODE, "There is no Handler of such operations!")),
+    };
+    let (key, lock_type) =
+        key.zip(lock_type).ok_or_else(|| Refusal::answer(NO_CODE, "lockType or lockKey is null."))?;
+    if key.len().max(lock_type.len()) > KEY_BYTES_MAX {
+        let why = format!("the key or the type of the lock has more than {KEY_BYTES_MAX} bytes");
+        return Err(Refusal::answer(INVALID_PARAM, why));
+    }
+    if lock_type != LOCK_TYPE {
+        return Err(Refusal::answer(NO_CODE, format!("lockType: {lock_type} is not exist.")));
+    }
+    match node.replication.lock(node, &key, operation).await {
+        Ok(result) => Ok(success_with(&LockOperationResponse { result })),
+        // After an `ErrorResponse` the Java client would repeat the operation, whose outcome may be unknown.
+        Err(NamingError::Nacos(_, why)) => Err(Refusal::answer(SERVER_ERROR, why)),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,127 @@
+//! The locks of clients. The scenario `contended-locks` has them under faults, and beside official nodes.
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use tandem_test_support::mariadb::MariaDb;
+
+use super::clients::{Api, PASSWORD, Sdk, closed_node};
+use super::finish::until_finished;
+use super::moving::on_mysql;
+use super::node::{Node, cluster_with, standalone_with, start_cluster};
+
+const GRPC: &str = "-Dtandem.grpc=true";
+const LONG_MS: i64 = 1_000_000;
+
+fn sdk(node: &Node) -> Sdk {
+    Sdk::connect(&Api { node, token: String::new() }, "shop")
+}
+
+fn ask(sdk: &Sdk, operation: &str, lock: Value) -> Value {
+    sdk.ask("LockOperationRequest", json!({"lockOperationEnum": operation, "lockInstance": lock}))
+}
+
+/// `None` for an error.
+fn acquire(sdk: &Sdk, key: &str, ms: i64) -> Option<bool> {
+    ask(sdk, "ACQUIRE", json!({"key": key, "lockType": "NACOS_LOCK", "expiredTime": ms}))["result"].as_bool()
+}
+
+fn release(sdk: &Sdk, key: &str) -> Option<bool> {
+    ask(sdk, "RELEASE", json!({"key": key, "lockType": "NACOS_LOCK"}))["result"].as_bool()
+}
+
+/// A client of a node that knows a leader.
+fn served_sdk(node: &Node) -> Sdk {
+    let sdk = sdk(node);
+    node.until("it serves locks", |_| release(&sdk, "unused").is_some());
+    sdk
+}
+
+fn cluster_of(version: &str, server: &MariaDb) -> [Node; 3] {
+    let flags =
+        [on_mysql(server, "locks"), vec![format!("-Dtandem.cluster.nacos={version}"), GRPC.to_owned()]].concat();
+    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
+    start_cluster(&mut nodes);
+    nodes
+}
+
+/// Leaves the lock `kept` held.
+fn one_client_holds_a_lock_across_kills(nodes: &mut [Node; 3]) {
+    let clients = nodes.each_ref().map(served_sdk);
+    for round in 0..20 {
+        let granted = std::thread::scope(|scope| {
+            let racing = clients.each_ref().map(|sdk| scope.spawn(|| acquire(sdk, "race", LONG_MS)));
+            racing.map(|it| it.join().unwrap().unwrap())
+        });
+        assert_eq!(granted.iter().filter(|it| **it).count(), 1, "{granted:?}");
+        let released = [round, round + 1].map(|at| release(&clients[at % 3], "race"));
+        assert_eq!(released, [Some(true), Some(false)]);
+    }
+
+    assert_eq!(acquire(&clients[0], "kept", LONG_MS), Some(true));
+    nodes.iter().for_each(Node::snapshot);
+    let (asked, lease) = (Instant::now(), Duration::from_secs(6));
+    assert_eq!(acquire(&clients[1], "short", lease.as_millis() as i64), Some(true));
+    drop(clients);
+    start_cluster(nodes);
+    let clients = nodes.each_ref().map(served_sdk);
+    assert_eq!(clients.each_ref().map(|sdk| acquire(sdk, "kept", 1)), [Some(false); 3]);
+    nodes[2].until("the lock expires", |_| acquire(&clients[2], "short", 1) == Some(true));
+    assert!(asked.elapsed() >= lease);
+}
+
+#[test]
+fn a_cluster_grants_a_lock_once_and_keeps_it() {
+    one_client_holds_a_lock_across_kills(&mut cluster_with(&[GRPC]));
+}
+
+#[test]
+fn so_does_a_cluster_that_came_from_nacos_3_also_when_it_finishes() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut nodes = cluster_of("3.1.0", &server);
+    one_client_holds_a_lock_across_kills(&mut nodes);
+    nodes.iter().for_each(|node| drop(node.run(&["finish"])));
+    until_finished(&nodes);
+    let sdk = served_sdk(&nodes[1]);
+    let seen = [acquire(&sdk, "kept", 1), release(&sdk, "kept"), acquire(&sdk, "kept", 1)];
+    assert_eq!(seen, [Some(false), Some(true), Some(true)]);
+}
+
+#[test]
+fn a_cluster_of_nacos_2_has_none() {
+    let Some(server) = MariaDb::start() else { return };
+    let nodes = cluster_of("2.3.2", &server);
+    assert_eq!(ask(&sdk(&nodes[0]), "ACQUIRE", json!({"key": "a", "lockType": "NACOS_LOCK"}))["errorCode"], 501);
+}
+
+#[test]
+fn the_settings_bound_the_time_and_a_wrong_request_takes_no_lock() {
+    let times = ["-Dnacos.lock.default_expire_time=1000000", "-Dnacos.lock.max_expire_time=50", GRPC];
+    let node = standalone_with(times.map(str::to_owned).into());
+    let sdk = served_sdk(&node);
+    assert_eq!([acquire(&sdk, "default", -1), acquire(&sdk, "订单 \"1\"", i64::MAX)], [Some(true); 2]);
+    node.until("the bounded lock expires", |_| acquire(&sdk, "订单 \"1\"", 1) == Some(true));
+    assert_eq!(acquire(&sdk, "default", -1), Some(false));
+
+    let lock = |key: Value, kind: &str| json!({"key": key, "lockType": kind, "expiredTime": -1});
+    for (operation, lock, code, words) in [
+        ("ACQUIRE", lock("a".into(), "OTHER"), 0, "lockType: OTHER is not exist."),
+        ("ACQUIRE", lock(Value::Null, "NACOS_LOCK"), 0, "lockType or lockKey is null."),
+        ("EXPIRE", lock("a".into(), "NACOS_LOCK"), 0, "There is no Handler of such operations!"),
+        ("ACQUIRE", lock("a".repeat(513).into(), "NACOS_LOCK"), 400, "more than 512 bytes"),
+        ("ACQUIRE", Value::Null, 400, "LockInstance"),
+    ] {
+        let response = ask(&sdk, operation, lock);
+        assert!(response["errorCode"] == code && response["message"].as_str().unwrap().contains(words), "{response}");
+    }
+    assert_eq!(release(&sdk, "a"), Some(false));
+}
+
+#[test]
+fn a_lock_needs_a_login_and_no_permission() {
+    let node = closed_node(&[PASSWORD]);
+    let user = Sdk::connect(&Api::admin(&node).add_user("ann", &[]), "shop");
+    assert_eq!(acquire(&user, "a", LONG_MS), Some(true));
+    assert_eq!(ask(&sdk(&node), "RELEASE", json!({"key": "a", "lockType": "NACOS_LOCK"}))["errorCode"], 403);
+    assert_eq!(acquire(&user, "a", LONG_MS), Some(false));
+}
