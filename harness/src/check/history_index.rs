@@ -9,7 +9,7 @@ use super::finding::{Evidence, seconds};
 use super::lifetimes::{self, Lifetime};
 use super::looks::{self, Looks, Seen};
 use crate::cluster::spec::TargetSpec;
-use crate::history::{Action, Ended, Event, Fault, Header, OpKind, Outcome, Phase, Us};
+use crate::history::{Action, Ended, Event, Fault, Header, LOCK, OpKind, Outcome, Phase, Us};
 
 /// Line of the history file, from 1.
 pub(super) type Line = usize;
@@ -295,6 +295,16 @@ fn describe(event: &Event) -> String {
         Event::Push(it) => {
             let count = it.present.len();
             format!("push of service {} to subscriber {}: {count} instances", it.service, it.subscriber)
+        }
+        Event::Persistent(it) if it.on == LOCK => {
+            let action = if it.action == Action::Remove { "release" } else { "acquisition" };
+            let outcome = match it.outcome {
+                Outcome::Ok => "done",
+                Outcome::Value(_) => "refused",
+                Outcome::Failed => "not sent",
+                Outcome::Indefinite => "nobody knows",
+            };
+            format!("{action} of lock {} at node {}, sent at {}: {outcome}", it.register, it.node, seconds(it.sent))
         }
         Event::Persistent(it) => {
             let action = action_name(it.action);

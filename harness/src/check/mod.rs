@@ -13,6 +13,7 @@ mod availability;
 mod configs;
 mod curves;
 mod emptied;
+mod exclusion;
 mod finding;
 mod history_index;
 mod lifetimes;
@@ -44,6 +45,11 @@ use history_index::HistoryIndex;
 
 /// The name by which a scenario demands an operator's settings. They are registers, so [`Check::NoLostWrite`] judges them.
 pub(crate) const NO_LOST_SETTING: &str = "no-lost-setting";
+/// The name by which a scenario demands locks. Their verdict is part of [`Check::LinearizableWrites`].
+pub(crate) const MUTUAL_EXCLUSION: &str = "mutual-exclusion";
+/// The names that scenarios have for a further load and its check.
+pub(crate) const FURTHER_NAMES: [(&str, Check); 2] =
+    [(NO_LOST_SETTING, Check::NoLostWrite), (MUTUAL_EXCLUSION, Check::LinearizableWrites)];
 
 /// The judgement of a history.
 #[derive(Debug, Clone)]
@@ -104,7 +110,7 @@ pub fn visible(events: &[Event]) -> Vec<Visible> {
 
 fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
     let checks = &history.header.checks;
-    let is_named = checks.iter().any(|it| it == check.name() || check == Check::NoLostWrite && it == NO_LOST_SETTING);
+    let is_named = checks.iter().any(|it| it == check.name() || FURTHER_NAMES.contains(&(it, check)));
     let is_demanded = is_named || (checks.is_empty() && check.is_default());
     let found = match check {
         Check::Agreement => agreement::check(history),
@@ -115,6 +121,9 @@ fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
         Check::Availability => availability::check(history),
         Check::SyncLatency => sync::check(history),
         Check::NoLostWrite => lost_write::check(history),
+        Check::LinearizableWrites if exclusion::applies(history) => {
+            Some(exclusion::check(history, write_order::check(history).unwrap_or_else(|| Finding::new(check))))
+        }
         Check::LinearizableWrites => write_order::check(history),
         Check::LinearizableReads => reads::check(history),
         Check::WritePause => write_pause::check(history),

@@ -1,7 +1,7 @@
 //! Checks whether a history can be judged at all: the generator kept up, every fault had an effect, and the run reached
 //! its end.
 
-use super::NO_LOST_SETTING;
+use super::FURTHER_NAMES;
 use super::finding::{Check, seconds};
 use super::history_index::HistoryIndex;
 use crate::history::{Event, Phase, Us};
@@ -39,7 +39,8 @@ pub(super) fn reasons(history: &HistoryIndex<'_>) -> Vec<String> {
     if history.began(Phase::End).is_none() {
         reasons.push("the history has no end".to_owned());
     }
-    let strange = history.header.checks.iter().filter(|it| Check::of_name(it).is_none() && *it != NO_LOST_SETTING);
+    let is_known = |name: &str| Check::of_name(name).is_some() || FURTHER_NAMES.iter().any(|it| it.0 == name);
+    let strange = history.header.checks.iter().filter(|it| !is_known(it));
     reasons.extend(strange.map(|it| format!("the scenario demands {it:?}, which is no check")));
     reasons
 }

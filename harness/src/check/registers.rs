@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::finding::when;
 use super::history_index::{HistoryIndex, Line, action_name};
 use super::linear::{Act, Call, Value};
-use crate::history::{Action, Event, Outcome, Persistent, Phase, Us};
+use crate::history::{Action, Event, LOCK, Outcome, Persistent, Phase, Us};
 
 /// An operation that is relevant for the history of a register. Refused operations and reads without an answer are not.
 #[derive(Debug, Clone, Copy)]
@@ -71,11 +71,14 @@ impl<'a> Register<'a> {
     }
 }
 
-/// All registers by number.
+/// All registers by number, without the locks.
 pub(super) fn registers<'a>(history: &HistoryIndex<'a>) -> BTreeMap<u32, Register<'a>> {
     let mut registers: BTreeMap<u32, Register<'a>> = BTreeMap::new();
     for (position, event) in history.events.iter().enumerate() {
         let Event::Persistent(op) = event else { continue };
+        if op.on == LOCK {
+            continue;
+        }
         let register = registers.entry(op.register).or_default();
         if let Some(call) = call(op) {
             register.entries.push(Entry { line: position + 1, op, call });

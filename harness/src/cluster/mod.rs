@@ -169,6 +169,11 @@ impl Node {
         }
     }
 
+    /// Whether the node is known to offer no locks. A running server or a Tandem node says so itself.
+    pub(crate) fn lacks_locks(&self) -> bool {
+        ![NodeKind::Tandem, NodeKind::Url].contains(&self.kind) && !self.version.starts_with("3.")
+    }
+
     /// Whether gRPC clients must register persistent instances over HTTP, as before Nacos 2.3.
     pub(crate) fn lacks_persistent_requests(&self) -> bool {
         self.kind == NodeKind::Nacos && ["2.0.", "2.1.", "2.2."].iter().any(|it| self.version.starts_with(it))

@@ -280,7 +280,8 @@ pub struct Persistent {
     /// Number of the register. The field `on` tells where the value is stored.
     pub register: u32,
     /// `instance` or `service`: the value is in the metadata of a persistent instance or of a service. `weight`: it is
-    /// the weight that an operator has given to an ephemeral instance.
+    /// the weight that an operator has given to an ephemeral instance. `lock`: it is a lock. A set acquires it for that many
+    /// microseconds, a removal releases it, and an outcome without a value says that the lock was held, or was not.
     pub on: String,
     /// The requested action.
     pub action: Action,
@@ -296,6 +297,9 @@ pub struct Persistent {
     /// Result of the operation.
     pub outcome: Outcome,
 }
+
+/// [`Persistent::on`] of a lock.
+pub(crate) const LOCK: &str = "lock";
 
 /// Time in which a publish must reach every node and listener. The history has their contents by then at the latest.
 pub(crate) const NOTICE_LIMIT: Us = 10_000_000;

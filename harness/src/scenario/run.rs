@@ -28,7 +28,8 @@ use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress, TargetSpe
 use crate::history::{Event, Header, Phase, Recorder, Us};
 use crate::results::stats::derived_seed;
 use crate::workload::{
-    Configs, Load, Observer, Population, Probe, RegisterPlan, Registers, Server, Settings, Stay, Subscribers, all_show,
+    Configs, Load, Locks, Observer, Population, Probe, RegisterPlan, Registers, Server, Settings, Stay, Subscribers,
+    all_show,
 };
 
 /// How long to wait for a leader of the persistent group.
@@ -98,6 +99,9 @@ pub(crate) async fn run_with_costs(
     }
     if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
         bail!("only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration");
+    }
+    if scenario.hold.has_locks() && cluster.nodes.iter().any(Node::lacks_locks) {
+        bail!("only Tandem and Nacos from 3.0 on have locks");
     }
     if scenario.seats_tandem() {
         // Cargo may have to build it, which must not happen under load.
@@ -205,6 +209,7 @@ struct Clients {
     subscribers: Arc<Subscribers>,
     registers: Option<Arc<Registers>>,
     settings: Option<Arc<Settings>>,
+    locks: Option<Arc<Locks>>,
     configs: Option<Arc<Configs>>,
     probe: Option<Arc<Probe>>,
 }
@@ -287,8 +292,20 @@ impl Clients {
             .hold
             .has_settings()
             .then(|| Settings::new(all.clone(), population.clone(), recorder.clone()).into());
-        let mut clients =
-            Self { recorder, load, observers, subscribers, registers: None, settings, configs, probe: None };
+        let mut clients = Self {
+            recorder,
+            load,
+            observers,
+            subscribers,
+            registers: None,
+            settings,
+            locks: None,
+            configs,
+            probe: None,
+        };
+        if scenario.hold.has_locks() {
+            clients.locks = Some(Locks::new(all.clone(), &context.tag, clients.recorder.clone()).await?.into());
+        }
         if spec.registers > 0 {
             let registers = Registers {
                 plan: RegisterPlan {
@@ -345,6 +362,9 @@ impl Clients {
         }
         if let Some(settings) = &self.settings {
             tasks.spawn(settings.clone().run(working.clone()));
+        }
+        if let Some(locks) = &self.locks {
+            tasks.spawn(locks.clone().run(working.clone()));
         }
         if let Some(probe) = &self.probe {
             tasks.spawn(probe.clone().run(working.clone()));

@@ -3,7 +3,7 @@
 //!
 //! - [`Population`]: services and instances, and their wire format
 //! - [`Load`]: clients of ephemeral instances, over HTTP or gRPC (`connected`); [`Subscribers`]: receivers of pushes; [`Registers`]: persistent data
-//! - [`Settings`]: an operator's settings of the load's services and instances
+//! - [`Settings`]: an operator's settings of the load's services and instances; [`Locks`]: clients that contend for locks
 //! - [`Configs`]: publishes of configurations; `edits`: their updates and removals, with listeners
 //! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
 //! - `scripts`: instances whose updates, heartbeats and ports follow a script
@@ -14,6 +14,7 @@ mod configs;
 mod connected;
 mod edits;
 mod load;
+mod locks;
 mod observer;
 mod population;
 mod probe;
@@ -27,6 +28,7 @@ mod subscribers;
 
 pub(crate) use configs::Configs;
 pub(crate) use load::{Load, Stay};
+pub(crate) use locks::Locks;
 use observer::Shown;
 
 pub(crate) use observer::Observer;

@@ -7,6 +7,7 @@ use tale::{Fate, S, Tale, op};
 
 mod configs;
 mod excuses;
+mod locks;
 mod order;
 mod registers;
 mod tale;

@@ -66,7 +66,7 @@ const ALWAYS: Range<u64> = 0..u64::MAX;
 const HIDE_HOSTS: Flaw = Flaw::Misreport(r#""hosts":["#, r#""hosts":[],"hidden":["#);
 
 /// All bugs. Times and names refer to the load in `scenario.toml`, and to the conformance cases of one instance.
-pub(super) static BUGS: [Bug; 21] = [
+pub(super) static BUGS: [Bug; 22] = [
     Bug {
         what: "one node shows living instances as unhealthy",
         by: By::History(Check::Agreement),
@@ -149,6 +149,14 @@ pub(super) static BUGS: [Bug; 21] = [
         operation: operations::PERSISTENT_WRITES,
         when: ALWAYS,
         flaw: Flaw::Postpone(1_500),
+    },
+    Bug {
+        what: "one node grants locks that are held",
+        by: By::History(Check::LinearizableWrites),
+        nodes: &[1],
+        operation: operations::ACQUISITIONS,
+        when: 8_000..u64::MAX,
+        flaw: Flaw::Misreport(r#""result":false"#, r#""result":true"#),
     },
     Bug {
         what: "persistent data are read from a cache",

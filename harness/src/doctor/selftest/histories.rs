@@ -12,8 +12,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::Complaint;
 use super::bugs::{Bug, By};
+use super::operations::ACQUISITIONS;
 use super::relay::behind_relays;
-use crate::check::{Check, Verdict, judge};
+use crate::check::{Check, MUTUAL_EXCLUSION, Verdict, judge};
 use crate::client::Protocol;
 use crate::cluster::{Cluster, LaunchOptions, Silent, launch};
 use crate::scenario::{self, Context, Scenario};
@@ -31,11 +32,12 @@ enum Part {
     Instances,
     Probe,
     Registers,
+    Locks,
     Publishes,
 }
 
 impl Part {
-    const ALL: [Self; 4] = [Self::Probe, Self::Instances, Self::Registers, Self::Publishes];
+    const ALL: [Self; 5] = [Self::Probe, Self::Instances, Self::Registers, Self::Locks, Self::Publishes];
 
     fn judged_by(check: Check) -> Self {
         match check {
@@ -54,7 +56,8 @@ impl Part {
     }
 
     fn of(bug: &Bug) -> Option<Self> {
-        if let By::History(check) = bug.by { Some(Self::judged_by(check)) } else { None }
+        let By::History(check) = bug.by else { return None };
+        Some(if bug.operation == ACQUISITIONS { Self::Locks } else { Self::judged_by(check) })
     }
 
     /// The scenario with this part of its load, and with the checks of that part.
@@ -68,6 +71,7 @@ impl Part {
             Self::Instances => (load.instances, load.rate, load.sweeps) = (whole.instances, whole.rate, whole.sweeps),
             Self::Probe => load.probe = whole.probe,
             Self::Registers => load.registers = whole.registers,
+            Self::Locks => scenario.hold.checks.push(MUTUAL_EXCLUSION.to_owned()),
             Self::Publishes => load.publishes = whole.publishes,
         }
         Ok(scenario)

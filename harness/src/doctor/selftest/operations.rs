@@ -10,7 +10,7 @@ use crate::client::Protocol;
 type Texts = Result<&'static [&'static str], &'static str>;
 
 /// An operation of clients or nodes.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Operation {
     v1: Texts,
     grpc: Texts,
@@ -63,6 +63,8 @@ pub(super) const PERSISTENT_WRITES: Operation =
 /// Reads of persistent instances.
 pub(super) const PERSISTENT_READS: Operation =
     both(&["GET ", "/ns/instance?", "-kept-"], &["ServiceQueryRequest", "-kept-"]);
+/// Acquisitions of locks.
+pub(super) const ACQUISITIONS: Operation = Operation { v1: Err("it has no locks"), grpc: Ok(&[r#""ACQUIRE""#]) };
 /// Publishes of configurations.
 pub(super) const PUBLISHES: Operation = both(&["POST ", "/cs/configs?"], &["ConfigPublishRequest"]);
 /// Reads of configurations.

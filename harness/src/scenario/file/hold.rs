@@ -6,12 +6,12 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::Seconds;
-use crate::check::{Check, NO_LOST_SETTING};
+use crate::check::{Check, FURTHER_NAMES, MUTUAL_EXCLUSION, NO_LOST_SETTING};
 use crate::spelling;
 
 /// Names of the checks.
 pub fn checks() -> impl Iterator<Item = &'static str> {
-    Check::ALL.into_iter().map(Check::name).chain([NO_LOST_SETTING])
+    Check::ALL.into_iter().map(Check::name).chain(FURTHER_NAMES.map(|(name, _)| name))
 }
 
 /// Whether a check judges persistent data.
@@ -106,6 +106,11 @@ impl Hold {
     /// Whether an operator makes settings, which must stay.
     pub(in crate::scenario) fn has_settings(&self) -> bool {
         self.checks.iter().any(|it| it == NO_LOST_SETTING)
+    }
+
+    /// Whether clients contend for locks.
+    pub(in crate::scenario) fn has_locks(&self) -> bool {
+        self.checks.iter().any(|it| it == MUTUAL_EXCLUSION)
     }
 
     pub(super) fn check(&self) -> Result<()> {

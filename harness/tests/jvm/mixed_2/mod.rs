@@ -1,5 +1,6 @@
 //! Tandem nodes as members of real Nacos 2.x and 3.x clusters, with authentication on.
 
+mod locks;
 mod restore;
 mod settings;
 
