@@ -497,7 +497,9 @@ impl Launcher {
             Self::Image { image, .. } => bail!("{image} is no program of this machine"),
         };
         if let Some(setup) = options.setup()? {
-            let zone = if matches!(self, Self::Nacos(_)) { setup.jvm_zone } else { "UTC".to_owned() };
+            // A Tandem node must learn the zone of 2.x and 3.x members. Beside 1.4, its operator gives it theirs.
+            let zone =
+                if matches!(self, Self::Nacos(_)) || !cluster.is_nacos_2() { setup.jvm_zone } else { "UTC".to_owned() };
             command.variables.push(("TZ".into(), zone.into()));
         }
         if let Network::Own { clocks: Clocks::Settable, .. } = &options.network {

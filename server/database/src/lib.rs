@@ -191,6 +191,15 @@ impl Database {
         }
     }
 
+    /// A time in ms since the epoch as the responses of official nodes have it: in the zone of the members, or else of this host.
+    pub fn local_time(&self, ms: i64) -> String {
+        let of_members = match &self.pool {
+            Pool::Shared(servers) => servers.current().driver_zone.of_members(),
+            _ => None,
+        };
+        servers::jackson_time(ms, of_members)
+    }
+
     /// The shape of its tables.
     pub fn layout(&self) -> &Layout {
         &self.layout

@@ -160,7 +160,7 @@ fn comparable(body: &str) -> String {
     let rules = [
         (r#""(id|cfgId)":"\d+""#, r#""$1":"ID""#),
         (r#""(createTime|modifyTime)":\d+"#, r#""$1":TIME"#),
-        (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}\+0000", "TIME"),
+        (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}[+-]\d{4}", "TIME"),
     ];
     rules.iter().fold(body.to_owned(), |body, (pattern, with)| {
         regex::Regex::new(pattern).unwrap().replace_all(&body, *with).into_owned()

@@ -77,13 +77,36 @@ async fn measure(nodes: &[Arc<NacosClient>], ids: &[String], is_stopped: impl Fn
     anyhow::ensure!(!is_stopped(), "the run was interrupted");
     let written = Instant::now();
     for id in ids {
-        until(id, async || {
-            let shown = try_join_all(nodes.iter().map(|node| shown(node, id))).await?;
-            Ok(shown.iter().all(|it| Some(it) == shown.first()))
-        })
-        .await?;
+        until(id, async || compare(nodes, id).await.map(|()| true)).await?;
     }
     Ok(written.elapsed())
+}
+
+/// Fails with the first place where a node shows something else of a configuration than the first node.
+async fn compare(nodes: &[Arc<NacosClient>], id: &str) -> Result<()> {
+    let shown = try_join_all(nodes.iter().map(|node| shown(node, id))).await?;
+    for (node, views) in nodes.iter().zip(&shown) {
+        for ((view, first), other) in ["content", "details", "history"].iter().zip(&shown[0]).zip(views) {
+            let [first, other] = [first, other].map(|it| it.as_deref());
+            anyhow::ensure!(
+                first == other,
+                "the nodes do not agree about the {view} of {id}: {} has {:?}, and {} has {:?}",
+                nodes[0].address(),
+                around_difference(first, other),
+                node.address(),
+                around_difference(other, first)
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The part of a text in which it begins to differ from another.
+fn around_difference(text: Option<&str>, other: Option<&str>) -> String {
+    const MARGIN: usize = 40;
+    let Some(text) = text else { return "nothing".to_owned() };
+    let same = text.chars().zip(other.unwrap_or_default().chars()).take_while(|(left, right)| left == right).count();
+    text.chars().skip(same.saturating_sub(MARGIN)).take(2 * MARGIN).collect()
 }
 
 /// The content of a configuration at a node, then its details and its history. Nacos 3 has no such requests in HTTP v1.

@@ -275,6 +275,14 @@ async fn writes_reach_the_other_kind(target: &str) {
     options.properties.insert("management.endpoints.web.exposure.include".to_owned(), "prometheus".to_owned());
     let mixed = Mixed::start(target, options).await;
     tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"), mixed.moves_offline(2, 0));
+    if target.contains("@2.") {
+        let history =
+            async |node| mixed.ask(node, "GET /v1/cs/history", "search=accurate&dataId=kept-tandem&group=G").await.1;
+        for history in [history(0).await, history(2).await] {
+            let parsed: Value = serde_json::from_str(&history).unwrap();
+            assert!(parsed["pageItems"][0]["lastModifiedTime"].as_str().unwrap().ends_with("+08:00"), "{history}");
+        }
+    }
     tokio::task::block_in_place(|| mixed.checks_settings(2));
     let (_, load) = mixed.ask(2, "GET /v2/core/loader/cluster", "").await;
     assert!(load.contains(r#""completed":true"#), "official members tell their connections: {load}");

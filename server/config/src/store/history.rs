@@ -3,8 +3,6 @@
 use serde::Serialize;
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, sql};
-use time::OffsetDateTime;
-use time::macros::format_description;
 
 use super::twin::NO_REPETITION;
 use super::write::placeholders;
@@ -46,6 +44,20 @@ pub struct Change {
 }
 
 impl Change {
+    /// The change as Nacos shows it from 2.0 on, with a colon in the offsets of its times.
+    #[must_use]
+    pub fn with_later_times(self) -> Self {
+        let with_colon = |time: &str| {
+            let split = time.len().checked_sub(2).and_then(|at| time.split_at_checked(at));
+            split.map(|(rest, minutes)| format!("{rest}:{minutes}")).unwrap_or_default()
+        };
+        Change {
+            created_time: with_colon(&self.created_time),
+            last_modified_time: with_colon(&self.last_modified_time),
+            ..self
+        }
+    }
+
     /// The configuration that changed.
     pub fn key(&self) -> ConfigKey {
         ConfigKey::new(&self.data_id, &self.group, &self.tenant)
@@ -148,8 +160,8 @@ impl Store {
             src_user: optional("src_user")?,
             // The official embedded database fills the column with blanks, MySQL does not.
             op_type: if self.database.is_shared() { operation } else { format!("{operation:<10}") },
-            created_time: iso(row.integer("created")?),
-            last_modified_time: iso(row.integer("modified")?),
+            created_time: self.database.local_time(row.integer("created")?),
+            last_modified_time: self.database.local_time(row.integer("modified")?),
             encrypted_data_key: String::new(),
             times_ms: [row.integer("created")?, row.integer("modified")?],
         })
@@ -200,11 +212,4 @@ impl Store {
         }
         Ok(())
     }
-}
-
-/// A time as Jackson writes it.
-fn iso(ms: i64) -> String {
-    let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]+0000");
-    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(ms) * 1_000_000).ok();
-    time.and_then(|time| time.format(format).ok()).unwrap_or_default()
 }

@@ -28,6 +28,7 @@ use tracing::{info, warn};
 
 use self::connection::{Connection, Failure};
 use self::pool::Pool;
+pub(crate) use self::zone::jackson_time;
 pub use self::zone::{offset_of_host, offset_text};
 use super::DatabaseError;
 use super::layout::Layout;

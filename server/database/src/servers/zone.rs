@@ -7,7 +7,7 @@
 //! 4. the zone of this host, which a JVM would have here
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use parking_lot::Mutex;
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::jdbc::ZONE_OF_SERVER;
@@ -38,6 +38,11 @@ impl DriverZone {
         *self.of_members.lock() = Some(offset_s);
     }
 
+    /// The offset of the members from UTC, seconds, if they are known.
+    pub(crate) fn of_members(&self) -> Option<i32> {
+        *self.of_members.lock()
+    }
+
     /// The zone for a URL with this `serverTimezone`.
     pub(super) fn with(&self, stated: Option<&str>) -> SessionZone {
         let offset_s = match stated {
@@ -58,6 +63,14 @@ pub fn offset_of_host() -> i32 {
     present(TimeZone::system())
 }
 
+/// A time in ms since the epoch, as Jackson writes it: at this offset from UTC in seconds, or else in this host's zone.
+pub(crate) fn jackson_time(ms: i64, offset_s: Option<i32>) -> String {
+    let offset = offset_s.and_then(|seconds| Offset::from_seconds(seconds).ok());
+    let zone = offset.map_or_else(TimeZone::system, TimeZone::fixed);
+    let written = |time: Timestamp| time.to_zoned(zone).strftime("%Y-%m-%dT%H:%M:%S%.3f%z").to_string();
+    Timestamp::from_millisecond(ms).map(written).unwrap_or_default()
+}
+
 /// An offset from UTC in seconds, as `+08:00`.
 pub fn offset_text(seconds: i32) -> String {
     let minutes = seconds.unsigned_abs() / 60;
@@ -67,6 +80,12 @@ pub fn offset_text(seconds: i32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_has_its_milliseconds_and_its_offset() {
+        assert_eq!(jackson_time(1_273_017_600_000, Some(0)), "2010-05-05T00:00:00.000+0000");
+        assert_eq!(jackson_time(1_273_017_600_050, Some(-12_600)), "2010-05-04T20:30:00.050-0330");
+    }
 
     #[test]
     fn the_url_counts_before_the_members_and_those_only_from_2_1_on() {

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use tandem_auth::resource::Action;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_config::key::ConfigKey;
 use tandem_config::store::capacity::{Limits, Owner};
+use tandem_config::store::history::Change;
 
 use super::config::key;
 use super::config_list::{no_page, object_or_nothing};
@@ -44,7 +46,7 @@ fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let configs = request.configs(node)?;
         if request.params.get("search") != Some("accurate") {
-            return object_or_nothing(configs.change(required_long(request, "nid")?).await?);
+            return object_or_nothing(configs.change(required_long(request, "nid")?).await?.map(|it| shown(node, it)));
         }
         let key = key(&request.params)?;
         let page = integer(request, "pageNo")?.unwrap_or(1);
@@ -52,12 +54,19 @@ fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if page <= 0 || size <= 0 {
             return Err(ApiError::illegal(no_page()));
         }
-        Response::json(&configs.changes(&key, page, size).await?)
+        Response::json(&configs.changes(&key, page, size).await?.map(|it| shown(node, it)))
     })
 }
 
 fn previous<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async { object_or_nothing(request.configs(node)?.latest_change(required_long(request, "id")?).await?) })
+    Box::pin(async {
+        let change = request.configs(node)?.latest_change(required_long(request, "id")?).await?;
+        object_or_nothing(change.map(|it| shown(node, it)))
+    })
+}
+
+fn shown(node: &Node, change: Change) -> Change {
+    if node.compat().has(Behaviour::LaterV1) { change.with_later_times() } else { change }
 }
 
 /// `GET capacity`, of a namespace or a group. A request that names neither is refused.

@@ -86,14 +86,9 @@ struct BeforeAndAfter {
     last_modified_time: String,
 }
 
-fn zoned(time: &str) -> String {
-    time.replace("+0000", "+00:00")
-}
-
 fn shown(call: Call<'_>, change: Change) -> Shown {
     if call.is_v2() {
-        let (created_time, last_modified_time) = (zoned(&change.created_time), zoned(&change.last_modified_time));
-        return Shown::V2(Change { created_time, last_modified_time, ..change });
+        return Shown::V2(change.with_later_times());
     }
     let basic = Basic::of(change.id.parse().unwrap_or(0), &change.key());
     let Change {
@@ -153,7 +148,19 @@ async fn before_and_after(call: Call<'_>) -> Outcome {
         }
         _ => (kept(change.clone()), Default::default()),
     };
-    let Change { id, last_id, data_id, group, tenant, app_name, src_ip, src_user, .. } = change;
+    let Change {
+        id,
+        last_id,
+        data_id,
+        group,
+        tenant,
+        app_name,
+        src_ip,
+        src_user,
+        created_time,
+        last_modified_time,
+        ..
+    } = change.with_later_times();
     ok(BeforeAndAfter {
         id,
         last_id,
@@ -171,8 +178,8 @@ async fn before_and_after(call: Call<'_>) -> Outcome {
         updated_md5: after.0,
         updated_content: after.1,
         updated_encrypted_data_key: after.2,
-        created_time: zoned(&change.created_time),
-        last_modified_time: zoned(&change.last_modified_time),
+        created_time,
+        last_modified_time,
     })
 }
 
