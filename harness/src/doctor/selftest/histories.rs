@@ -55,6 +55,11 @@ impl Part {
         }
     }
 
+    /// Whether a check judges this part. Locks have no check of their own.
+    fn is_for(self, check: Check) -> bool {
+        if self == Self::Locks { check == Check::LinearizableWrites } else { Self::judged_by(check) == self }
+    }
+
     fn of(bug: &Bug) -> Option<Self> {
         let By::History(check) = bug.by else { return None };
         Some(if bug.operation == ACQUISITIONS { Self::Locks } else { Self::judged_by(check) })
@@ -120,7 +125,7 @@ async fn of_run(
     let events = scenario::run(&mut cluster, &part.scenario()?, context).await?;
     let judgement = judge(&events).context("the history has no beginning")?;
     let unready = judgement.unready.iter().map(|it| Complaint { by: None, says: it.clone() });
-    let findings = judgement.findings.iter().filter(|it| Part::judged_by(it.check) == part).filter_map(|it| {
+    let findings = judgement.findings.iter().filter(|it| part.is_for(it.check)).filter_map(|it| {
         // A check that could not judge has not noticed anything.
         let by = (it.verdict == Verdict::Fail && judgement.unready.is_empty()).then_some(By::History(it.check));
         Some(Complaint { by, says: format!("{}: {}", it.check.name(), it.says()?) })

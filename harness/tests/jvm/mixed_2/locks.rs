@@ -1,5 +1,7 @@
 //! Locks pass between both kinds of node: in entries, and in snapshots.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 use tandem::client::grpc::Message;
 use tandem_test_support::wait::eventually_ok;
@@ -9,6 +11,11 @@ use super::{Mixed, WAIT};
 const GROUP: &str = "lock_acquire_service_v2";
 const OFFICIAL: usize = 0;
 const TANDEM: usize = 1;
+
+fn has_snapshot(path: &Path) -> bool {
+    path.ends_with("nacos_lock.zip")
+        || std::fs::read_dir(path).into_iter().flatten().flatten().any(|it| has_snapshot(&it.path()))
+}
 
 impl Mixed {
     /// The response of a node, once it has a leader.
@@ -77,7 +84,8 @@ impl Mixed {
             assert!(self.lock(leader, "ACQUIRE", &key(name)).await);
             self.maintain("doSnapshot", leader).await;
         }
-        std::fs::remove_dir_all(self.cluster.nodes[emptied].logs.as_ref().unwrap().with_file_name("data")).unwrap();
+        let data = self.cluster.nodes[emptied].logs.as_ref().unwrap().with_file_name("data");
+        std::fs::remove_dir_all(&data).unwrap();
         self.cluster.start_node(emptied).await.unwrap();
         let serves = async || match self.ask(emptied, "GET /v1/ns/service/list", "pageNo=1&pageSize=1").await {
             (200, _) => Ok(()),
@@ -85,6 +93,7 @@ impl Mixed {
         };
         eventually_ok(3 * WAIT, serves).await;
         self.let_lead(emptied).await;
+        assert!(has_snapshot(&data), "{} got the locks as entries", self.name(emptied));
         for name in [&leader.to_string(), &emptied.to_string(), "first", "second"] {
             assert!(!self.lock(2, "ACQUIRE", &key(name)).await, "{name}");
             assert!(self.lock(2, "RELEASE", &key(name)).await && self.lock(2, "ACQUIRE", &key(name)).await, "{name}");
