@@ -1,15 +1,11 @@
 //! The [locks](tandem_persistent::locks) of clients, in the group of Nacos 3.x (compat/spec/members-2.md §5).
 //!
 //! An official member decides by its own clock whether a lock has expired, whenever it applies an entry. So the log does not say
-//! what an official leader has granted. A Tandem leader adds its time to each entry, which official members ignore.
+//! what an official leader has granted. Every acquisition in the log therefore counts as granted, and never shortens its lock. A lock may
+//! last longer here than at the leader that granted it, and never shorter. A snapshot of an official member may differ from the
+//! entries before it, so replicas are not compared.
 //!
-//! | an acquisition | is applied |
-//! |---|---|
-//! | with the time of its leader | if the lock is free or has expired at that time |
-//! | without | as if it had been granted, but it never shortens the lock |
-//!
-//! A lock may therefore last longer here than at an official leader, and never shorter. For the same reason a snapshot of an official
-//! member may differ from the entries before it, so replicas are not compared.
+//! A Tandem leader adds its time to each entry, which official members ignore. That time decides the response.
 
 use std::collections::BTreeMap;
 
@@ -98,7 +94,7 @@ impl Records for Locks {
         Ok(key_in(info.get("key")).map(|key| LockWrite { key, operation, leader_ms }))
     }
 
-    /// A lock that is held needs no entry. Official members could take such an entry for a grant when they apply it late.
+    /// A lock that is held gets no entry, which would prolong it.
     fn prepare(request: &mut WriteRequest, shown: &Shown) -> Result<Option<Vec<u8>>> {
         let now_ms = now_ms();
         request.extend_info.insert(LEADER_TIME.to_owned(), now_ms.to_string());
@@ -117,7 +113,7 @@ impl Records for Locks {
 
     fn apply(&mut self, write: Self::Write, shown: &Shown) {
         let mut table = shown.locks.lock();
-        let Some(write) = write.filter(|write| write.succeeds(&table)) else { return };
+        let Some(write) = write else { return };
         if let Some(now_ms) = write.leader_ms.filter(|_| write.needs_room(&table)) {
             table.retain(|_, expiry_ms| *expiry_ms > now_ms);
         }

@@ -138,18 +138,21 @@ fn overrides_are_found_at_addresses_with_colons() {
 }
 
 #[test]
-fn an_acquisition_of_an_official_leader_counts_as_granted_and_never_shortens_a_lock() {
+fn the_time_of_the_leader_decides_its_response_and_no_entry_shortens_a_lock() {
     let shown = Shown::default();
     let after = |operation, leader_ms: Option<i64>| {
         let mut request = Locks::request("a", operation);
         request.extend_info.extend(leader_ms.map(|ms| ("tandemTime".to_owned(), ms.to_string())));
+        let is_done = Locks::outcome(&Locks::parse(&request).unwrap(), &shown) == b"T";
         apply(&mut Locks, &request, &shown);
-        shown.locks.lock().get("a").copied()
+        (is_done, shown.locks.lock().get("a").copied())
     };
     let acquire = |until_ms, leader_ms| after(LockOperation::Acquire(until_ms), leader_ms);
-    assert_eq!([acquire(50, None), acquire(30, None), acquire(60, None)], [50, 50, 60].map(Some));
-    assert_eq!([acquire(90, Some(59)), acquire(80, Some(60))], [60, 80].map(Some));
-    assert_eq!(after(LockOperation::Release, None), None);
+    assert_eq!([50, 30, 60].map(|until_ms| acquire(until_ms, None).1), [50, 50, 60].map(Some));
+    // A leader that has the snapshot of an official member may have granted this one.
+    assert_eq!(acquire(70, Some(59)), (false, Some(70)));
+    assert_eq!(acquire(80, Some(70)), (true, Some(80)));
+    assert_eq!([71, 72].map(|ms| after(LockOperation::Release, Some(ms))), [(true, None), (false, None)]);
 }
 
 #[test]
