@@ -6,7 +6,7 @@ use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, closing, encoded};
 use super::layouts::database_of;
-use super::node::{Node, start_cluster, text};
+use super::node::{Node, standalone, start_cluster, text, tool};
 
 const MCP: &str = "/v3/admin/ai/mcp";
 const A2A: &str = "/v3/admin/ai/a2a";
@@ -101,6 +101,24 @@ fn replicas_that_release_at_once_share_one_entry() {
 fn so_they_do_on_the_tables_of_nacos_3() {
     let Some(server) = MariaDb::start() else { return };
     replicas_release_at_once(&database_of("3.1", &server));
+}
+
+#[test]
+fn a_migration_carries_entries_with_their_fixed_addresses() {
+    let (source, target) = (closed_node(&[PASSWORD]), standalone());
+    let direct = json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": "80"}}).to_string();
+    let (admin, entry) = (Api::admin(&source), entry("weather", "1", "天气").to_string());
+    admin.done(&format!("POST {MCP}"), &[("serverSpecification", &entry), ("endpointSpecification", &direct)]);
+    admin.done(&format!("POST {A2A}"), &[("agentCard", &entry)]);
+    let from = format!("http://{}@127.0.0.1:{}", PASSWORD.replace("-Dtandem.auth.password=", "nacos:"), source.port);
+    let (code, said) = tool(&["migrate", "--from", &from, "--to", &format!("http://127.0.0.1:{}", target.port)], &[]);
+    assert_eq!(code, 0, "{said}");
+    let (copy, named) =
+        (Api { node: &target, token: String::new() }, [("mcpName", "weather"), ("agentName", "weather")]);
+    assert_eq!(data(&copy, MCP, &named)["backendEndpoints"][0]["address"], "10.0.0.1");
+    for path in [MCP, A2A] {
+        assert_eq!(data(&copy, path, &named), data(&admin, path, &named));
+    }
 }
 
 #[test]
