@@ -26,8 +26,8 @@ const LEASE: Duration = Duration::from_secs(10);
 const HOLDS: [Option<Duration>; 3] = [Some(Duration::from_millis(100)), Some(Duration::from_secs(7)), None];
 /// Time between two attempts of a client.
 const PAUSE: Duration = Duration::from_millis(150);
-/// The code of a node without locks.
-const NOT_IMPLEMENTED: u16 = 501;
+/// A part of the response of a node without locks.
+const NOT_IMPLEMENTED: &str = r#""errorCode":501"#;
 
 /// The lock clients of a run.
 pub(crate) struct Locks {
@@ -46,7 +46,7 @@ impl Locks {
     pub(crate) async fn new(servers: Vec<Server>, tag: &str, recorder: Arc<Recorder>) -> Result<Self> {
         for (node, client) in &servers {
             let response = client.send(&request(tag, 0, Action::Remove)).await;
-            let lacks = matches!(response, Err(ClientError::Refused { status: NOT_IMPLEMENTED, .. }));
+            let lacks = matches!(response, Err(ClientError::Refused { body, .. }) if body.contains(NOT_IMPLEMENTED));
             ensure!(!lacks, "node {node} offers no locks");
         }
         let registers = std::array::from_fn(|place| AtomicU32::new(FIRST_REGISTER + place as u32));
