@@ -116,7 +116,7 @@ fn the_last_administrator_stays_and_a_command_resets_its_password() {
     node.kill();
     let said = node.run(&["reset-password"]);
     let password = said.lines().find_map(|line| line.strip_prefix("New password of nacos: ")).unwrap();
-    node.start().until("the reset is logged", |node| node.log().contains("password was reset"));
+    node.start().until("the reset is logged", |node| node.is_ready() && node.log().contains("password was reset"));
     assert_eq!(Api::log_in(&node, "nacos", password).ask(USERS, &PAGE).0, 200);
     assert_eq!(Api { node: &node, token }.ask(USERS, &PAGE).0, 403);
 

@@ -103,7 +103,9 @@ fn the_end_of_a_certificate_is_in_check_metrics_and_alarms() {
     assert!(node.run(&["check", "--ip", "127.0.0.1", "--port", &node.port.to_string()]).contains(warning));
     node.start().until("the alarm is raised", |node| node.has_alarm("certificate") && node.log().contains(warning));
     assert_eq!(expiry(&node, "ca", "expired"), Some(1_609_459_200.0));
-    assert!(expiry(&node, "certificate", "tandem") > Some(2e9) && node.is_ready());
+    assert!(expiry(&node, "certificate", "tandem") > Some(2e9));
+    // The alarm can come before the node has elected itself.
+    node.until("it is ready in spite of the alarm", |node| node.is_ready() && node.has_alarm("certificate"));
     node.save("ca.pem", authority);
     node.until("both end", |node| !node.has_alarm("certificate") && expiry(node, "ca", "expired").is_none());
 }
