@@ -176,10 +176,10 @@ impl Reader {
     pub async fn registry(&self, namespace: &str, part: &str) -> Result<BTreeMap<ServiceKey, Registered>, ReadError> {
         let mut all = BTreeMap::new();
         for page in 0..PAGES_MAX {
-            let (page, size) = (page.to_string(), PAGE.to_string());
+            let (number, size) = (page.to_string(), PAGE.to_string());
             let query = [
                 ("withInstances", "true"),
-                ("pageNo", &page),
+                ("pageNo", &number),
                 ("pageSize", &size),
                 ("namespaceId", namespace),
                 ("serviceNameParam", part),
@@ -187,8 +187,8 @@ impl Reader {
             let services = self.get("/v1/ns/catalog/services", &query, |body| parse_registry(body, namespace)).await?;
             let (count, known) = (services.len(), all.len());
             all.extend(services);
-            // Avoid an endless loop at servers that ignore the page number.
-            if count < PAGE || all.len() == known {
+            // Avoid an endless loop at servers that ignore the page number. From Nacos 2.0 on, the pages 0 and 1 are the same.
+            if count < PAGE || all.len() == known && page > 1 {
                 break;
             }
         }
