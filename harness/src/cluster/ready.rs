@@ -9,6 +9,7 @@ use reqwest::Client;
 use serde_json::Value;
 
 use super::access::FIRST_USER;
+use super::nacos2::MEMBER_OF;
 use super::{Node, NodeKind};
 use crate::client::text::excerpt;
 use crate::client::{Call, ClientError};
@@ -121,7 +122,9 @@ impl Prober {
     /// Gives a new server from Nacos 2.4 on the first user that earlier versions have from the start. Running servers are
     /// left alone.
     async fn create_administrator(&self, node: &Node) {
-        let path = match node.is_nacos_3() {
+        // The tables of 3.x have no user either when only Tandem nodes use them.
+        let has_tables_of_3 = node.kind == NodeKind::Tandem && node.launch.contains(&format!("{MEMBER_OF}=3."));
+        let path = match node.is_nacos_3() || has_tables_of_3 {
             true => "/v3/auth/user/admin",
             false if node.is_nacos("2.4.") || node.is_nacos("2.5.") => "/v1/auth/users/admin",
             false => return,
