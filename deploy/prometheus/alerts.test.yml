@@ -198,6 +198,16 @@ tests:
             exp_annotations: {summary: "a cannot refresh users and permissions"}
   - interval: 1m
     input_series:
+      - {series: 'tandem_alarm{instance="a",name="locks"}', values: 0 1 0 1x9}
+    alert_rule_test:
+      - {alertname: TandemLocksFail, eval_time: 2m}
+      - alertname: TandemLocksFail
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: a, name: locks, severity: warning}
+            exp_annotations: {summary: "a cannot store locks"}
+  - interval: 1m
+    input_series:
       # Thirty days and five minutes after the test's clock begins.
       - {series: 'tandem_certificate_expiry_timestamp_seconds{instance="a",subject="CN=member"}', values: 2592300x9}
     alert_rule_test:

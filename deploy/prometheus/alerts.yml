@@ -47,6 +47,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} cannot refresh users and permissions"}
+      - alert: TandemLocksFail
+        expr: tandem_alarm{name="locks"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot store locks"}
       - alert: TandemStorageFails
         expr: tandem_alarm{name="storage"} == 1
         for: 1m

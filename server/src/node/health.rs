@@ -46,15 +46,16 @@ pub(crate) enum Alarm {
     Unreadable,
     StaleRights,
     Certificate,
+    Locks,
 }
 
 use Alarm::{
-    Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, NoQuorum, OtherSettings, OtherVersion,
+    Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, Locks, NoQuorum, OtherSettings, OtherVersion,
     StaleRights, Storage, Unreadable,
 };
 
 impl Alarm {
-    const ALL: [Alarm; 12] = [
+    const ALL: [Alarm; 13] = [
         NoQuorum,
         CutOff,
         Isolated,
@@ -67,6 +68,7 @@ impl Alarm {
         Unreadable,
         StaleRights,
         Certificate,
+        Locks,
     ];
 
     /// The name in metrics, log and reports.
@@ -84,6 +86,7 @@ impl Alarm {
             Unreadable => "unreadable",
             StaleRights => "stale_rights",
             Certificate => "certificate",
+            Locks => "locks",
         }
     }
 
@@ -98,7 +101,7 @@ impl Alarm {
             Isolated => has_majority_elsewhere,
             Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
             NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings | Unreadable | StaleRights
-            | Certificate => false,
+            | Certificate | Locks => false,
         }
     }
 }
@@ -281,6 +284,7 @@ impl Node {
         let unreadable = self.configs.get().and_then(|it| it.unreadable()).or(self.replication.unreadable(self));
         let stale_rights = self.auth.get().and_then(|auth| auth.stale_rights());
         let stale_rights = stale_rights.map(|why| format!("users and permissions cannot be refreshed: {why}"));
+        let locks = raft.and_then(RaftHost::trouble_of_optional_group);
         let alarms = [
             (Isolated, (is_isolated || is_catching_up).then(isolated)),
             (Unreadable, watch.unreadable.after(unreadable, SETTLING[0])),
@@ -289,6 +293,7 @@ impl Node {
             (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
             (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
             (Storage, raft.and_then(RaftHost::trouble).map(|why| format!("this node applies no changes: {why}"))),
+            (Locks, locks.map(|why| format!("the Raft group of locks has stopped at this node: {why}"))),
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
             (ForeignMember, self.members.later_nacos().or(raft.and_then(RaftHost::foreign_member))),

@@ -115,6 +115,24 @@ fn the_settings_bound_the_time_and_a_wrong_request_takes_no_lock() {
         assert!(response["errorCode"] == code && response["message"].as_str().unwrap().contains(words), "{response}");
     }
     assert_eq!(release(&sdk, "a"), Some(false));
+    let time_as_text = json!({"key": "a", "lockType": "NACOS_LOCK", "expiredTime": "50"});
+    assert_eq!(ask(&sdk, "ACQUIRE", time_as_text)["result"], true);
+}
+
+#[test]
+fn a_member_that_cannot_store_locks_raises_an_alarm() {
+    let Some(server) = MariaDb::start() else { return };
+    let nodes = cluster_of("3.1.0", &server);
+    let sdk = served_sdk(&nodes[0]);
+    served_sdk(&nodes[2]);
+    assert!(!nodes[2].has_alarm("locks"));
+    for (limit, is_raised) in [(Some(1), true), (None, false)] {
+        nodes[2].limit_files(limit);
+        nodes[2].until("the alarm follows the disk", |node| {
+            acquire(&sdk, "a", 1);
+            node.has_alarm("locks") == is_raised
+        });
+    }
 }
 
 #[test]

@@ -28,13 +28,25 @@ pub(super) const PERIOD: Duration = Duration::from_secs(1);
 /// Longest wait for a group, which may have lost its majority.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 
+impl HostedGroup {
+    fn fault(&self) -> Option<String> {
+        match self.raft.condition() {
+            Condition::Working => None,
+            Condition::Unwritable(why) | Condition::Failed(why) | Condition::NotUnderstood(why) => Some(why),
+        }
+    }
+}
+
 impl RaftHost {
     /// Why this node does not keep up with a group.
     pub fn trouble(&self) -> Option<String> {
-        self.required().find_map(|group| match group.raft.condition() {
-            Condition::Working => self.restart.get().cloned().or_else(|| group.state.stalled()),
-            Condition::Unwritable(why) | Condition::Failed(why) | Condition::NotUnderstood(why) => Some(why),
-        })
+        self.required()
+            .find_map(|group| group.fault().or_else(|| self.restart.get().cloned()).or_else(|| group.state.stalled()))
+    }
+
+    /// Why this node does not keep up with a group that it can serve without.
+    pub fn trouble_of_optional_group(&self) -> Option<String> {
+        self.groups.iter().filter(|group| group.is_optional).find_map(HostedGroup::fault)
     }
 
     /// Whether the node has stopped in order to start again.

@@ -1,7 +1,8 @@
 //! The distributed locks of Nacos 3 clients (compat/spec/grpc.md §9).
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tandem_common::clock::now_ms;
+use tandem_common::java::jackson::bean;
 use tandem_naming::error::NamingError;
 use tandem_persistent::locks::{KEY_BYTES_MAX, LOCK_TYPE, LockOperation};
 
@@ -12,30 +13,23 @@ pub(super) const OPERATION: &str = "LockOperationRequest";
 /// Official nodes give no code when they refuse an operation.
 const NO_CODE: u16 = 0;
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Default)]
 pub(super) struct LockOperationRequest {
-    lock_operation_enum: Action,
-    lock_instance: LockInstance,
+    action: String,
+    lock: Option<LockInstance>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "UPPERCASE")]
-enum Action {
-    Acquire,
-    Release,
-    #[serde(other)]
-    Other,
-}
+bean!(LockOperationRequest = LockOperationRequest::default(); "lockOperationEnum" => action, "lockInstance" => lock);
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Default)]
 struct LockInstance {
     key: Option<String>,
     lock_type: Option<String>,
     /// A duration, ms.
     expired_time: Option<i64>,
 }
+
+bean!(LockInstance = LockInstance::default(); "key" => key, "lockType" => lock_type, "expiredTime" => expired_time);
 
 #[derive(Serialize)]
 struct LockOperationResponse {
@@ -49,14 +43,15 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
     }
     // Nacos has no permission for locks, so a login is enough.
     request.user().await?;
-    let LockOperationRequest { lock_operation_enum, lock_instance: LockInstance { key, lock_type, expired_time } } =
-        serde_json::from_slice(request.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?;
-    let operation = match lock_operation_enum {
-        Action::Acquire => {
+    let LockOperationRequest { action, lock } = request.fields()?;
+    let LockInstance { key, lock_type, expired_time } =
+        lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
+    let operation = match action.as_str() {
+        "ACQUIRE" => {
             LockOperation::Acquire(now_ms() + node.safeguards.lock_expiry.granted_ms(expired_time.unwrap_or(-1)))
         }
-        Action::Release => LockOperation::Release,
-        Action::Other => return Err(Refusal::answer(NO_CODE, "There is no Handler of such operations!")),
+        "RELEASE" => LockOperation::Release,
+        _ => return Err(Refusal::answer(NO_CODE, "There is no Handler of such operations!")),
     };
     let (key, lock_type) =
         key.zip(lock_type).ok_or_else(|| Refusal::answer(NO_CODE, "lockType or lockKey is null."))?;

@@ -352,7 +352,7 @@ pub(super) fn parse(json: &[u8]) {
     let _ = jackson::read_bytes::<config::Listening>(json);
     fuzzy_watch::parse(json);
     ai::parse(json);
-    let _ = serde_json::from_slice::<lock::LockOperationRequest>(json);
+    let _ = jackson::read_bytes::<lock::LockOperationRequest>(json);
 }
 
 /// A list of limited length.
