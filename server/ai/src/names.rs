@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use tandem_auth::resource::{self, Action, Kind};
+use tandem_config::cache::Cache;
 use tandem_config::key::ConfigKey;
 use tandem_database::page::Page;
 use tokio::sync::Mutex;
@@ -26,6 +27,15 @@ struct Summaries {
     revision: Option<u64>,
     /// By namespace and group.
     entries: HashMap<[String; 2], Vec<Entry>>,
+}
+
+impl Summaries {
+    fn follow(&mut self, cache: &Cache) {
+        let revision = Some(*cache.names_revision().borrow());
+        if self.revision != revision {
+            *self = Summaries { revision, entries: collect(cache.keys()) };
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -71,13 +81,18 @@ fn collect(keys: Vec<ConfigKey>) -> HashMap<[String; 2], Vec<Entry>> {
 }
 
 impl Registries<'_> {
+    /// Whether another namespace has a summary with this data id.
+    pub(crate) async fn exists_elsewhere<T: Document>(self, data_id: &str) -> bool {
+        let (mut summaries, cache) = (self.names.0.lock().await, &self.configs.cache);
+        summaries.follow(cache);
+        let mut others = summaries.entries.keys().filter(|[tenant, _]| tenant != self.tenant);
+        others.any(|[tenant, _]| cache.get(&ConfigKey::new(data_id, T::GROUP, tenant)).is_some())
+    }
+
     /// The summaries of a registry with wanted names, in the order of those names.
     pub(crate) async fn named<T: Document>(self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<ConfigKey>> {
         let (mut summaries, cache) = (self.names.0.lock().await, &self.configs.cache);
-        let revision = Some(*cache.names_revision().borrow());
-        if summaries.revision != revision {
-            *summaries = Summaries { revision, entries: collect(cache.keys()) };
-        }
+        summaries.follow(cache);
         let mut found = Vec::new();
         for entry in summaries.entries.get_mut(&[self.tenant, T::GROUP].map(str::to_owned)).into_iter().flatten() {
             if cache.get(&entry.key).and_then(|item| Some(Arc::clone(&item.formal.as_ref()?.md5))) != entry.md5 {

@@ -145,17 +145,21 @@ impl Registries<'_> {
         }
         let version = server.settle_version()?;
         server.version_detail.get_or_insert_default().release_date = Some(date_of(source));
+        let id_taken = || INVALID.because("parameter `serverSpecification.id` conflict with exist mcp server id");
         if server.id.is_empty() {
             server.id = self.new_id(&name).await?;
         } else if !is_uuid(&server.id) {
             return Err(INVALID
                 .because("parameter `serverSpecification.id` is not match uuid pattern,  must obey uuid pattern"));
+        } else if self.exists_elsewhere::<Summary>(&summary_id(&server.id)).await {
+            // Official members have one index of ids for all namespaces.
+            return Err(id_taken());
         }
         let plan = self.plan(release, &version)?;
         // The summary comes first: it decides who has the id.
         self.change(&summary_id(&plan.server.id), source, |present: Option<Summary>| match present {
             Some(present) if present.server.name == name => Err(name_taken(&name)),
-            Some(_) => Err(INVALID.because("parameter `serverSpecification.id` conflict with exist mcp server id")),
+            Some(_) => Err(id_taken()),
             None => {
                 let version_details = plan.server.version_detail.iter().cloned().collect();
                 let mut summary = Summary { version_details, ..Summary::default() };
