@@ -1,6 +1,8 @@
 //! A node writes the rows of a shared database as official nodes expect them (`compat/spec/members-2.md` §6).
 
+use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::postgres::Postgres;
 
 use super::layouts::database_of;
 use super::node::{FORM, Node, standalone_with};
@@ -78,6 +80,39 @@ fn twins_and_gray_rows_have_their_history() {
             entries, "I formal first,U formal first,I gray gray,U gray gray,D gray grayer,D formal second",
             "{tenant:?}"
         );
+    }
+}
+
+#[test]
+fn the_history_has_the_attributes_that_a_rollback_publishes_again() {
+    let Some(server) = MariaDb::start() else { return };
+    let Some(postgres) = Postgres::start() else { return };
+    let yaml = json!({"type": "yaml", "config_tags": "red,blue", "c_desc": "订单 \"1\""});
+    let present = json!({"type": "json", "config_tags": "green"});
+    for (node, has_column) in [
+        (standalone_with(database_of("3.1", &server)), true),
+        (standalone_with(database_of("2.3", &server)), false),
+        (standalone_with(postgres.flags()), false),
+        (standalone_with(Vec::new()), false),
+    ] {
+        let data = |path: &str| {
+            let body = node.get(&format!("/v3/admin/cs/{path}&dataId=app&groupName=G")).1;
+            serde_json::from_str::<Value>(&body).unwrap()["data"].take()
+        };
+        let attributes = |age: usize| {
+            let nid = data("history/list?")["pageItems"][age]["id"].take();
+            let entry = data(&format!("history?nid={}", nid.as_str().unwrap()));
+            serde_json::from_str::<Value>(entry["extInfo"].as_str().unwrap()).unwrap()
+        };
+        node.write(
+            "POST /v1/cs/configs",
+            "dataId=app&group=G&content=a&type=yaml&config_tags=red,blue&desc=订单 \"1\"",
+        );
+        node.write("POST /v1/cs/configs", "dataId=app&group=G&content=1&type=json&config_tags=green");
+        let expected = if has_column { &yaml } else { &present };
+        assert_eq!([&attributes(0), &attributes(1)], [expected; 2]);
+        node.write(&format!("DELETE /v3/admin/cs/config/batch?ids={}", data("config?")["id"].as_str().unwrap()), "");
+        assert_eq!(attributes(0), if has_column { present.clone() } else { json!({}) });
     }
 }
 

@@ -7,10 +7,11 @@
 //! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
 //! - `dating`: the time of a row
 //! - [`search`]: lists, details, export
-//! - [`history`]: former versions
+//! - [`history`]: former versions; `attributes`: their types, descriptions and tags
 //! - [`capacity`]: limits and use of groups and namespaces
 //! - `read`: the versions of one configuration, or of all, for the cache
 
+mod attributes;
 pub mod capacity;
 mod dating;
 pub mod history;

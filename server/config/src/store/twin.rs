@@ -65,7 +65,7 @@ impl Store {
         let is_of_3 = self.layout().default_tenant == DefaultTenant::Both;
         let writer = if is_of_3 { source.of_twin() } else { source.clone() };
         let mut statements = vec![
-            self.remember("U", &condition, &twin.source(source), bind),
+            self.remember("U", &condition, &twin.source(source), None, bind),
             bind(of_written(self.change_of_row(formal, &writer, &self.never_back(&written), &condition))),
         ];
         statements.extend(self.key_and_tags(&twin.key, formal)?);
@@ -84,7 +84,7 @@ impl Store {
         );
         let row =
             of_key(sql(row).bind(tenant).bind(TWIN_USER), &place.stored).bind(releases::md5(formal.content.as_bytes()));
-        let mut statements = vec![row, self.remember_creation(twin, &source.of_twin())];
+        let mut statements = vec![row, self.remember_creation(twin, &source.of_twin(), None)];
         statements.extend(formal.tag_relations(twin));
         if place.exists && formal.config_tags.is_none() {
             let kept_tags = "INSERT INTO config_tags_relation (id, tag_name, tag_type, data_id, group_id, tenant_id) \

@@ -149,7 +149,7 @@ impl Store {
         let bind = |statement: Statement| of_key(statement, key).bind_all(present_md5);
         // The embedded database executes one transaction at a time.
         let mut transaction = Vec::from_iter(self.database.is_shared().then(|| lock(&condition, &dating, bind)));
-        transaction.push(self.remember("U", &condition, source, bind));
+        transaction.push(self.remember("U", &condition, source, self.attributes_before(key).await?, bind));
         transaction.push(bind(self.change_of_row(formal, source, &dating.modified, &condition).bind_all(dating.value)));
         transaction.extend(self.key_and_tags(key, formal)?);
         transaction.extend(self.twin_writes(place, formal, source)?);
@@ -213,14 +213,14 @@ impl Store {
         .bind_all(formal.notes());
         let mut transaction = vec![created];
         transaction.extend(self.key_of_written(key, formal)?);
-        transaction.push(self.remember_creation(key, source));
+        transaction.push(self.remember_creation(key, source, self.first_attributes(formal, source)));
         transaction.extend(formal.tag_relations(key).chain(self.twin_writes(place, formal, source)?));
         self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
 
     /// Copies a new row into the history.
-    pub(super) fn remember_creation(&self, key: &ConfigKey, source: &Source) -> Statement {
-        self.remember("I", &format!("WHERE {KEY}"), source, |it| of_key(it, key))
+    pub(super) fn remember_creation(&self, key: &ConfigKey, source: &Source, attributes: Option<String>) -> Statement {
+        self.remember("I", &format!("WHERE {KEY}"), source, attributes, |it| of_key(it, key))
     }
 
     /// Stores the key of an encrypted content, in the transaction that wrote the content.
@@ -235,9 +235,10 @@ impl Store {
     /// Those of the database.
     pub async fn remove(&self, key: &ConfigKey, source: &Source) -> Result<(), DatabaseError> {
         let Ok(place) = self.place(key).await?.own() else { return Ok(()) };
-        let mut transaction = self.removal(&format!("WHERE {KEY}"), source, |it| of_key(it, &place.stored));
+        let (condition, attributes) = (format!("WHERE {KEY}"), self.attributes_before(&place.stored).await?);
+        let mut transaction = self.removal(&condition, source, attributes, |it| of_key(it, &place.stored));
         if let Some(twin) = &place.twin {
-            transaction.extend(self.removal(&format!("WHERE {KEY}"), &twin.source(source), |it| of_key(it, &twin.key)));
+            transaction.extend(self.removal(&condition, &twin.source(source), None, |it| of_key(it, &twin.key)));
         }
         self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
     }
@@ -249,19 +250,20 @@ impl Store {
     pub async fn remove_ids(&self, ids: &[i64], source: &Source) -> Result<Vec<ConfigKey>, DatabaseError> {
         let mut removed = Vec::new();
         let public = sql("SELECT 1 FROM config_info WHERE tenant_id = ? LIMIT 1").bind(PUBLIC);
-        let may_have_twins = !self.database.query(public).await?.is_empty();
+        // Twins and attributes are looked up for each configuration.
+        let is_one_by_one = self.layout().has_gray_entries() || !self.database.query(public).await?.is_empty();
         for ids in ids.chunks(IDS_MAX) {
             let condition = format!("WHERE id IN ({})", placeholders(ids.len()));
             let bind = |statement: Statement| statement.bind_all(ids.iter().copied());
             let text = format!("SELECT data_id, group_id, tenant_id FROM config_info {condition}");
             let found = self.database.query(bind(sql(text))).await?;
             let keys = found.iter().map(|row| self.key(row)).collect::<Result<Vec<_>, _>>()?;
-            if may_have_twins {
+            if is_one_by_one {
                 for key in &keys {
                     self.remove(key, source).await?;
                 }
             } else {
-                self.write(&keys, self.removal(&condition, source, bind)).await?;
+                self.write(&keys, self.removal(&condition, source, None, bind)).await?;
             }
             removed.extend(keys);
         }
@@ -274,24 +276,32 @@ impl Store {
         operation: &str,
         condition: &str,
         source: &Source,
+        attributes: Option<String>,
         bind: impl Fn(Statement) -> Statement,
     ) -> Statement {
         let (key_column, ..) = self.key_column("his_config_info");
         let id = if operation == "I" { "0" } else { "id" };
+        let (ext_column, ext_value) = if attributes.is_some() { (", ext_info", ", ?") } else { ("", "") };
         let text = format!(
             "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
-             gmt_modified, op_type{key_column}) SELECT {id}, data_id, group_id, tenant_id, COALESCE(app_name, ''), content, md5, ?, ?, \
-             FROM_MILLIS(?), FROM_MILLIS(?), ?{key_column} FROM config_info {condition}"
+             gmt_modified, op_type{ext_column}{key_column}) SELECT {id}, data_id, group_id, tenant_id, COALESCE(app_name, ''), \
+             content, md5, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?{ext_value}{key_column} FROM config_info {condition}"
         );
         let statement = sql(text).bind(self.layout().address(&source.address)).bind(source.user.clone());
-        bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation))
+        bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation).bind_all(attributes))
     }
 
-    fn removal(&self, condition: &str, source: &Source, bind: impl Fn(Statement) -> Statement) -> Vec<Statement> {
+    fn removal(
+        &self,
+        condition: &str,
+        source: &Source,
+        attributes: Option<String>,
+        bind: impl Fn(Statement) -> Statement,
+    ) -> Vec<Statement> {
         let tags = format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info {condition})");
         vec![
             lock(condition, &self.dating(source), &bind),
-            self.remember("D", condition, source, &bind),
+            self.remember("D", condition, source, attributes, &bind),
             bind(sql(tags)),
             bind(sql(format!("DELETE FROM config_info {condition}"))),
         ]

@@ -57,6 +57,7 @@ struct Content {
     content: String,
     encrypted_data_key: String,
     gray_name: &'static str,
+    ext_info: Option<String>,
     /// The history keeps no schemas.
     #[serde(skip_serializing_if = "Option::is_none")]
     schema: Option<()>,
@@ -86,7 +87,7 @@ struct BeforeAndAfter {
     last_modified_time: String,
 }
 
-fn shown(call: Call<'_>, change: Change) -> Shown {
+fn shown(call: Call<'_>, change: Change, ext_info: Option<String>) -> Shown {
     if call.is_v2() {
         return Shown::V2(change.with_later_times());
     }
@@ -102,14 +103,15 @@ fn shown(call: Call<'_>, change: Change) -> Shown {
         ..
     } = change;
     let schema = call.node.compat().has(Behaviour::Schemas).then_some(());
-    let content = change.content.map(|content| Content { content, encrypted_data_key, gray_name: "", schema });
+    let content =
+        change.content.map(|content| Content { content, encrypted_data_key, gray_name: "", ext_info, schema });
     let basic = Basic { md5, app_name, create_time, modify_time, ..basic };
     Shown::V3 { basic, src_ip, src_user, op_type, publish_type: "formal", content }
 }
 
 async fn list(call: Call<'_>) -> Outcome {
     let (key, (page, size)) = (call.config()?, call.page()?);
-    ok(call.configs()?.changes(&key, page, size.min(PAGE_MAX)).await?.map(|change| shown(call, change)))
+    ok(call.configs()?.changes(&key, page, size.min(PAGE_MAX)).await?.map(|change| shown(call, change, None)))
 }
 
 /// A change that was found by an id. It must be of the configuration in the parameters.
@@ -130,7 +132,13 @@ async fn numbered(call: Call<'_>) -> Result<Option<Change>, Failure> {
 }
 
 async fn one(call: Call<'_>) -> Outcome {
-    ok(numbered(call).await?.map(|change| shown(call, change)))
+    in_full(call, numbered(call).await?).await
+}
+
+async fn in_full(call: Call<'_>, change: Option<Change>) -> Outcome {
+    let Some(change) = change else { return ok(()) };
+    let attributes = if call.is_v2() { None } else { call.node.configs()?.store.attributes_of(&change).await? };
+    ok(shown(call, change, attributes))
 }
 
 /// An entry has the content before its change. That after an update is in the next entry, or is the present one.
@@ -186,7 +194,7 @@ async fn before_and_after(call: Call<'_>) -> Outcome {
 async fn previous(call: Call<'_>) -> Outcome {
     call.configs()?.check(&call.config()?, Action::Read)?;
     let latest = call.configs()?.latest_change(call.required_number("id", "Long")?).await?;
-    ok(own(call, latest)?.map(|change| shown(call, change)))
+    in_full(call, own(call, latest)?).await
 }
 
 /// All configurations of a namespace that the user may read.
