@@ -58,9 +58,21 @@ pub fn sized_hash_order<T>(items: &mut [T], mut capacity: usize, key: impl Fn(&T
     items.sort_by_cached_key(|item| bucket(&key(item), capacity));
 }
 
+/// The order of a hash set of objects whose `hashCode` is `Objects.hash` of these fields. A concurrent set grows one
+/// entry earlier.
+pub fn object_hash_order<T, const N: usize>(items: &mut [T], is_concurrent: bool, fields: impl Fn(&T) -> [&str; N]) {
+    let capacity = ((items.len() + usize::from(is_concurrent)) * 4).div_ceil(3).next_power_of_two().max(16);
+    let add = |hash: i32, field: &str| hash.wrapping_mul(31).wrapping_add(string_hash(field));
+    items.sort_by_cached_key(|item| bucket_of_hash(fields(item).into_iter().fold(1, add), capacity));
+}
+
 /// Where a Java hash table of this capacity (a power of two) keeps a text.
 pub fn bucket(text: &str, capacity: usize) -> usize {
-    let hash = string_hash(text) as u32;
+    bucket_of_hash(string_hash(text), capacity)
+}
+
+fn bucket_of_hash(hash: i32, capacity: usize) -> usize {
+    let hash = hash as u32;
     (hash ^ (hash >> 16)) as usize & (capacity - 1)
 }
 

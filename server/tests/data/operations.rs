@@ -87,6 +87,52 @@ fn a_permission_is_looked_up_and_the_actuator_lists_its_endpoints() {
 }
 
 #[test]
+fn the_subscribers_of_a_namespace_are_not_those_of_a_longer_one() {
+    let mut nodes: [Node; 2] = std::array::from_fn(|_| Node { flags: closing(&[PASSWORD]), ..Node::new() });
+    start_cluster(&mut nodes);
+    let admin = Api::admin(&nodes[0]);
+    let _sdks = [(0, "dev-secret"), (1, "dev-secret"), (1, "dev")].map(|(at, namespace)| {
+        let sdk = Sdk::connect(&admin.at(&nodes[at]), &format!("app-of-{namespace}"));
+        sdk.subscribe(namespace, "web");
+        sdk
+    });
+    let user = admin.add_user("user", &["dev:*:*"]);
+    let named = [("namespaceId", "dev"), ("serviceName", "web"), ("pageNo", "1"), ("pageSize", "9")];
+    for line in ["GET /v1/ns/service/subscribers", "GET /v3/admin/ns/service/subscribers"] {
+        nodes[0].until("the other member's subscriber is listed", |_| {
+            let listed = user.ask(line, &named).1;
+            assert!(!listed.contains("secret"), "{listed}");
+            listed.contains("app-of-dev")
+        });
+    }
+}
+
+#[test]
+fn the_catalog_of_later_versions_has_their_pages_and_names() {
+    let old_apis = ["admin", "console"].map(|it| format!("-Dnacos.core.api.compatibility.{it}.enabled=true"));
+    let mut node = Node::with(&["-Dtandem.compat=3.1", OPEN[0], OPEN[1], &old_apis[0], &old_apis[1]]);
+    node.start().until_ready();
+    let get = |path: &str| serde_json::from_str::<Value>(&node.get(path).1).unwrap();
+    (1..=3).for_each(|it| node.write("POST /v1/ns/service", &format!("namespaceId=ns-r&serviceName=r{}", it * 2)));
+    let page = |number: u8| format!("/v1/ns/catalog/services?namespaceId=ns-r&pageNo={number}&pageSize=1");
+    // The order of the case R17 at real 2.3.2.
+    let names = [1, 2, 3].map(|it| get(&format!("{}&withInstances=true", page(it)))[0]["serviceName"].take());
+    assert_eq!(names, ["r6", "r4", "r2"]);
+    assert_eq!(get(&page(4)), json!({"count": 3, "serviceList": []}));
+
+    let cluster = r#"namespaceId=ns-r&serviceName=r2&clusterName=C&checkPort=0&healthChecker={"type":"TCP"}"#;
+    for line in ["PUT /v1/ns/cluster", "PUT /v3/admin/ns/cluster"] {
+        let statuses = [true, false].map(|it| node.send(line, &format!("{cluster}&useInstancePort4Check={it}")).0);
+        assert_eq!(statuses, [200, 400], "{line}");
+    }
+    let cluster = get("/v1/ns/catalog/service?namespaceId=ns-r&serviceName=r2")["clusters"][0].take();
+    assert!(cluster["useIpPort4Check"] == true && cluster["useIPPort4Check"] == true, "{cluster}");
+    for switches in [get("/v1/ns/operator/switches"), get("/v2/ns/operator/switches")["data"].take()] {
+        assert!(switches["pushVersionOfJava"] == "0.1.0" && switches["pushJavaVersion"] == "0.1.0", "{switches}");
+    }
+}
+
+#[test]
 fn nacos_3_2_responds_differently() {
     let observed = ["3.1", "3.2"].map(|version| {
         let mut node = Node::with(&[&format!("-Dtandem.compat={version}"), OPEN[0], OPEN[1]]);

@@ -10,6 +10,7 @@
 //! | 3.0 | of `/v1` and `/v2`, only the [`Api`] of clients is served, unless a setting says otherwise | all are served |
 //! | 3.0 | the console has a port of its own, with `/v3/console` | there is no such port |
 //! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
+//! | 3.1 | switches and the catalog also have the names `pushVersionOf…` and `useIpPort4Check` | only the former names |
 //! | 3.2 | without `clusterName`, `/v3` lists the instances of all clusters | those of `DEFAULT` |
 //! | 3.2 | `/v2` and `/v3` reject a parameter in their envelope | in plain text |
 //! | 3.2 | `.` and `..` are no data id, group or name of a gray release | they are |
@@ -150,6 +151,7 @@ pub enum Behaviour {
     NoDotNames,
     Schemas,
     ExportsOfOneNamespace,
+    RenamedFields,
 }
 
 impl Behaviour {
@@ -161,6 +163,7 @@ impl Behaviour {
             Behaviour::ConsolePort => [3, 0, 0],
             Behaviour::AllClusters | Behaviour::EnvelopedParameterErrors | Behaviour::NoDotNames => [3, 2, 0],
             Behaviour::Schemas | Behaviour::ExportsOfOneNamespace => [3, 2, 0],
+            Behaviour::RenamedFields => [3, 1, 0],
             Behaviour::ClientsLogIn => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],
             Behaviour::GrayNames => [2, 5, 0],

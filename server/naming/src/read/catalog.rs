@@ -13,7 +13,7 @@ use super::catalog_responses::{
 use super::view::shown_in_order;
 use crate::error::NamingError;
 use crate::json::JsonBuffer;
-use crate::model::validate::ipv4;
+use crate::model::validate::{group_of, ipv4, name_of};
 use crate::model::{Cluster, Instance, Service, ServiceState};
 use crate::registry::Registry;
 
@@ -139,6 +139,16 @@ pub fn page_of(
         services = services.into_iter().skip(start).take(size.max(1)).collect();
     }
     Ok((services, total))
+}
+
+/// The services of a namespace in the order of the catalog from Nacos 2.0 on. Behind a load balancer, the pages of one list
+/// come from different members.
+pub fn in_later_order(mut services: Vec<Arc<Service>>) -> Vec<Arc<Service>> {
+    tandem_common::java::object_hash_order(&mut services, true, |service| {
+        let id = service.id();
+        [&id.namespace, group_of(&id.name), name_of(&id.name)]
+    });
+    services
 }
 
 /// The official `IPUtil.containsPort`: whether an address has a port. Invalid addresses are refused.

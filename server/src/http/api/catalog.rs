@@ -13,7 +13,7 @@ use tandem_naming_service::permitted::checked;
 
 use crate::http::guard::Resource;
 use crate::http::params::absent_primitive;
-use crate::http::request::Request;
+use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::routes::{Answer, Route};
 use crate::node::Node;
@@ -34,28 +34,41 @@ fn find(node: &Node, request: &Request, name: &str) -> Result<Option<Arc<Service
     Ok(node.naming.read().get(&checked(request.user.as_ref(), id, Action::Read)?))
 }
 
+/// The `group@@name` that `catalog/services` searches for. Empty for all services.
+pub(in crate::http) fn search_of(params: &Params) -> String {
+    let [name, group] = ["serviceNameParam", "groupNameParam"].map(|key| params.spring_optional(key, ""));
+    if java::is_blank(name) && java::is_blank(group) { String::new() } else { format!("{group}@@{name}") }
+}
+
+/// The query of `catalog/services` with the page number as it was sent, and whether it asks for instances.
+pub(in crate::http) fn services_query<'a>(
+    params: &'a Params,
+    search: &'a str,
+) -> Result<(ServicesQuery<'a>, bool), ApiError> {
+    let with_instances = params.spring_bool("withInstances")?;
+    let query = ServicesQuery {
+        namespace: params.spring_optional("namespaceId", "public"),
+        page: params.spring_int("pageNo")?.ok_or_else(|| absent_primitive("pageNo"))?,
+        size: params.spring_int("pageSize")?.ok_or_else(|| absent_primitive("pageSize"))?,
+        search,
+        // A list with instances ignores these filters.
+        instance: if with_instances { "" } else { params.spring_optional("instance", "") },
+        only_filled: params.spring_bool("hasIpCount")? && !with_instances,
+    };
+    Ok((query, with_instances))
+}
+
 fn services<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let params = &request.params;
-        let with_instances = params.spring_bool("withInstances")?;
-        let page = params.spring_int("pageNo")?.ok_or_else(|| absent_primitive("pageNo"))?;
-        let size = params.spring_int("pageSize")?.ok_or_else(|| absent_primitive("pageSize"))?;
-        let name = params.spring_optional("serviceNameParam", "");
-        let group = params.spring_optional("groupNameParam", "");
-        let only_filled = params.spring_bool("hasIpCount")?;
-        let search =
-            if java::is_blank(name) && java::is_blank(group) { String::new() } else { format!("{group}@@{name}") };
-        let namespace = params.spring_optional("namespaceId", "public");
-        let mut query = ServicesQuery { namespace, page, size, search: &search, ..ServicesQuery::default() };
-        let readable = node.naming.readable(request.user.as_ref(), namespace)?;
+        let search = search_of(&request.params);
+        let (mut query, with_instances) = services_query(&request.params, &search)?;
+        let readable = node.naming.readable(request.user.as_ref(), query.namespace)?;
         if with_instances {
-            // Here pages count from 0, and the other filters are ignored.
+            // Here pages count from 0.
             let (services, _) = catalog::page_of(readable, &query)?;
             return Ok(Response::json_text(catalog::services_with_instances_json(&services)));
         }
-        query.page = page.wrapping_sub(1);
-        query.instance = params.spring_optional("instance", "");
-        query.only_filled = only_filled;
+        query.page = query.page.wrapping_sub(1);
         let (services, total) = catalog::page_of(readable, &query)?;
         Ok(Response::json_text(catalog::services_json(&services, total)))
     })

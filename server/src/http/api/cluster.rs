@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_naming::error::NamingError;
 use tandem_naming::json;
-use tandem_naming::model::{Cluster, ServiceId, health_checker, metadata, validate};
+use tandem_naming::model::{Cluster, HealthChecker, ServiceId, health_checker, metadata, validate};
 
 use super::instance::namespace;
 use crate::http::guard::Resource;
 use crate::http::request::Request;
-use crate::http::response::Response;
+use crate::http::response::{ApiError, Response};
 use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
@@ -32,18 +33,33 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         validate::cluster_name_syntax(&cluster)?;
         let use_instance_port = params.required("useInstancePort4Check")?;
         let checker = params.required("healthChecker")?;
-        // Invalid numbers become 0, which is refused later.
+        // Invalid numbers become 0.
         let port = java::parse_int(&check_port).unwrap_or(0);
-        let settings = Cluster {
+        let mut settings = Cluster {
             health_checker: health_checker::parse(&checker).map_err(|error| as_shown(node, error))?,
             check_port: port,
             default_port: port,
             use_instance_port: java::lang_bool(&use_instance_port),
             metadata: metadata::parse(&params.optional("metadata", ""))?.unwrap_or_default(),
         };
+        if node.compat().has(Behaviour::LaterV1) && java::parse_int(&check_port).is_ok() {
+            settings = with_storable_port(settings).map_err(ApiError::illegal)?;
+        }
         node.naming.update_cluster(&id, &cluster, &settings).await.map_err(|error| as_shown(node, error))?;
         Ok(Response::text("ok"))
     })
+}
+
+/// From Nacos 2.0 on, scripts send the check port 0 when no check uses it. A record cannot hold 0, so it gets the default.
+pub(in crate::http) fn with_storable_port(cluster: Cluster) -> Result<Cluster, &'static str> {
+    let Cluster { check_port, default_port, .. } = Cluster::default();
+    match cluster.check_port {
+        0 if cluster.use_instance_port || cluster.health_checker == HealthChecker::None => {
+            Ok(Cluster { check_port, default_port, ..cluster })
+        }
+        0 => Err("Param 'checkPort' must not be 0 unless 'useInstancePort4Check' is true"),
+        _ => Ok(cluster),
+    }
 }
 
 /// The message of an official cluster member for a record that cannot be read back: its consensus layer finds the error

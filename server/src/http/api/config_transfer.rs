@@ -33,8 +33,8 @@ use crate::http::streams::Download;
 use crate::node::Node;
 
 /// The official codes and messages of a transfer that does nothing.
-const NO_NAMESPACE: (u32, &str) = (100_001, "目标 namespace 不存在");
-const BAD_META: (u32, &str) = (100_002, "导入的元数据非法");
+pub(in crate::http) const NO_NAMESPACE: (u32, &str) = (100_001, "目标 namespace 不存在");
+pub(in crate::http) const BAD_META: (u32, &str) = (100_002, "导入的元数据非法");
 pub(in crate::http) const BAD_NAME: (u32, &str) = (100_003, "未读取到合法数据");
 pub(in crate::http) const NO_DATA: (u32, &str) = (100_005, "导入的文件数据为空");
 pub(in crate::http) const NOTHING_CHOSEN: (u32, &str) = (100_006, "没有选择任何配制");
@@ -280,14 +280,16 @@ pub(in crate::http) async fn clone_into(
         return refused(NO_DATA);
     }
     let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
+    let keeps_descriptions = node.compat().has(Behaviour::LaterV1) || !request.path.starts_with("/v1/");
     let clones = found.into_iter().map(|config| {
-        let Exported { id, key, content, app_name, file_type, data_key, .. } = config;
+        let Exported { id, key, content, app_name, file_type, data_key, desc, .. } = config;
+        let desc = desc.filter(|_| keeps_descriptions);
         let [data_id, group, _] = key.parts();
         let renamed = |name: fn(&Chosen) -> &String, old: String| {
             chosen.get(&id).map(name).filter(|name| !java::is_blank(name)).cloned().unwrap_or(old)
         };
         let (data_id, group) = (renamed(|it| &it.data_id, data_id), renamed(|it| &it.group, group));
-        let formal = Formal { content, app_name: Some(app_name), file_type, data_key, ..Formal::default() };
+        let formal = Formal { content, app_name: Some(app_name), file_type, data_key, desc, ..Formal::default() };
         (ConfigKey::new(&data_id, &group, tenant), formal)
     });
     let outcome = configs.transfer(clones.collect(), policy, &source(request)).await?;

@@ -33,6 +33,7 @@ pub mod namespaces;
 pub mod roles;
 pub mod service;
 pub(super) mod service_list;
+mod subscribers;
 pub mod users;
 
 /// The endpoints.

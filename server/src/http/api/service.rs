@@ -29,7 +29,7 @@ pub fn routes() -> Vec<Route> {
         Route::local("GET", "/v1/ns/service/list", service_list::list).reads(Resource::Services).reading_all(),
         Route::local("GET", "/v1/ns/service/names", service_list::names).reads(Resource::Services).reading_all(),
         Route::local("PUT", "/v1/ns/service/checksum", checksum).reads(Resource::Service),
-        Route::local("GET", "/v1/ns/service/subscribers", service_list::subscribers)
+        Route::local("GET", "/v1/ns/service/subscribers", super::subscribers::page)
             .meant_for(Caller::Member)
             .reads(Resource::Service)
             .reading_all(),

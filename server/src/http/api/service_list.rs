@@ -1,4 +1,4 @@
-//! Names of services and their subscribers (compat/spec/naming-api.md §9.5, §9.6, §9.8, §15).
+//! Names of services (compat/spec/naming-api.md §9.5, §9.6, §15).
 
 use std::sync::Arc;
 
@@ -7,12 +7,10 @@ use serde::Serialize;
 use tandem_auth::resource::{Action, Kind};
 use tandem_common::compat::Behaviour;
 use tandem_common::java;
-use tandem_distro::subscribers::RemoteSubscriber;
-use tandem_naming::model::{Service, ServiceId, validate};
+use tandem_naming::model::{Service, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::catalog;
 use tandem_naming::read::service_names::{self, Query};
-use tandem_naming_service::permitted::may_read;
 
 use super::instance::namespace;
 use crate::http::request::Request;
@@ -36,12 +34,6 @@ struct NamesByNamespace<'a> {
 struct DomNames<T> {
     count: usize,
     doms: T,
-}
-
-#[derive(Default, Serialize)]
-struct SubscriberPage {
-    subscribers: Vec<RemoteSubscriber>,
-    count: i32,
 }
 
 /// `GET service/list`.
@@ -146,49 +138,5 @@ pub(super) fn all_dom_names<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
             doms.insert(&**namespace, name_set(&services));
         }
         Ok(Response::jackson(&DomNames { count: doms.values().map(Vec::len).sum(), doms }))
-    })
-}
-
-/// `GET service/subscribers`: the subscribers of this node, and with `aggregation` those of the other members. An
-/// official node asks the others in a way that they refuse (compat/DIFFERENCES.md).
-pub(super) fn subscribers<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async {
-        let params = &request.params;
-        // Members of 2.x name no page when they ask each other.
-        let number = |name, default| match node.compat().has(Behaviour::LaterV1) {
-            true => Ok(int_or_zero(&params.optional(name, default))),
-            false => params.required(name).map(|text| int_or_zero(&text)),
-        };
-        let (page, size) = (number("pageNo", "1")?, number("pageSize", "1000")?);
-        let namespace = namespace(params);
-        let service = params.required("serviceName")?;
-        let max_age = node.switches.get().default_push_cache_millis;
-        node.subscribers.forget_silent(tandem_common::clock::now_ms(), max_age);
-        let found = node.subscribers.search(&service, &namespace);
-        let mut found: IndexSet<RemoteSubscriber> = found
-            .into_iter()
-            .map(|known| RemoteSubscriber {
-                addr_str: format!("{}:{}", java::host_address(known.address.ip()), known.address.port()),
-                agent: known.agent.clone(),
-                app: known.app.clone(),
-                ip: java::host_address(known.address.ip()),
-                namespace_id: namespace.to_string(),
-                service_name: known.service.name.to_string(),
-            })
-            .collect();
-        if java::parse_bool(&params.optional("aggregation", "true")) {
-            found.extend(node.distro.remote_subscribers(&namespace, &service).await);
-        }
-        // The search also finds the services whose names contain this one.
-        found.retain(|it| may_read(request.user.as_ref(), &ServiceId::new(&*it.namespace_id, &*it.service_name)));
-        let count = i32::try_from(found.len()).unwrap_or(i32::MAX);
-        let start = page.wrapping_sub(1).wrapping_mul(size).max(0);
-        let end = start.wrapping_add(size).min(count);
-        if end < start || start > count {
-            return Ok(Response::jackson(&SubscriberPage::default()));
-        }
-        let shown =
-            found.into_iter().skip(usize::try_from(start).unwrap_or(0)).take(usize::try_from(end - start).unwrap_or(0));
-        Ok(Response::jackson(&SubscriberPage { subscribers: shown.collect(), count }))
     })
 }

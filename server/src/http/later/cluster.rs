@@ -8,6 +8,7 @@ use tandem_naming::model::{Cluster, HealthChecker, Metadata, health_checker};
 use super::call::Call;
 use super::envelope::{Outcome, PARAMETER_INVALID, SERVER_ERROR, ok};
 use super::host::Host;
+use crate::http::api::cluster::with_storable_port;
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
@@ -62,8 +63,7 @@ async fn update(call: Call<'_>) -> Outcome {
     call.field("checkPort", "Integer")?;
     call.field("useInstancePort4Check", "Boolean")?;
     let health_checker = health_checker::parse(call.field("healthChecker", "String")?)?;
-    let port = call.number::<u16>("checkPort")?.filter(|port| *port > 0);
-    let port = port.ok_or_else(|| PARAMETER_INVALID.because("Param 'checkPort' must not be 0"))?.into();
+    let port = call.number::<u16>("checkPort")?.unwrap_or(0).into();
     if call.node.naming.read().get(&id).is_none() {
         let (group, name) = (group_of(&id.name), name_of(&id.name));
         return Err(SERVER_ERROR.because(format!("service not found groupName: {group},serviceName: {name}")));
@@ -75,6 +75,7 @@ async fn update(call: Call<'_>) -> Outcome {
         use_instance_port: call.flag("useInstancePort4Check")? == Some(true),
         metadata: call.metadata()?.unwrap_or_default(),
     };
+    let settings = with_storable_port(settings).map_err(|why| PARAMETER_INVALID.because(why))?;
     call.node.naming.update_cluster(&id, name, &settings).await?;
     ok("ok")
 }

@@ -270,13 +270,18 @@ async fn remove(call: Call<'_>) -> Outcome {
     ok(true)
 }
 
-pub(super) async fn beta(call: Call<'_>) -> Outcome {
+async fn beta(call: Call<'_>) -> Outcome {
+    beta_of_type(call, None).await
+}
+
+pub(super) async fn beta_of_type(call: Call<'_>, file_type: Option<String>) -> Outcome {
     let (key, configs) = (call.config()?, call.node.configs()?);
     let found =
         call.configs()?.beta(&key).await?.ok_or_else(|| NOT_FOUND.with_status(404, "Config is not in beta."))?;
     let rule = GrayRule::beta(&found.beta_ips.unwrap_or_default());
     let basic = Basic {
         md5: Some(releases::md5(found.content.as_bytes())),
+        file_type,
         app_name: found.app_name.unwrap_or_default(),
         modify_time: configs.cache.get(&key).and_then(|item| Some(item.beta.as_ref()?.0.modified_ms)).unwrap_or(0),
         ..Basic::of(found.id.parse().unwrap_or(0), &key)

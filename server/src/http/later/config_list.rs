@@ -83,11 +83,25 @@ async fn export(call: Call<'_>) -> Outcome {
 }
 
 pub(super) fn transferred(Transferred { code, message, data }: Transferred) -> Outcome {
-    if code == 200 { ok(data) } else { enveloped(code, &message, data) }
+    let (code, message) = match (code, message.as_str()) {
+        (200, _) => return ok(data),
+        config_transfer::NO_NAMESPACE => (22_001, "namespace not exist"),
+        config_transfer::BAD_META => (code, "Imported metadata is invalid"),
+        config_transfer::BAD_NAME => (code, "No valid data was read"),
+        config_transfer::NO_DATA => (code, "Imported file data is empty"),
+        config_transfer::NOTHING_CHOSEN => (code, "No configuration selected"),
+        own => own,
+    };
+    enveloped(code, message, data)
 }
 
 async fn import(call: Call<'_>) -> Outcome {
-    transferred(config_transfer::import_into(call.node, call.request, "namespaceId").await?)
+    let mut done = config_transfer::import_into(call.node, call.request, "namespaceId").await?;
+    // An archive without any entry, not even a skipped one, has metadata that lists nothing.
+    if done.code == config_transfer::NO_DATA.0 && done.data == json!({"succCount": 0}) {
+        (done.code, done.message) = (config_transfer::BAD_META.0, config_transfer::BAD_META.1.to_owned());
+    }
+    transferred(done)
 }
 
 async fn clone(call: Call<'_>) -> Outcome {

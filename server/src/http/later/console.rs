@@ -20,7 +20,7 @@ pub(in crate::http) const IMPORT: &str = "/v3/console/cs/config/import";
 const NOTICE_BYTES_MAX: usize = 64 * 1024;
 
 /// Methods, the path below `/v3/admin`, and the path of the same handler.
-const TWINS: [(&[&str], &str, &str); 25] = [
+const TWINS: [(&[&str], &str, &str); 24] = [
     (&["POST", "DELETE"], "/cs/config", "/v3/console/cs/config"),
     (&["DELETE"], "/cs/config/beta", "/v3/console/cs/config/beta"),
     (&["DELETE"], "/cs/config/batch", "/v3/console/cs/config/batchDelete"),
@@ -40,7 +40,6 @@ const TWINS: [(&[&str], &str, &str); 25] = [
     (&["PUT"], "/ns/cluster", "/v3/console/ns/service/cluster"),
     (&["GET", "PUT", "DELETE"], "/core/namespace", "/v3/console/core/namespace"),
     (&["GET"], "/core/namespace/list", "/v3/console/core/namespace/list"),
-    (&["GET"], "/core/cluster/node/list", "/v3/console/core/cluster/nodes"),
     (&["GET", "POST", "PUT", "DELETE"], "/ai/mcp", "/v3/console/ai/mcp"),
     (&["GET"], "/ai/mcp/list", "/v3/console/ai/mcp/list"),
     (&["GET", "POST", "PUT", "DELETE"], "/ai/a2a", "/v3/console/ai/a2a"),
@@ -64,6 +63,7 @@ pub(super) fn routes(admin: &[Route]) -> Vec<Route> {
         ("/cs/config/list", route!(V3 "GET" "/v3/console/cs/config/searchDetail" => search)),
         ("/cs/config/clone", route!(V3 "POST" "/v3/console/cs/config/clone" => clone)),
         ("/ns/instance/list", route!(V3 "GET" "/v3/console/ns/instance/list" => instances)),
+        ("/core/cluster/node/list", route!(V3 "GET" "/v3/console/core/cluster/nodes" => members)),
         ("/core/namespace", route!(V3 "POST" "/v3/console/core/namespace" => namespace::create_by_custom_id)),
         ("/core/namespace/check", route!(V3 "GET" "/v3/console/core/namespace/exist" => namespace::exists)),
     ];
@@ -90,7 +90,11 @@ async fn detail(call: Call<'_>) -> Outcome {
 }
 
 async fn beta(call: Call<'_>) -> Outcome {
-    null_if_missing(config::beta(call).await)
+    // The editor needs the type, which only the formal version has.
+    let formal = call.node.configs()?.cache.get(&call.config()?);
+    null_if_missing(
+        config::beta_of_type(call, formal.and_then(|item| item.file_type.as_deref().map(str::to_owned))).await,
+    )
 }
 
 /// A star in a name makes it a pattern.
@@ -110,6 +114,10 @@ async fn clone(call: Call<'_>) -> Outcome {
 async fn instances(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
     ok(Page::of(instance_list::of_cluster(call, instance_list::listed_cluster(call))?, page, size))
+}
+
+async fn members(call: Call<'_>) -> Outcome {
+    state::members_at(call, call.text("keyword"))
 }
 
 async fn server_state(call: Call<'_>) -> Outcome {

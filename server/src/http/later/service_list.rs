@@ -37,7 +37,7 @@ async fn names(call: Call<'_>) -> Outcome {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Summary {
+pub(super) struct Summary {
     name: String,
     group_name: String,
     cluster_count: usize,
@@ -46,7 +46,7 @@ struct Summary {
     trigger_flag: String,
 }
 
-fn summary(service: &Service) -> Summary {
+pub(super) fn summary(service: &Service) -> Summary {
     let (name, state) = (&service.id().name, service.read());
     let (count, healthy) = (state.all_shown().count(), state.all_shown().filter(|it| it.healthy).count());
     Summary {
@@ -78,7 +78,7 @@ async fn list(call: Call<'_>) -> Outcome {
     let only_filled = call.flag("ignoreEmptyService")? == Some(true);
     let query = ServicesQuery { namespace: call.namespace(), size: i32::MAX, only_filled, ..ServicesQuery::default() };
     let readable = call.node.naming.readable(call.request.user.as_ref(), query.namespace)?;
-    let (mut services, _) = catalog::page_of(readable, &query)?;
+    let (mut services, _) = catalog::page_of(readable.map(catalog::in_later_order), &query)?;
     services.retain(|it| has_part(group_of(&it.id().name), group) && has_part(name_of(&it.id().name), name));
     let page = Page::of(services, page, size);
     match call.flag("withInstances")? {

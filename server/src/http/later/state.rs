@@ -108,14 +108,16 @@ async fn switches(call: Call<'_>) -> Outcome {
     if call.is_v2() {
         return ok(&*switches);
     }
-    let renamed =
-        |(name, value): (String, Value)| match name.strip_prefix("push").and_then(|it| it.strip_suffix("Version")) {
-            Some(language) => (format!("pushVersionOf{}", language.replace("CSharp", "Csharp")), value),
-            None => (name, value),
-        };
+    let renamed = |(name, value): (String, Value)| (later_switch_name(&name).unwrap_or(name), value);
     // By way of text, so that floats keep their digits.
     let fields = serde_json::to_string(&*switches).and_then(|text| serde_json::from_str::<Map<_, _>>(&text));
     ok(fields.unwrap_or_default().into_iter().map(renamed).collect::<Map<_, _>>())
+}
+
+/// The name of a switch in Nacos 3.1, if that version has renamed it.
+pub(super) fn later_switch_name(name: &str) -> Option<String> {
+    let language = name.strip_prefix("push")?.strip_suffix("Version")?;
+    Some(format!("pushVersionOf{}", language.replace("CSharp", "Csharp")))
 }
 
 async fn set_switch(call: Call<'_>) -> Outcome {
@@ -164,12 +166,17 @@ async fn own_state(call: Call<'_>) -> Outcome {
 }
 
 async fn members(call: Call<'_>) -> Outcome {
+    members_at(call, call.text("address"))
+}
+
+/// The members whose address begins with this text.
+pub(super) fn members_at(call: Call<'_>, address: &str) -> Outcome {
     let illegal = |text| Code(23_000, "illegal state").because(format!("Illegal state: {text}"));
     let parse = |text: &str| {
         serde_json::from_value::<MemberState>(text.to_uppercase().into()).map_err(|_| illegal(text.to_owned()))
     };
     let (state, mut all) = (call.given("state").map(parse).transpose()?, call.node.members.all());
-    all.retain(|member| member.address.starts_with(call.text("address")) && state.is_none_or(|it| it == member.state));
+    all.retain(|member| member.address.starts_with(address) && state.is_none_or(|it| it == member.state));
     ok(all.into_iter().map(Member::as_official).collect::<Vec<_>>())
 }
 

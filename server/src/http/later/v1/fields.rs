@@ -1,8 +1,10 @@
 //! Turns a response of 1.4 into that of 2.x, where only some fields differ. They are all rare.
 
 use serde_json::{Value, json};
+use tandem_common::compat::Behaviour;
 
 use crate::http::api::{config, config_transfer};
+use crate::http::later::state::later_switch_name;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::routes::Route;
@@ -12,10 +14,15 @@ use crate::node::Node;
 pub(in crate::http) fn amend(node: &Node, route: &Route, request: &Request, response: &mut Response) {
     let is_on = |name| request.params.get(name) == Some("true");
     let has = |name| request.params.get(name).is_some();
+    let has_new_names = node.compat().has(Behaviour::RenamedFields);
     let change: &dyn Fn(&mut Value) -> Option<()> = match (route.method, route.path) {
         _ if response.status != 200 => return,
         ("GET", "/v1/ns/service") => &context_type,
-        ("GET", "/v1/ns/catalog/service") => &catalog_service,
+        ("GET", "/v1/ns/catalog/service") => &|body| catalog_service(body, has_new_names),
+        ("GET", "/v1/ns/operator/switches" | "/v1/ns/ops/switches") if has_new_names => &switches,
+        ("GET", "/v2/ns/operator/switches" | "/v2/ns/ops/switches") if has_new_names => {
+            &|body| switches(body.get_mut("data")?)
+        }
         ("GET", "/v1/ns/operator/metrics" | "/v1/ns/ops/metrics")
             if request.params.get("onlyStatus") != Some("false") =>
         {
@@ -44,11 +51,20 @@ fn context_type(service: &mut Value) -> Option<()> {
     Some(())
 }
 
-fn catalog_service(body: &mut Value) -> Option<()> {
+fn catalog_service(body: &mut Value, has_new_names: bool) -> Option<()> {
     for cluster in body.get_mut("clusters")?.as_array_mut()? {
         *cluster.get_mut("defaultCheckPort")? = cluster.get("defCkport")?.clone();
+        if has_new_names {
+            cluster["useIpPort4Check"] = cluster.get("useIPPort4Check")?.clone();
+        }
     }
     context_type(body.get_mut("service")?)
+}
+
+fn switches(switches: &mut Value) -> Option<()> {
+    let switches = switches.as_object_mut()?;
+    switches.extend(switches.clone().into_iter().filter_map(|(name, value)| Some((later_switch_name(&name)?, value))));
+    Some(())
 }
 
 fn only_status(body: &mut Value) -> Option<()> {

@@ -2,10 +2,11 @@
 //! Paths, permissions and the spelling of parameters are those of [`crate::http::api`]; the rules are those of `/v2`.
 //!
 //! # Layout
-//! - `instance`, `service`, `others`: the handlers that replace those of 1.4
+//! - `instance`, `service`, `catalog`, `others`: the handlers that replace those of 1.4
 //! - `fields`: responses that differ only in some fields; `added`: endpoints that 1.4 lacks
 
 mod added;
+mod catalog;
 mod fields;
 mod instance;
 mod others;
@@ -59,6 +60,7 @@ pub(in crate::http) fn route(node: &Node, route: Route) -> Route {
         ("DELETE", "/v1/ns/service") => boxed!(service::remove),
         ("GET", "/v1/ns/service") => boxed!(service::detail),
         ("GET", "/v1/ns/service/list") => boxed!(service::list),
+        ("GET", "/v1/ns/catalog/services") => boxed!(catalog::services),
         ("POST", "/v1/cs/configs") => others::publish,
         ("GET", "/v1/console/namespaces") => boxed!(others::namespaces),
         ("GET", "/v1/console/server/state") => boxed!(others::state),
