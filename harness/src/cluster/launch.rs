@@ -14,8 +14,8 @@ use super::kubernetes::{Namespace, Pod};
 use super::local::Process;
 use super::mariadb::MariaDb;
 use super::nacos::{self, Nacos};
-use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice};
-use super::ports::Ports;
+use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice, WITH_CONSOLE};
+use super::ports::{CONSOLE_OFFSET, Ports};
 use super::process::{self, CommandLine};
 use super::reference::{Artifact, CacheState, DEFAULT_VERSION};
 use super::rnacos::Rnacos;
@@ -31,6 +31,8 @@ use crate::cluster::recorder::{Recorder, Wire};
 
 /// Context path of everything this harness starts.
 pub(super) const CONTEXT_PATH: &str = "/nacos";
+
+const CONSOLE_PORT: &str = "nacos.console.port";
 
 /// Address by which other members know a recorded node, and the address on which it listens.
 const KNOWN_IP: &str = "127.0.0.2";
@@ -282,6 +284,7 @@ async fn start(
     // A start that had to be repeated is no part of the measured time.
     let mut begun = Instant::now();
     let places: Vec<_> = seats.iter().zip(launchers).collect();
+    cluster.has_consoles = places.iter().all(|(seat, launcher)| launcher.opens_console(seat, options));
     let lonely = if cluster.needs_official_majority() { without_majority(&places) } else { Vec::new() };
     let (first, others): (Vec<_>, Vec<_>) = places.into_iter().partition(|(seat, _)| lonely.contains(&seat.index));
     if !first.is_empty() {
@@ -305,7 +308,7 @@ async fn start(
     begun += with_logs(usable, cluster, &seats).await?;
     cluster.ready = begun.elapsed();
     cluster.cpu_seconds = cluster.cpu_seconds();
-    Ok(())
+    with_logs(cluster.wait_consoles(options.ready_timeout).await, cluster, &seats).await
 }
 
 /// Starts the nodes with these seats.
@@ -510,15 +513,37 @@ impl Launcher {
             // The harness changes leaders and switches from an address that is in no member list.
             command.args.push(format!("-Dtandem.peer.trusted={}", fabric.address(Endpoint::Clients)).into());
         }
-        let properties = || options.properties_of(seat.index);
-        let is_as_nacos_3 = properties().any(|(key, version)| key == COMPAT && version.starts_with("3."));
-        if matches!(self, Self::Tandem(_)) && is_as_nacos_3 && !properties().any(|(key, _)| key == "nacos.console.port")
-        {
+        let names_port = options.properties_of(seat.index).any(|(key, _)| key == CONSOLE_PORT);
+        if self.opens_console(seat, options) {
+            // Java takes its flags before the main class.
+            let at = if matches!(self, Self::Nacos(_)) { 0 } else { command.args.len() };
+            command.args.insert(at, format!("-D{CONSOLE_PORT}={}", seat.port + CONSOLE_OFFSET).into());
+        } else if matches!(self, Self::Tandem(_)) && self.is_of_nacos_3(seat, options) && !names_port {
             // All nodes would want the port 8080, which the run has not reserved.
             command.args.push("-Dnacos.deployment.type=server".into());
         }
         command.namespace = fabric.and_then(|fabric| fabric.namespace(seat.index)).cloned();
         Ok(command)
+    }
+
+    /// Whether a node is a process of Nacos 3, or one that stands in for it.
+    fn is_of_nacos_3(&self, seat: &Seat, options: &LaunchOptions) -> bool {
+        match self {
+            Self::Nacos(nacos) => nacos.version.starts_with("3."),
+            Self::Tandem(_) => {
+                options.properties_of(seat.index).any(|(key, version)| key == COMPAT && version.starts_with("3."))
+            }
+            Self::Rnacos(_) | Self::Image { .. } => false,
+        }
+    }
+
+    fn opens_console(&self, seat: &Seat, options: &LaunchOptions) -> bool {
+        let lacks_port = match self {
+            Self::Tandem(tandem) => tandem.is_former(),
+            // Only the launcher of the Maven artifacts starts the console by its port.
+            _ => options.nacos_home.is_some(),
+        };
+        options.properties.contains_key(WITH_CONSOLE) && self.is_of_nacos_3(seat, options) && !lacks_port
     }
 
     /// A node before its start.

@@ -45,7 +45,7 @@ pub(crate) mod nacos2;
 pub mod nemesis;
 pub mod network;
 pub mod options;
-mod ports;
+pub(crate) mod ports;
 pub(crate) mod process;
 pub(crate) mod procfs;
 pub mod progress;
@@ -101,6 +101,8 @@ pub struct Cluster {
     /// Processor seconds of each node until it was ready; empty where it cannot be read.
     pub cpu_seconds: Vec<f64>,
 
+    /// Whether every node has the console of Nacos 3 at [`ports::CONSOLE_OFFSET`].
+    pub(crate) has_consoles: bool,
     /// The recorder of messages between members, if requested.
     recorder: Option<Recorder>,
     /// The process, container or pod of each node, in the same order.
@@ -249,6 +251,7 @@ impl Cluster {
             nodes,
             ready: Duration::ZERO,
             cpu_seconds: Vec::new(),
+            has_consoles: false,
             recorder: None,
             prober: Prober::new()?,
             dir: None,

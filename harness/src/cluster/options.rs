@@ -29,6 +29,9 @@ pub(crate) const COMPAT: &str = "tandem.compat";
 /// The beginning of the properties that no node gets.
 const OF_THE_HARNESS: &str = "harness.";
 
+/// The property with which processes of Nacos 3, and those that stand in for it, open the port of their console.
+pub(crate) const WITH_CONSOLE: &str = "harness.console";
+
 /// The delays of real Nacos, in ms, that a tuned target sets to 0: replication in 1.x, replication and push from 2.0 on.
 /// Its task queues are still polled every 100 ms.
 const DELAYS: [&str; 3] =

@@ -1,6 +1,6 @@
 //! Reserves the ports of a cluster's nodes: P for HTTP, and those that Nacos nodes derive from it. P − 1000 is the raft
 //! port (`compat/spec/reference-targets.md` §4.1). From 2.0 on, P + 1000 is for clients and P + 1001 for members
-//! (`compat/spec/grpc.md` §1).
+//! (`compat/spec/grpc.md` §1). The harness puts the console of 3.x at P + 1002.
 //!
 //! An abstract Unix socket holds each reserved port. Such sockets belong to the network namespace like the ports, leave no
 //! file behind, and the kernel releases them however the process ends.
@@ -21,8 +21,11 @@ const OFFICIAL_PORT: u16 = 8848;
 /// Lowest HTTP port taken by default: with five digits throughout, addresses sort like their numbers.
 const PORT_MIN: u16 = 11_000;
 
-/// Ports from P − 1000 to P + 1001.
-const DERIVED: [i32; 4] = [0, -(PORT_OFFSET as i32), PORT_OFFSET as i32, PORT_OFFSET as i32 + 1];
+/// Distance from a node's HTTP port to the port of its console.
+pub(super) const CONSOLE_OFFSET: u16 = PORT_OFFSET + 2;
+
+/// Ports from P − 1000 to P + 1002.
+const DERIVED: [i32; 5] = [0, -(PORT_OFFSET as i32), PORT_OFFSET as i32, PORT_OFFSET as i32 + 1, CONSOLE_OFFSET as i32];
 
 /// Begin of the ephemeral range where the kernel does not say (its own default).
 const EPHEMERAL_MIN: u16 = 32_768;
@@ -44,7 +47,7 @@ impl Ports {
     pub(crate) fn reserve(count: usize, range: Option<&RangeInclusive<u16>>) -> anyhow::Result<Self> {
         let (low, high) = match range {
             Some(range) => (*range.start(), *range.end()),
-            None => (PORT_MIN, ephemeral_min().saturating_sub(PORT_OFFSET + 2)),
+            None => (PORT_MIN, ephemeral_min().saturating_sub(CONSOLE_OFFSET + 1)),
         };
         if low <= PORT_OFFSET || low > high {
             bail!("no usable ports between {low} and {high}: each node also needs its port minus {PORT_OFFSET}");
@@ -75,6 +78,12 @@ impl Ports {
         self.http.append(&mut more.http);
         self._held.append(&mut more._held);
     }
+}
+
+/// The address of the console of the node at this `host:port`.
+pub(crate) fn console_of(address: &str) -> String {
+    let (host, port) = address.rsplit_once(':').unwrap_or_default();
+    format!("{host}:{}", port.parse().unwrap_or(0_u16).saturating_add(CONSOLE_OFFSET))
 }
 
 /// Claims all ports of a node, or none.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 
+use super::ports::console_of;
 use super::ready::UNANNOUNCED_LEADER;
 use super::runtime::Runtime as _;
 use super::spec::is_first_generation;
@@ -207,6 +208,21 @@ impl Cluster {
                     bail!("{}: {missing} after {} s", node.address, SWITCH_LIMIT.as_secs());
                 }
                 tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the consoles of official nodes listen, if they have any. A console starts after its node is usable.
+    pub(super) async fn wait_consoles(&self, limit: Duration) -> anyhow::Result<()> {
+        let begun = Instant::now();
+        let official = self.nodes.iter().filter(|node| self.has_consoles && node.kind == NodeKind::Nacos);
+        for console in official.map(|node| console_of(&node.address)) {
+            while let Err(error) = tokio::net::TcpStream::connect(&console).await {
+                if begun.elapsed() > limit {
+                    bail!("the console at {console} does not listen after {} s: {error}", limit.as_secs());
+                }
+                tokio::time::sleep(self.poll_interval()).await;
             }
         }
         Ok(())

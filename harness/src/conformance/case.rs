@@ -237,6 +237,11 @@ impl Case {
         Self { id: id.to_owned(), ..Self::default() }
     }
 
+    /// Whether the request goes to the port of the console of Nacos 3, which has no context path.
+    pub(super) fn is_of_console(&self) -> bool {
+        self.path.starts_with("/v3/console/")
+    }
+
     /// Whether repeating the request is harmless.
     pub fn may_repeat(&self, topology: Topology) -> bool {
         let poll = self.rule(topology).and_then(|rule| rule.poll).or(self.poll);

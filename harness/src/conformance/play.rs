@@ -14,6 +14,7 @@ use super::raw::{self, Step};
 use super::taken::Taken;
 use crate::client::Access;
 use crate::client::wire::{self, Limits, Request, WireError};
+use crate::cluster::ports::console_of;
 use crate::cluster::{Cluster, NodeKind};
 
 /// Characters that `application/x-www-form-urlencoded` does not encode. A space becomes `%20`, which every server
@@ -167,7 +168,8 @@ pub async fn exchange(case: &Case, place: &Place, limits: &Limits) -> Result<Ans
 
 async fn exchange_by(case: &Case, place: &Place, access: &Access, limits: &Limits) -> Result<Answer, WireError> {
     let mut answer = if case.raw.is_empty() {
-        wire::exchange_by(place.asked(), access, request(case, place), limits).await.map(Answer::from)?
+        let address = if case.is_of_console() { &console_of(place.asked()) } else { place.asked() };
+        wire::exchange_by(address, access, request(case, place), limits).await.map(Answer::from)?
     } else {
         raw::converse_by(place, access, &case.raw).await?
     };

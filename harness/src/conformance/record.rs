@@ -15,6 +15,7 @@ use super::place::Fixture;
 use super::play::{Pace, Player, described};
 use super::recording::{Line, RecordedWith, WITH_FILE, cases_file};
 use super::runner::{place, topology};
+use super::session::NO_CONSOLE;
 use crate::cluster::Cluster;
 use crate::cluster::spec::is_first_generation;
 
@@ -56,7 +57,14 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
     let mut player = Player::new(&place, &pace);
     let mut lines = Vec::new();
     let mut settled = Instant::now();
-    for case in cases.select(recording.version, topology) {
+    let (asked, unreachable): (Vec<_>, Vec<_>) = cases
+        .select(recording.version, topology)
+        .into_iter()
+        .partition(|case| target.has_consoles || !case.is_of_console());
+    if !unreachable.is_empty() {
+        tracing::warn!("{} cases are not recorded: {NO_CONSOLE}", unreachable.len());
+    }
+    for case in asked {
         if let Some(seconds) = case.deadline {
             sleep(Duration::from_secs_f64(seconds)).await;
         }

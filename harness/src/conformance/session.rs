@@ -15,13 +15,17 @@ use super::logins::{self, AUTH};
 use super::recording::Recordings;
 use super::runner;
 use crate::cluster::nacos::is_naming_only;
-use crate::cluster::options::PUSH_DELAY;
+use crate::cluster::options::{PUSH_DELAY, WITH_CONSOLE};
 use crate::cluster::spec::{Kind, is_first_generation};
 use crate::cluster::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch};
 use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
 
 /// Version of the recorded real server. Targets must match it by default.
 pub const VERSION: &str = "1.4.1";
+
+/// Why a target gets no case for the console's port.
+pub(super) const NO_CONSOLE: &str =
+    "the harness knows the console's port only where it chooses it: at processes of Tandem and Nacos 3";
 
 /// The most sequences that run at the same time, each with servers of its own. They mostly wait.
 fn at_once(topology: Topology) -> usize {
@@ -170,7 +174,12 @@ impl Session {
                 all.informative.insert(cluster.target.clone());
             }
         }
-        let judged = runner::Options { informative: all.informative.clone(), ..judged.clone() };
+        let mut judged = runner::Options { informative: all.informative.clone(), ..judged.clone() };
+        let has_expectations = reference.as_ref().is_none_or(|it| it.has_consoles);
+        for cluster in subjects.iter().chain(&reference).filter(|it| !(it.has_consoles && has_expectations)) {
+            let of_console = cases.cases.iter().filter(|it| it.is_of_console()).map(|it| (it.id.clone(), NO_CONSOLE));
+            judged.withheld.entry(cluster.target.clone()).or_default().extend(of_console);
+        }
         let asked: Vec<&Cluster> = subjects.iter().collect();
         all.results.extend(runner::run_all(cases, &asked, reference.as_ref(), recordings, &judged).await);
         all.reference = reference.as_ref().map(|it| it.target.clone());
@@ -235,6 +244,10 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
         options.open_to_operators();
         // Cases register instances for 15 minutes, and later ones read them. Real Nacos would drop them after three (L21).
         options.properties.entry("nacos.naming.client.expired.time".to_owned()).or_insert_with(|| "3600000".to_owned());
+    }
+    let is_about_console = |key: &String| key.starts_with("nacos.console.") || key == "nacos.deployment.type";
+    if sequence == "v3" && !given.properties.keys().any(is_about_console) {
+        options.properties.insert(WITH_CONSOLE.to_owned(), true.to_string());
     }
     if sequence == GRPC {
         // Official servers speak TLS on this port once they have a certificate.
