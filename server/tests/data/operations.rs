@@ -88,7 +88,17 @@ fn a_permission_is_looked_up_and_the_actuator_lists_its_endpoints() {
 
 #[test]
 fn the_subscribers_of_a_namespace_are_not_those_of_a_longer_one() {
-    let mut nodes: [Node; 2] = std::array::from_fn(|_| Node { flags: closing(&[PASSWORD]), ..Node::new() });
+    lists_the_subscribers_of_one_namespace(&closing(&[PASSWORD]));
+}
+
+#[test]
+fn subscribers_of_a_longer_namespace_are_hidden_when_only_operators_log_in() {
+    let flags = closing(&[PASSWORD]).into_iter().map(|it| it.replace("auth.enabled", "auth.admin.enabled"));
+    lists_the_subscribers_of_one_namespace(&flags.collect::<Vec<_>>());
+}
+
+fn lists_the_subscribers_of_one_namespace(flags: &[String]) {
+    let mut nodes: [Node; 2] = std::array::from_fn(|_| Node { flags: flags.to_vec(), ..Node::new() });
     start_cluster(&mut nodes);
     let admin = Api::admin(&nodes[0]);
     let _sdks = [(0, "dev-secret"), (1, "dev-secret"), (1, "dev")].map(|(at, namespace)| {

@@ -67,7 +67,7 @@ async fn find(node: &Node, request: &Request, is_later: bool) -> Result<Vec<Remo
     node.subscribers.forget_silent(tandem_common::clock::now_ms(), node.switches.get().default_push_cache_millis);
     let mut own = node.subscribers.search(&service, &namespace);
     // Nacos 1.4 also lists the namespaces that begin with this one, under its name. No permission covers those.
-    if is_later || node.needs_login() {
+    if is_later || node.needs_login_at(None) {
         own.retain(|known| *known.service.namespace == *namespace);
     }
     let mut found: IndexSet<RemoteSubscriber> = own
