@@ -102,7 +102,8 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
         artifacts: target.nodes.iter().map(|node| format!("{} {}", node.launch, node.artifact)).collect(),
         places: BTreeMap::from([(topology.name().to_owned(), place.clone())]),
     };
-    save(&lines, with, topology, recording)?;
+    let unasked: Vec<_> = unreachable.iter().map(|case| case.id.as_str()).collect();
+    save(&lines, &unasked, with, topology, recording)?;
     Ok(lines.len())
 }
 
@@ -127,9 +128,15 @@ pub(super) fn blank(case: &Case, topology: Topology) -> Line {
     }
 }
 
-/// Replaces the lines of the recorded cases. Lines of other runs stay, and so do the addresses of their servers. New
-/// lines then use the same addresses.
-fn save(lines: &[Line], mut with: RecordedWith, topology: Topology, recording: &Recording<'_>) -> Result<()> {
+/// Replaces the lines of the recorded cases. Lines of other runs and of `unasked` cases stay, and so do the addresses of
+/// their servers. New lines then use the same addresses.
+fn save(
+    lines: &[Line],
+    unasked: &[&str],
+    mut with: RecordedWith,
+    topology: Topology,
+    recording: &Recording<'_>,
+) -> Result<()> {
     let out = recording.folder;
     std::fs::create_dir_all(out).with_context(|| format!("cannot make {}", out.display()))?;
     let file = cases_file(recording.sequence);
@@ -141,7 +148,7 @@ fn save(lines: &[Line], mut with: RecordedWith, topology: Topology, recording: &
     let mut kept = IndexMap::new();
     for text in std::fs::read_to_string(&cases_path).unwrap_or_default().lines() {
         let line: Line = serde_json::from_str(text).with_context(|| format!("in {}", cases_path.display()))?;
-        if line.topology != topology || !recording.only.is_empty() {
+        if line.topology != topology || !recording.only.is_empty() || unasked.contains(&line.id.as_str()) {
             kept.insert((line.topology, line.id), text.to_owned());
         }
     }
@@ -177,4 +184,26 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<()> {
     file.write_all(text.as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
     file.persist(path).with_context(|| format!("cannot replace {}", path.display()))?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_whole_recording_keeps_the_cases_that_it_could_not_ask() {
+        let folder = tempfile::tempdir().unwrap();
+        let recording = Recording { sequence: "v3", only: &[], version: "3.1.0", folder: folder.path() };
+        let saved = |ids: &[&str], status: u16, unasked: &[&str]| {
+            let line = |id| serde_json::json!({"id": id, "topology": "standalone", "method": "GET", "path": "/", "status": status, "body": ""});
+            let lines: Vec<Line> = ids.iter().map(|id| serde_json::from_value(line(id)).unwrap()).collect();
+            let with = serde_json::json!({"how": "", "when": "", "artifacts": [], "places": {}});
+            save(&lines, unasked, serde_json::from_value(with).unwrap(), Topology::Standalone, &recording).unwrap();
+            let text = std::fs::read_to_string(folder.path().join(cases_file("v3"))).unwrap();
+            let lines = text.lines().map(|it| serde_json::from_str::<Line>(it).unwrap());
+            lines.map(|it| format!("{} {}", it.id, it.status)).collect::<Vec<_>>()
+        };
+        saved(&["console", "admin", "removed"], 200, &[]);
+        assert_eq!(saved(&["admin"], 400, &["console"]), ["console 200", "admin 400"]);
+    }
 }
