@@ -190,11 +190,11 @@ impl Mixed {
         };
         let old = register(from, 1).await;
         self.until_listed("moved", "1*1.0").await;
-        self.write(from, &format!("PUT {INSTANCE}"), "serviceName=moved&ip=127.0.0.1&port=1&enabled=false").await;
+        self.write(2, &format!("PUT {INSTANCE}"), "serviceName=moved&ip=127.0.0.1&port=1&enabled=false").await;
         self.until_listed("moved", "").await;
         let _new = register(to, 1).await;
         drop(old);
-        let log = self.cluster.nodes[from].logs.as_ref().unwrap().join("stdout.log");
+        let log = self.cluster.nodes[2].logs.as_ref().unwrap().join("stdout.log");
         let is_written = async || std::fs::read_to_string(&log).unwrap().contains("an override is written again");
         eventually_ok(WAIT, async || {
             is_written().await.then_some(()).ok_or("no official node has removed the override")
@@ -274,7 +274,9 @@ async fn writes_reach_the_other_kind(target: &str) {
     options.properties.insert("dumpChangeOn".to_owned(), "false".to_owned());
     options.properties.insert("management.endpoints.web.exposure.include".to_owned(), "prometheus".to_owned());
     let mixed = Mixed::start(target, options).await;
-    tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"), mixed.moves_offline(2, 0));
+    // Nacos 2.2 gets the instances of a Tandem node as batches, and the end of a batch removes no override.
+    let left = if target.contains("@2.2") { 1 } else { 2 };
+    tokio::join!(mixed.writes_at(0, "official"), mixed.writes_at(2, "tandem"), mixed.moves_offline(left, 0));
     if target.contains("@2.") {
         let history =
             async |node| mixed.ask(node, "GET /v1/cs/history", "search=accurate&dataId=kept-tandem&group=G").await.1;
