@@ -239,11 +239,9 @@ impl Host for Serving<'_> {
     fn import<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, serde_json::Value> {
         Box::pin(async move {
             let mut imported = config_transfer::import_into(self.node, &self.by(user), "ns").await?;
-            if let Some(data) = imported.data.as_object_mut().filter(|_| imported.code != 200) {
-                data.extend([
-                    ("code".to_owned(), imported.code.into()),
-                    ("message".to_owned(), imported.message.into()),
-                ]);
+            if let (Some(rejection), Some(data)) = (imported.rejection, imported.data.as_object_mut()) {
+                let (code, message) = rejection.in_v1();
+                data.extend([("code".to_owned(), code.into()), ("message".to_owned(), message.into())]);
             }
             Ok(imported.data)
         })

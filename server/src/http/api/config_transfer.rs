@@ -32,13 +32,6 @@ use crate::http::routes::Answer;
 use crate::http::streams::Download;
 use crate::node::Node;
 
-/// The official codes and messages of a transfer that does nothing.
-pub(in crate::http) const NO_NAMESPACE: (u32, &str) = (100_001, "目标 namespace 不存在");
-pub(in crate::http) const BAD_META: (u32, &str) = (100_002, "导入的元数据非法");
-pub(in crate::http) const BAD_NAME: (u32, &str) = (100_003, "未读取到合法数据");
-pub(in crate::http) const NO_DATA: (u32, &str) = (100_005, "导入的文件数据为空");
-pub(in crate::http) const NOTHING_CHOSEN: (u32, &str) = (100_006, "没有选择任何配制");
-
 /// How Spring names the method when there is no body.
 const CLONE: &str = "public com.alibaba.nacos.common.model.RestResult<java.util.Map<java.lang.String, java.lang.Object>> \
     com.alibaba.nacos.config.server.controller.ConfigController.cloneConfig(javax.servlet.http.HttpServletRequest,\
@@ -46,22 +39,63 @@ const CLONE: &str = "public com.alibaba.nacos.common.model.RestResult<java.util.
     SameNamespaceCloneConfigBean>,com.alibaba.nacos.config.server.model.SameConfigPolicy) \
     throws com.alibaba.nacos.api.exception.NacosException";
 
+/// Why an import or a clone does nothing.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::http) enum Rejection {
+    NoNamespace,
+    BadMeta,
+    BadName,
+    /// There is no file, no usable entry in it, or no configuration with a chosen id.
+    NoData,
+    /// The archive has no entry, not even one to skip.
+    NoEntry,
+    NothingChosen,
+    LargeContent,
+    LargeArchive,
+}
+
+impl Rejection {
+    /// The code and the message of `/v1`.
+    pub(in crate::http) fn in_v1(self) -> (u32, String) {
+        match self {
+            Self::NoNamespace => (100_001, "目标 namespace 不存在".into()),
+            Self::BadMeta => (100_002, "导入的元数据非法".into()),
+            Self::BadName => (100_003, "未读取到合法数据".into()),
+            Self::NoData | Self::NoEntry => (100_005, "导入的文件数据为空".into()),
+            Self::NothingChosen => (100_006, "没有选择任何配制".into()),
+            Self::LargeContent => (100_003, validate::too_large()),
+            Self::LargeArchive => (100_003, archive::too_large()),
+        }
+    }
+}
+
 /// The result of an import or a clone. Its status is always 200.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(in crate::http) struct Transferred {
-    /// 200, or why nothing was done.
-    pub code: u32,
-    pub message: String,
+    pub rejection: Option<Rejection>,
     pub data: Value,
 }
 
-fn transferred(code: u32, message: &str, data: impl Serialize) -> Result<Transferred, ApiError> {
-    let data = serde_json::to_value(data).map_err(|error| ApiError::internal(error.to_string()))?;
-    Ok(Transferred { code, message: message.to_owned(), data })
+impl Transferred {
+    fn in_v1(self, success: &str) -> Result<Response, ApiError> {
+        #[derive(Serialize)]
+        struct Body {
+            code: u32,
+            message: String,
+            data: Value,
+        }
+        let (code, message) = self.rejection.map_or_else(|| (200, success.to_owned()), Rejection::in_v1);
+        Response::json(&Body { code, message, data: self.data })
+    }
 }
 
-fn refused((code, message): (u32, &str)) -> Result<Transferred, ApiError> {
-    transferred(code, message, json!({"succCount": 0}))
+fn transferred(rejection: Option<Rejection>, data: impl Serialize) -> Result<Transferred, ApiError> {
+    let data = serde_json::to_value(data).map_err(|error| ApiError::internal(error.to_string()))?;
+    Ok(Transferred { rejection, data })
+}
+
+fn refused(rejection: Rejection) -> Result<Transferred, ApiError> {
+    transferred(Some(rejection), json!({"succCount": 0}))
 }
 
 /// How to treat configurations that already exist.
@@ -151,7 +185,7 @@ fn unwritable(error: impl std::fmt::Display) -> ApiError {
 
 /// `import=true`
 pub(super) fn import<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async { Response::json(&import_into(node, request, "namespace").await?) })
+    Box::pin(async { import_into(node, request, "namespace").await?.in_v1("导入成功") })
 }
 
 /// Imports the archive of a request into the namespace that this parameter names.
@@ -181,12 +215,12 @@ async fn import_file(
     file: Option<impl Read + Seek + Send>,
 ) -> Result<Transferred, ApiError> {
     let policy = policy(params.spring_optional("policy", ""))?;
-    let Some(file) = file else { return transferred(NO_DATA.0, NO_DATA.1, json!({})) };
+    let Some(file) = file else { return transferred(Some(Rejection::NoData), json!({})) };
     let (configs, tenant) = (node.configs()?, plain_tenant(params.spring_optional(namespace, "")));
     let permitted = request.configs(node)?;
     permitted.check_some(tenant, Action::Write)?;
     if !namespaces::exists(node.database()?, tenant).await? {
-        return refused(NO_NAMESPACE);
+        return refused(Rejection::NoNamespace);
     }
     let _turn = configs.transfers.acquire().await;
     let stored = |config: Imported| (ConfigKey::new(&config.data_id, &config.group, tenant), Formal::from(config));
@@ -209,7 +243,7 @@ async fn import_file(
     let unreadable = |_| ConfigError::Refused("the archive cannot be read any more".to_owned());
     let mut imported = unpacker.map(|config| config.map(stored).map_err(unreadable));
     let outcome = configs.transfer_each(&mut imported, policy, &source(request)).await?;
-    transferred(200, "导入成功", Naming::these(outcome, &skipped))
+    transferred(None, Naming::these(outcome, &skipped))
 }
 
 /// The data of a response, with the entries that were not imported if there are any.
@@ -228,15 +262,15 @@ impl<'a, T> Naming<'a, T> {
 }
 
 fn refused_archive(refusal: &Refusal) -> Result<Transferred, ApiError> {
-    let (large_content, large) = (validate::too_large(), archive::too_large());
-    let (code, message) = match refusal.why {
-        Unusable::Meta => BAD_META,
-        Unusable::Name => BAD_NAME,
-        Unusable::Empty => NO_DATA,
-        Unusable::LargeContent => (BAD_NAME.0, &*large_content),
-        Unusable::Large => (BAD_NAME.0, &*large),
+    let rejection = match refusal.why {
+        Unusable::Meta => Rejection::BadMeta,
+        Unusable::Name => Rejection::BadName,
+        Unusable::Empty if refusal.findings.count == 0 => Rejection::NoEntry,
+        Unusable::Empty => Rejection::NoData,
+        Unusable::LargeContent => Rejection::LargeContent,
+        Unusable::Large => Rejection::LargeArchive,
     };
-    transferred(code, message, Naming::these(json!({"succCount": 0}), &refusal.findings))
+    transferred(Some(rejection), Naming::these(json!({"succCount": 0}), &refusal.findings))
 }
 
 /// A configuration to clone, and its new name.
@@ -253,7 +287,10 @@ bean!(Chosen = Chosen::default();
 
 /// `clone=true`
 pub(super) fn clone<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    Box::pin(async { Response::json(&clone_into(node, request, request.params.spring_required("tenant")?).await?) })
+    Box::pin(async {
+        let cloned = clone_into(node, request, request.params.spring_required("tenant")?).await?;
+        cloned.in_v1("Clone Completed Successfully")
+    })
 }
 
 /// Copies the configurations that the body of a request names into a namespace.
@@ -266,18 +303,18 @@ pub(in crate::http) async fn clone_into(
     let chosen: Vec<Chosen> = rest_result::body(request, CLONE)?;
     let policy = policy(request.params.spring_optional("policy", ""))?;
     if chosen.is_empty() {
-        return refused(NOTHING_CHOSEN);
+        return refused(Rejection::NothingChosen);
     }
     let configs = request.configs(node)?;
     configs.check_some(tenant, Action::Write)?;
     if !namespaces::exists(node.database()?, tenant).await? {
-        return refused(NO_NAMESPACE);
+        return refused(Rejection::NoNamespace);
     }
     let ids: Vec<_> = chosen.iter().map(|chosen| chosen.id).collect();
     let _turn = node.configs()?.transfers.acquire().await;
     let found = configs.export(&ids).await?;
     if found.is_empty() {
-        return refused(NO_DATA);
+        return refused(Rejection::NoData);
     }
     let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
     let keeps_descriptions = node.compat().has(Behaviour::LaterV1) || !request.path.starts_with("/v1/");
@@ -293,5 +330,5 @@ pub(in crate::http) async fn clone_into(
         (ConfigKey::new(&data_id, &group, tenant), formal)
     });
     let outcome = configs.transfer(clones.collect(), policy, &source(request)).await?;
-    transferred(200, "Clone Completed Successfully", outcome)
+    transferred(None, outcome)
 }

@@ -11,7 +11,7 @@ use super::config::{Basic, OF_V3};
 use super::envelope::{Failure, Outcome, enveloped, ok};
 use crate::http::api::config::source;
 use crate::http::api::config_listener::{listened_by, listeners_of};
-use crate::http::api::config_transfer::{self, Transferred};
+use crate::http::api::config_transfer::{self, Rejection, Transferred};
 use crate::http::guard::Resource;
 use crate::http::response::ApiError;
 use crate::http::routes::{Caller, Route};
@@ -82,26 +82,23 @@ async fn export(call: Call<'_>) -> Outcome {
     Ok(config_transfer::archive(call.node, call.request, &ids(call)?, search, Layout::V2).await?)
 }
 
-pub(super) fn transferred(Transferred { code, message, data }: Transferred) -> Outcome {
-    let (code, message) = match (code, message.as_str()) {
-        (200, _) => return ok(data),
-        config_transfer::NO_NAMESPACE => (22_001, "namespace not exist"),
-        config_transfer::BAD_META => (code, "Imported metadata is invalid"),
-        config_transfer::BAD_NAME => (code, "No valid data was read"),
-        config_transfer::NO_DATA => (code, "Imported file data is empty"),
-        config_transfer::NOTHING_CHOSEN => (code, "No configuration selected"),
-        own => own,
+pub(super) fn transferred(Transferred { rejection, data }: Transferred) -> Outcome {
+    let Some(rejection) = rejection else { return ok(data) };
+    let (code, message) = rejection.in_v1();
+    let (code, message) = match rejection {
+        Rejection::NoNamespace => (22_001, "namespace not exist"),
+        // For Nacos 3.1, an archive without entries has metadata that lists nothing.
+        Rejection::BadMeta | Rejection::NoEntry => (100_002, "Imported metadata is invalid"),
+        Rejection::BadName => (code, "No valid data was read"),
+        Rejection::NoData => (code, "Imported file data is empty"),
+        Rejection::NothingChosen => (code, "No configuration selected"),
+        Rejection::LargeContent | Rejection::LargeArchive => (code, &*message),
     };
     enveloped(code, message, data)
 }
 
 async fn import(call: Call<'_>) -> Outcome {
-    let mut done = config_transfer::import_into(call.node, call.request, "namespaceId").await?;
-    // An archive without any entry, not even a skipped one, has metadata that lists nothing.
-    if done.code == config_transfer::NO_DATA.0 && done.data == json!({"succCount": 0}) {
-        (done.code, done.message) = (config_transfer::BAD_META.0, config_transfer::BAD_META.1.to_owned());
-    }
-    transferred(done)
+    transferred(config_transfer::import_into(call.node, call.request, "namespaceId").await?)
 }
 
 async fn clone(call: Call<'_>) -> Outcome {

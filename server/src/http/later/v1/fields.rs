@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 use tandem_common::compat::Behaviour;
 
-use crate::http::api::{config, config_transfer};
+use crate::http::api::config;
+use crate::http::api::config_transfer::Rejection;
 use crate::http::later::state::later_switch_name;
 use crate::http::request::Request;
 use crate::http::response::Response;
@@ -86,11 +87,12 @@ fn beta(node: &Node, request: &Request, body: &mut Value) -> Option<()> {
 /// What an aborted import has not reached counts as skipped, an archive without a usable name as empty, and a message has
 /// lost its misspelling.
 fn transfer(body: &mut Value) -> Option<()> {
-    if body["message"] == config_transfer::BAD_NAME.1 {
-        (body["code"], body["message"]) = (config_transfer::NO_DATA.0.into(), config_transfer::NO_DATA.1.into());
+    if body["message"] == Rejection::BadName.in_v1().1 {
+        let (code, message) = Rejection::NoData.in_v1();
+        (body["code"], body["message"]) = (code.into(), message.into());
         return Some(());
     }
-    if body["code"] == config_transfer::NOTHING_CHOSEN.0 {
+    if body["code"] == Rejection::NothingChosen.in_v1().0 {
         body["message"] = "没有选择任何配置".into();
         return Some(());
     }
