@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Cluster, ServiceId, validate};
+use tandem_naming::model::{Cluster, HealthChecker, ServiceId, validate};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::clusters;
 use tandem_naming::write::consistency::{Consistency, Subject};
@@ -54,6 +54,21 @@ impl From<ServiceError> for NamingError {
             ServiceError::Failed(error) => error,
             condition => NamingError::illegal(condition.to_string()),
         }
+    }
+}
+
+/// From Nacos 2.0 on, scripts send the check port 0 when no check uses it. A record cannot hold 0, so it gets the default.
+///
+/// # Errors
+/// When a check would use the port 0.
+pub fn with_storable_port(cluster: Cluster) -> Result<Cluster, &'static str> {
+    let Cluster { check_port, default_port, .. } = Cluster::default();
+    match cluster.check_port {
+        0 if cluster.use_instance_port || cluster.health_checker == HealthChecker::None => {
+            Ok(Cluster { check_port, default_port, ..cluster })
+        }
+        0 => Err("Param 'checkPort' must not be 0 unless 'useInstancePort4Check' is true"),
+        _ => Ok(cluster),
     }
 }
 

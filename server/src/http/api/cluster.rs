@@ -6,7 +6,8 @@ use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_naming::error::NamingError;
 use tandem_naming::json;
-use tandem_naming::model::{Cluster, HealthChecker, ServiceId, health_checker, metadata, validate};
+use tandem_naming::model::{Cluster, ServiceId, health_checker, metadata, validate};
+use tandem_naming_service::services::with_storable_port;
 
 use super::instance::namespace;
 use crate::http::guard::Resource;
@@ -48,18 +49,6 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         node.naming.update_cluster(&id, &cluster, &settings).await.map_err(|error| as_shown(node, error))?;
         Ok(Response::text("ok"))
     })
-}
-
-/// From Nacos 2.0 on, scripts send the check port 0 when no check uses it. A record cannot hold 0, so it gets the default.
-pub(in crate::http) fn with_storable_port(cluster: Cluster) -> Result<Cluster, &'static str> {
-    let Cluster { check_port, default_port, .. } = Cluster::default();
-    match cluster.check_port {
-        0 if cluster.use_instance_port || cluster.health_checker == HealthChecker::None => {
-            Ok(Cluster { check_port, default_port, ..cluster })
-        }
-        0 => Err("Param 'checkPort' must not be 0 unless 'useInstancePort4Check' is true"),
-        _ => Ok(cluster),
-    }
 }
 
 /// The message of an official cluster member for a record that cannot be read back: its consensus layer finds the error
