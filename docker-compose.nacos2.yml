@@ -78,6 +78,8 @@ services:
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"
+      # With NACOS_VERSION=3.1.0. Without CONSOLE_PORT, Docker chooses a free port.
+      - "${PUBLISH:-127.0.0.1}:${CONSOLE_PORT:-}:8080"
     volumes: ["node3:/home/nacos/data", "node3-conf:/home/nacos/conf", "secrets:/home/nacos/init.d:ro"]
     depends_on:
       mysql: {condition: service_healthy}

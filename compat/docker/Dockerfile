@@ -18,7 +18,7 @@ COPY --chown=65532:65532 compat/docker/root/ /
 ENV BASE_DIR=/home/nacos MODE=cluster
 WORKDIR /home/nacos
 USER 65532:65532
-EXPOSE 8848 9848 7848 8080
+EXPOSE 8848 9848 9849 7848 8080
 VOLUME ["/home/nacos/conf", "/home/nacos/data"]
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 CMD ["/usr/bin/tandem-server", "--health"]

@@ -17,7 +17,7 @@ COPY start /home/nacos/bin/docker-startup.sh
 # The plugin writes to /etc/hosts, so this image runs as root, as the official one does.
 ENV BASE_DIR=/home/nacos MODE=cluster CLUSTER_CONF=/home/nacos/conf/cluster.conf
 WORKDIR /home/nacos
-EXPOSE 8848 9848 7848 8080
+EXPOSE 8848 9848 9849 7848 8080
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s --retries=3 CMD ["/usr/bin/tandem-server", "--health"]
 ENTRYPOINT ["/home/nacos/bin/docker-startup.sh"]
