@@ -10,6 +10,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use http::Method;
 use tandem_auth::resource::{self, Action, Kind};
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::budget::Asker;
@@ -226,7 +227,8 @@ async fn is_administrator(node: &Node, request: &Request) -> bool {
     user(node, request).await.is_ok_and(|user| user.is_admin() && !user.has_default_password())
 }
 
-/// The user of a request, by a token or by name and password. Parameters win over headers of the same names.
+/// The user of a request, by a token or by name and password. Parameters win over headers of the same names, unless they name a
+/// new user.
 pub(super) async fn user(node: &Node, request: &Request) -> Result<User, Denied> {
     // Boxed, so that requests without a login need no room for it.
     Box::pin(node.auth()?.identify(credentials(request, speaks_as_member(node, request)))).await
@@ -244,13 +246,20 @@ fn credentials(request: &Request, is_operator: bool) -> Credentials<'_> {
     let given = |name| request.params.get(name).filter(|text| !java::is_blank(text));
     let bearer = request.header("authorization").strip_prefix("Bearer ").filter(|token| !java::is_blank(token));
     let header = |name| Some(request.header(name)).filter(|text| !java::is_blank(text));
-    let login = request.params.get("username").zip(request.params.get("password"));
+    let (header_token, header_login) = (header("accesstoken"), header("username").zip(header("password")));
+    let is_overruled = creates_user(request) && (header_token.is_some() || header_login.is_some());
+    let login = request.params.get("username").zip(request.params.get("password")).filter(|_| !is_overruled);
     Credentials {
-        token: bearer.or_else(|| given("accessToken")).or_else(|| header("accesstoken").filter(|_| login.is_none())),
-        login: login.or_else(|| header("username").zip(header("password"))),
+        token: bearer.or_else(|| given("accessToken")).or(header_token.filter(|_| login.is_none())),
+        login: login.or(header_login),
         asker: Asker { address: request.peer.ip(), is_member: false },
         is_operator,
     }
+}
+
+fn creates_user(request: &Request) -> bool {
+    request.method == Method::POST
+        && matches!(request.path.trim_end_matches('/'), "/v1/auth" | "/v1/auth/users" | "/v3/auth/user")
 }
 
 /// The token of a request, wherever it stands.

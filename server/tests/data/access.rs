@@ -198,6 +198,28 @@ fn credentials_count_in_headers_at_every_api() {
 }
 
 #[test]
+fn credentials_in_headers_create_a_user() {
+    let node = closed_node(&[PASSWORD]);
+    let admin = Api::admin(&node);
+    let (zoe, token) = (admin.add_user("zoe", &[":G:*"]), format!("accessToken: {}", admin.token));
+    let login = format!("username: nacos\r\npassword: {}", PASSWORD.split_once('=').unwrap().1);
+    for (number, path) in ["/v1/auth", "/v1/auth/users", "/v3/auth/user"].iter().enumerate() {
+        let create = |name: &str, headers: &str| {
+            node.call(&format!("POST {path}?username={name}&password=hunter2"), headers, b"").0
+        };
+        for (name, headers) in [(format!("ann{number}"), &token), (format!("bob{number}"), &login)] {
+            assert_eq!(create(&name, headers), 200, "{path} {headers}");
+            Api::log_in(&node, &name, "hunter2");
+        }
+        for headers in [&format!("accessToken: {}", zoe.token), "accessToken: nonsense", "X-None: 1"] {
+            assert_eq!(create("eve", headers), 403, "{path} {headers}");
+        }
+    }
+    let read = "GET /v1/ns/instance/list?serviceName=s&groupName=H&username=zoe&password=hunter2";
+    assert_eq!(node.call(read, &token, b"").0, 403, "elsewhere the parameters are the credentials");
+}
+
+#[test]
 fn pushes_end_when_their_login_would_be_refused() {
     let settings = |key: &str, is_on: bool| {
         format!("nacos.core.auth.plugin.nacos.token.secret.key={key}\nnacos.core.auth.enabled={is_on}")
