@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use indexmap::IndexMap;
 use tempfile::TempDir;
 
+use super::access::FIRST_USER;
 use super::nacos::Nacos;
 use super::process::Running;
 use super::setup::{self, DatabaseServer, Setup};
@@ -60,6 +61,11 @@ impl MariaDb {
     /// When it is not installed or does not start.
     pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
         let database = Self::start_with(String::new(), None, options).await?;
+        let schema = options.setup()?.and_then(|setup| setup.schema);
+        if options.access.authenticates && schema.is_some_and(|version| version.starts_with("3.")) {
+            // These tables come without a user.
+            options.properties.entry("tandem.auth.password".to_owned()).or_insert_with(|| FIRST_USER.to_owned());
+        }
         // Official nodes need existing tables. Tandem creates them.
         launch(&"tandem".parse()?, options).await?.shutdown().await?;
         Ok(database)
