@@ -5,87 +5,129 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use tandem::cluster::{Cluster, LaunchOptions, Node, ReferenceChoice, launch};
+use serde_json::Value;
+use tandem::cluster::{LaunchOptions, Node, ReferenceChoice, launch};
 use tandem::conformance::logins;
 use tandem_test_support::browser::Browser;
 
 use crate::reference;
-use page::{Page, WAIT};
+use later_steps::{DAILY_WORK, PLANNER, REGISTRIES, WEATHER};
+use page::{Page, WAIT, shows};
 use steps::{STEPS, Step};
 
+mod later_steps;
 mod page;
 mod steps;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_official_console_shows_the_same_at_real_nacos_and_tandem() {
+    let options = LaunchOptions { properties: logins::properties().collect(), ..crate::options() };
+    shows_the_same("1.4.1", options, &[], &[STEPS]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn so_does_that_of_nacos_2() {
+    shows_the_same("2.3.2", later_options("2.3.2"), &[("tandem.compat", "2.3.2")], &[DAILY_WORK]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes; .ci/nightly runs it"]
+async fn so_does_that_of_nacos_3() {
+    // The harness gives the administrator the default password, and the console would ask for another one.
+    let of_tandem = [("tandem.compat", "3.1.0"), ("tandem.auth.allow", "default-password")];
+    shows_the_same("3.1.0", later_options("3.1.0"), &of_tandem, &[DAILY_WORK, REGISTRIES]).await;
+}
+
+/// Both servers get authentication, and a MariaDB with the tables of this version.
+fn later_options(version: &str) -> LaunchOptions {
+    let mut options = crate::options();
+    options.properties.extend(properties(&[
+        ("harness.console", "true"),
+        ("harness.setup", &format!("schema={version}")),
+        ("nacos.core.auth.console.enabled", "true"),
+        // The instance gets no heartbeats.
+        ("nacos.naming.client.expired.time", "3600000"),
+    ]));
+    options.authenticate();
+    options
+}
+
+fn properties<'a>(pairs: &'a [(&str, &str)]) -> impl Iterator<Item = (String, String)> + 'a {
+    pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+}
+
+/// Does the steps at a real server of this version, and at a Tandem node that serves its console.
+async fn shows_the_same(version: &str, mut options: LaunchOptions, of_tandem: &[(&str, &str)], steps: &[&[Step]]) {
     let Some(_processor) = reference().await else { return };
     let Some(beside_real) = Browser::start_or_skip() else { return };
     let Some(beside_tandem) = Browser::start_or_skip() else { return };
-    let real = started("nacos@1.4.1", None).await;
+    options.reference = ReferenceChoice::Maven;
+    let real = launch(&format!("nacos@{version}").parse().unwrap(), &options).await.unwrap();
     let node = real.node(0).unwrap().clone();
-    let tandem = started("tandem", Some(console_of(&node))).await;
-    let nodes = [node, tandem.node(0).unwrap().clone()];
+    options.properties.extend(properties(of_tandem));
+    options.properties.insert("tandem.console".to_owned(), console_of(&node).display().to_string());
+    let tandem = launch(&"tandem".parse().unwrap(), &options).await.unwrap();
+    let (nodes, is_nacos_3) = ([node, tandem.node(0).unwrap().clone()], version.starts_with("3."));
     for node in &nodes {
-        register_instance(node).await;
+        fill(node, is_nacos_3).await;
     }
     tokio::task::block_in_place(|| {
         let [real, tandem] = nodes;
-        work([Page::open(real, beside_real), Page::open(tandem, beside_tandem)]);
+        let pages = [Page::open(real, is_nacos_3, beside_real), Page::open(tandem, is_nacos_3, beside_tandem)];
+        work(version, pages, steps);
     });
     real.shutdown().await.unwrap();
     tandem.shutdown().await.unwrap();
 }
 
-/// Starts a node that wants logins.
-async fn started(target: &str, console: Option<PathBuf>) -> Cluster {
-    let console = console.map(|jar| ("tandem.console".to_owned(), jar.display().to_string()));
-    let options = LaunchOptions {
-        reference: ReferenceChoice::Maven,
-        properties: logins::properties().chain(console).collect(),
-        ..crate::options()
-    };
-    launch(&target.parse().unwrap(), &options).await.unwrap()
-}
-
 /// The jar with the console, from the class path of real Nacos.
 fn console_of(real: &Node) -> PathBuf {
     let command = std::fs::read_to_string(format!("/proc/{}/cmdline", real.pid.unwrap())).unwrap();
-    command.split(['\0', ':']).find(|path| path.ends_with("/nacos-console-1.4.1.jar")).unwrap().into()
+    let folder = command.split(['\0', ':']).find_map(|path| path.strip_suffix("/*")).unwrap();
+    let mut jars = std::fs::read_dir(folder).unwrap().map(Result::unwrap);
+    jars.find(|jar| jar.file_name().to_string_lossy().starts_with("nacos-console-")).unwrap().path()
 }
 
-/// Registers an instance that stays without heartbeats.
-async fn register_instance(node: &Node) {
+/// Registers an instance that stays without heartbeats, and at Nacos 3 an MCP server and an agent.
+async fn fill(node: &Node, has_registries: bool) {
     let (name, password) = logins::DEFAULT;
-    let login = post(node, "auth/users/login", &[("username", name), ("password", password)]).await;
-    let login: serde_json::Value = serde_json::from_str(&login).unwrap();
-    let instance = [
-        ("accessToken", login["accessToken"].as_str().unwrap()),
-        ("namespaceId", "shop"),
-        ("serviceName", "orders"),
-        ("ip", "10.0.0.1"),
-        ("port", "8080"),
-        ("metadata", r#"{"preserved.heart.beat.timeout": "600000", "preserved.ip.delete.timeout": "600000"}"#),
-    ];
-    assert_eq!(post(node, "ns/instance", &instance).await, "ok");
+    let login = post(node, "v1/auth/users/login", &[("username", name), ("password", password)]).await;
+    let login: Value = serde_json::from_str(&login).unwrap();
+    let create = async |path, namespace, params: &[(&str, &str)]| {
+        let shared = [("accessToken", login["accessToken"].as_str().unwrap()), ("namespaceId", namespace)];
+        post(node, path, &[&shared, params].concat()).await
+    };
+    let metadata = r#"{"preserved.heart.beat.timeout": "600000", "preserved.ip.delete.timeout": "600000"}"#;
+    create(
+        "v1/ns/instance",
+        "shop",
+        &[("serviceName", "orders"), ("ip", "10.0.0.1"), ("port", "8080"), ("metadata", metadata)],
+    )
+    .await;
+    if has_registries {
+        create("v3/admin/ai/mcp", "ai", &WEATHER).await;
+        create("v3/admin/ai/a2a", "ai", &PLANNER).await;
+    }
 }
 
 async fn post(node: &Node, path: &str, query: &[(&str, &str)]) -> String {
-    let url = reqwest::Url::parse_with_params(&format!("{}/v1/{path}", node.base_url()), query).unwrap();
+    let url = reqwest::Url::parse_with_params(&format!("{}/{path}", node.base_url()), query).unwrap();
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
-    client.post(url).send().await.unwrap().text().await.unwrap()
+    client.post(url).send().await.unwrap().error_for_status().unwrap().text().await.unwrap()
 }
 
 /// Does every step at both consoles at once, and compares what they show.
-fn work(mut pages: [Page; 2]) {
+fn work(version: &str, mut pages: [Page; 2], steps: &[&[Step]]) {
     let keep = std::env::var_os("TANDEM_SCREENSHOTS").map(PathBuf::from);
-    for (number, step) in STEPS.iter().enumerate() {
+    for (number, step) in steps.iter().copied().flatten().enumerate() {
         let outcome = act(&mut pages, step).and_then(|()| compare(&mut pages, step));
         let failed = outcome.is_err().then(|| Path::new(env!("CARGO_TARGET_TMPDIR")).to_owned());
         if let Some(dir) = keep.clone().or(failed) {
             std::fs::create_dir_all(&dir).unwrap();
             let name = step.name.replace(' ', "-");
             for (page, kind) in pages.iter_mut().zip(["nacos", "tandem"]) {
-                let file = dir.join(format!("console-{number:02}-{name}-{kind}.png"));
+                let file = dir.join(format!("console-{version}-{number:02}-{name}-{kind}.png"));
                 page.save_picture(&file);
                 if outcome.is_err() {
                     eprintln!("screenshot: {}", file.display());
@@ -132,9 +174,4 @@ fn compare(pages: &mut [Page; 2], step: &Step) -> Result<(), String> {
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-}
-
-/// Whether the page has these whole lines.
-fn shows(page: &str, lines: &str) -> bool {
-    format!("\n{page}\n").contains(&format!("\n{lines}\n"))
 }

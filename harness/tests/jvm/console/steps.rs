@@ -1,4 +1,4 @@
-//! What the test does in the console, and what the console must show after each step.
+//! What the test does in the console of 1.4.1, and what the console must show after each step.
 
 use Act::{Click, Write};
 
@@ -8,6 +8,8 @@ pub(super) enum Act {
     Click(&'static str, &'static str),
     /// Replaces the text of a field.
     Write(&'static str, &'static str),
+    /// Repeats these actions until the page has these lines.
+    Until(&'static str, &'static [Act]),
 }
 
 /// Actions that end with a page to compare.
@@ -20,12 +22,12 @@ pub(super) struct Step {
 }
 
 const MENU: &str = ".nav-menu .next-menu-item-text";
-const NAMESPACE: &str = ".namespacewrapper span";
-const BUTTON: &str = ".right-panel button";
-const ROW: &str = ".right-panel tbody a";
-const DIALOG: &str = ".next-dialog button";
-const EDITOR: &str = ".monaco-editor .view-lines";
-const OPTION: &str = ".next-select-menu .next-menu-item";
+pub(super) const NAMESPACE: &str = ".namespacewrapper span";
+pub(super) const BUTTON: &str = ".right-panel button";
+pub(super) const ROW: &str = ".right-panel tbody a";
+pub(super) const DIALOG: &str = ".next-dialog button";
+pub(super) const EDITOR: &str = ".monaco-editor .view-lines";
+pub(super) const OPTION: &str = ".next-select-menu .next-menu-item";
 
 /// All steps. They start at the login page, and at a server with an instance of the service `orders` in the namespace
 /// `shop`.
