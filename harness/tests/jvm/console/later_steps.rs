@@ -12,7 +12,7 @@ const INSTANCE_BUTTON: &str = ".right-panel tbody button";
 /// Opens the service again. Real Nacos applies a change after it has responded, so the page can show the former state.
 const AGAIN: &[Act] = &[Click(BUTTON, "Back"), Click(ROW, "Details")];
 
-/// They start at the login page, and at a server with an instance of the service `orders` in the namespace `shop`.
+/// The steps start at the login page, and at a server with an instance of the service `orders` in the namespace `shop`.
 pub(super) const DAILY_WORK: &[Step] = &[
     Step {
         name: "log in",
@@ -262,7 +262,7 @@ pub(super) const PLANNER: [(&str, &str); 2] = [
     ("registrationType", "URL"),
 ];
 
-/// They follow the daily work at 3.1.0, whose namespace `ai` has [`WEATHER`] and [`PLANNER`].
+/// The steps after the daily work at 3.1.0. Its namespace `ai` must have [`WEATHER`] and [`PLANNER`].
 pub(super) const REGISTRIES: &[Step] = &[
     Step {
         name: "read an agent",

@@ -99,12 +99,8 @@ async fn fill(node: &Node, has_registries: bool) {
         post(node, path, &[&shared, params].concat()).await
     };
     let metadata = r#"{"preserved.heart.beat.timeout": "600000", "preserved.ip.delete.timeout": "600000"}"#;
-    create(
-        "v1/ns/instance",
-        "shop",
-        &[("serviceName", "orders"), ("ip", "10.0.0.1"), ("port", "8080"), ("metadata", metadata)],
-    )
-    .await;
+    let instance = [("serviceName", "orders"), ("ip", "10.0.0.1"), ("port", "8080"), ("metadata", metadata)];
+    assert_eq!(create("v1/ns/instance", "shop", &instance).await, "ok");
     if has_registries {
         create("v3/admin/ai/mcp", "ai", &WEATHER).await;
         create("v3/admin/ai/a2a", "ai", &PLANNER).await;
