@@ -100,7 +100,9 @@ install_promtool() (
 )
 
 lint_rust() {
-  cargo clippy --locked --workspace --lib --bins --test '*' --tests --bench '*' -- -D warnings
+  # With --tests, cargo leaves out the program that a plain `cargo test` does not run.
+  cargo clippy --locked --workspace --lib --bins --test '*' --tests --bench '*' -- -D warnings &&
+    cargo clippy --locked --workspace --test jvm -- -D warnings
 }
 
 # Lints the shell scripts that were added since the last commit without this check. The others stay as they are.
