@@ -143,14 +143,17 @@ impl Application for NoCalls {
     }
 }
 
-/// Serves connections until `stop`.
-pub(crate) async fn serve(server: Arc<RaftServer>, listener: TcpListener, stop: CancellationToken) {
-    let accept = async {
+/// Serves connections until `stop`. Returns their running count.
+pub(crate) fn serve(server: Arc<RaftServer>, listener: TcpListener, stop: CancellationToken) -> Arc<AtomicUsize> {
+    let connections = Arc::new(AtomicUsize::new(0));
+    let accepted = Arc::clone(&connections);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
         while let Ok((stream, peer)) = listener.accept().await {
+            accepted.fetch_add(1, Ordering::Relaxed);
             tokio::spawn(server.connection(stream, peer, stop.clone()));
         }
-    };
-    stop.run_until_cancelled(accept).await;
+    }));
+    connections
 }
 
 /// The data that survives a restart.
@@ -162,6 +165,7 @@ struct Disk {
 
 pub(crate) struct TestNode {
     pub(crate) group: Arc<RaftGroup>,
+    pub(crate) connections: Arc<AtomicUsize>,
     lines: Arc<Mutex<Lines>>,
     disk: Disk,
     stop: CancellationToken,
@@ -198,8 +202,7 @@ fn start_over(network: Arc<dyn Network>, listener: TcpListener, initial: &Config
     let group = Arc::new(RaftGroup::start(options, parts).unwrap());
     let server = Arc::new(RaftServer::new([Arc::clone(&group)], readers, Arc::new(NoCalls), Arc::new(Everybody)));
     let stop = CancellationToken::new();
-    tokio::spawn(serve(server, listener, stop.clone()));
-    TestNode { group, lines, disk, stop }
+    TestNode { group, connections: serve(server, listener, stop.clone()), lines, disk, stop }
 }
 
 impl TestNode {

@@ -197,6 +197,10 @@ impl Line {
         let (done, next) = oneshot::channel();
         (self.last.lock().replace(next), done)
     }
+
+    fn has_had_calls(&self) -> bool {
+        self.last.lock().is_some()
+    }
 }
 
 async fn connection(server: Arc<RaftServer>, handshake: Handshake, peer: SocketAddr, stop: CancellationToken) {
@@ -207,7 +211,7 @@ async fn connection(server: Arc<RaftServer>, handshake: Handshake, peer: SocketA
         Ok(stream) => Admitted::new(stream, place),
         Err(error) => return debug!(%peer, %error, "handshake failed"),
     };
-    let (line, called) = (Line::default(), Arc::clone(&server));
+    let (line, called) = (&Line::default(), Arc::clone(&server));
     let service = service_fn(move |request: http::Request<Incoming>| {
         // This is called in the order in which the streams were opened.
         let (before, done) = line.join();
@@ -243,7 +247,8 @@ async fn connection(server: Arc<RaftServer>, handshake: Handshake, peer: SocketA
     if let Err(error) = ended {
         debug!(%peer, %error, "connection ended");
     }
-    if !stop.is_cancelled() && server.admission.admits(peer.ip()) {
+    // The check of another member is a connection without calls. Leaders of different groups would check each other for ever.
+    if line.has_had_calls() && !stop.is_cancelled() && server.admission.admits(peer.ip()) {
         server.check_leaders().await;
     }
 }

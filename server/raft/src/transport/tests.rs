@@ -1,9 +1,11 @@
 //! Answers on the raft port, as other members see them (compat/spec/jraft.md §4, error answers).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use prost::Message as _;
+use tandem_test_support::wait::eventually;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
@@ -232,7 +234,7 @@ async fn strangers_are_refused_whatever_they_call() {
     let at = listener.local_addr().unwrap().to_string();
     let readers = Arc::new(Readers::default());
     let server = Arc::new(RaftServer::new([Arc::clone(group)], readers, Arc::new(NoCalls), Arc::new(Nobody)));
-    tokio::spawn(serve(server, listener, CancellationToken::new()));
+    serve(server, listener, CancellationToken::new());
 
     let peer = || wire::PeerRequest { group_id: "g".to_owned(), leader_id: me.clone(), peer_id: me.clone() };
     let new_peers = vec!["127.0.0.1:9".to_owned()];
@@ -277,6 +279,24 @@ async fn idle_connections_do_not_close_the_port() {
         assert!(began.elapsed() < Duration::from_secs(20), "idle connections still have their places");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_of_a_leader_causes_no_further_check() {
+    const CHECKS: usize = 20;
+    let (nodes, _) = cluster(2).await;
+    let leading = leader(&nodes).await;
+    let follower = &nodes[1 - leading].group;
+    eventually("the follower knows the leader", async || follower.status().leader.is_some()).await;
+    // If the follower leads another group, members check it like this.
+    for _ in 0..CHECKS {
+        let mut check = TcpStream::connect(follower.me().endpoint()).await.unwrap();
+        tokio::io::AsyncWriteExt::shutdown(&mut check).await.unwrap();
+        tokio::io::copy(&mut check, &mut tokio::io::sink()).await.unwrap();
+    }
+    // An election may have brought a few.
+    let connections = nodes[leading].connections.load(Ordering::Relaxed);
+    assert!(connections < CHECKS / 2, "the leader got {connections} connections");
 }
 
 #[test]
