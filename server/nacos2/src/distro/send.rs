@@ -12,7 +12,7 @@ use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::metrics;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::data::{Body, Operation, Request, Snapshot, Verification};
+use super::data::{Body, ClientData, Operation, Request, Snapshot, Verification};
 use super::{COPIES, COPY_MAX, Distro, Due, Kind, REQUEST, http};
 use crate::link::{CALL_MAX, CallError};
 
@@ -21,7 +21,8 @@ const CALLS_MAX: usize = 32;
 const VERIFY_PERIOD: Duration = Duration::from_secs(5);
 /// A little more than that, so that a verification follows every heartbeat.
 const HEARD_WITHIN: Duration = Duration::from_secs(6);
-/// A client that is verified without a revision is sent again after so many verifications.
+/// A client that is verified without a revision is sent again after so many verifications, and after each one that follows a
+/// partition: the peer may have lost its instances.
 const REPEAT_ROUNDS: u64 = 12;
 /// Pause after a failure.
 const RETRY: Duration = Duration::from_millis(500);
@@ -126,18 +127,31 @@ impl Distro {
         true
     }
 
-    /// Whether an HTTP client may have left at the other side of a partition: the peer lacks it, and this node has not heard it
-    /// since. After its next heartbeat, a failed verification has it sent.
+    /// The time since this node was cut off from a peer and the majority, up to [`UNHEARD_MAX`].
+    fn since_partition(&self, peer: &str) -> Option<Duration> {
+        self.table.lock().cut_off.get(peer).map(Instant::elapsed).filter(|since| *since < UNHEARD_MAX)
+    }
+
+    /// Whether an HTTP client may have left at the other side of a partition: the peer has no instance of it, and this node has not
+    /// heard it since. After its next heartbeat, a failed verification has it sent.
     async fn may_have_left(&self, peer: &str, id: &SmolStr) -> bool {
         let is_unheard = {
+            let since = self.since_partition(peer);
             let table = self.table.lock();
-            let since = table.cut_off.get(peer).map(Instant::elapsed).filter(|since| *since < UNHEARD_MAX);
             match (since, table.clients.get(id).map(|client| &client.kind)) {
                 (Some(since), Some(Kind::Http(addressed))) => !self.has_heard(addressed, since),
                 _ => false,
             }
         };
-        is_unheard && self.call_verify(peer, id, 0).await.is_err()
+        // A verification would succeed, because an official member keeps a client after its last instance.
+        is_unheard && self.query(peer, id).await.is_none_or(|client| client.services("").is_empty())
+    }
+
+    /// The peer's copy of a client. `None` if it has none, or does not respond.
+    async fn query(&self, peer: &str, id: &str) -> Option<ClientData> {
+        let request = Request::new(Operation::Query, id, &[]);
+        let response: Body = self.links.call(peer, REQUEST, &request, CALL_MAX).await.ok()?;
+        serde_json::from_slice(&response.content().ok()?).ok()
     }
 
     /// Is rejected with 500 if the peer lacks the client in this revision. 0 fits any.
@@ -148,7 +162,8 @@ impl Distro {
 
     async fn verify(&self, peer: &str) {
         for round in 1_u64.. {
-            let (next, is_repeated) = (Instant::now() + VERIFY_PERIOD, round.is_multiple_of(REPEAT_ROUNDS));
+            let next = Instant::now() + VERIFY_PERIOD;
+            let is_repeated = round.is_multiple_of(REPEAT_ROUNDS) || self.since_partition(peer).is_some();
             let is_due = |id: &&SmolStr| !self.has_own_way(peer, id, &self.due_now(false));
             let ids: Vec<_> = self.table.lock().clients.keys().filter(is_due).cloned().collect();
             stream::iter(ids).for_each_concurrent(CALLS_MAX, |id| self.verify_one(peer, id, is_repeated)).await;

@@ -2,12 +2,16 @@
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::checks::{CLIENT_IP, service, shown};
+use super::network::Host;
 use super::plan::Plan;
 use super::world::{World, probe, simulated};
 
@@ -16,6 +20,16 @@ fn three_members_of_nacos_2() -> Plan {
     let drawn = Plan::draw(&mut SmallRng::seed_from_u64(0)).of_nacos_2();
     let (stream, clocks_ahead_ms) = (vec![false; 3], vec![0; 3]);
     Plan { nodes: 3, stream, clocks_ahead_ms, lost: 0, broken: 0, late: 0, delay_ms_max: 3, ..drawn }
+}
+
+/// Gives a node a client without instances, as an official member keeps it after a deregistration.
+fn keep_empty_client(host: &Host, port: i32) {
+    let id = format!("{CLIENT_IP}:{port}#true");
+    let key = json!({"resourceKey": id, "resourceType": "Nacos:Naming:v2:ClientData"});
+    let content = STANDARD.encode(json!({"clientId": id}).to_string());
+    let request = json!({"dataOperation": "CHANGE", "distroData": {"distroKey": key, "content": content}});
+    let response = host.protocol.get().unwrap().respond("DistroDataRequest", request.to_string().as_bytes());
+    assert_eq!(serde_json::from_str::<Value>(&response).unwrap()["resultCode"], 200);
 }
 
 #[test]
@@ -37,6 +51,9 @@ fn an_owner_that_was_cut_off_brings_back_only_the_clients_that_it_hears_again() 
         probe(network, 0, Method::POST, stays).await;
         probe(network, 1, Method::DELETE, leaves).await;
         sleep(seconds(2)).await;
+        for port in [leaves, stays] {
+            keep_empty_client(&network.host(2).unwrap(), port);
+        }
         links.iter().for_each(|(from, to)| network.mend(*from, *to));
 
         for second in 0..45 {
