@@ -12,8 +12,8 @@ const INSTANCE_BUTTON: &str = ".right-panel tbody button";
 /// Opens the service again. Real Nacos applies a change after it has responded, so the page can show the former state.
 const AGAIN: &[Act] = &[Click(BUTTON, "Back"), Click(ROW, "Details")];
 
-/// The steps start at the login page, and at a server with an instance of the service `orders` in the namespace `shop`.
-pub(super) const DAILY_WORK: &[Step] = &[
+/// The steps start at the login page.
+pub(super) const CONFIGURATIONS: &[Step] = &[
     Step {
         name: "log in",
         acts: &[Write("#username", "nacos"), Write("#password", "nacos"), Click("button", "Submit")],
@@ -162,11 +162,22 @@ pub(super) const DAILY_WORK: &[Step] = &[
             Click(MENU, "Listening Query"),
             Click(".right-panel .next-select", ""),
             Click(OPTION, "IP"),
-            Write("#ip", "127.0.0.1"),
+            Write("#ip", "127.0.0.2"),
             Click(BUTTON, "Search"),
         ],
-        shows: &["[127.0.0.1]", "Found\n0"],
+        shows: &["[127.0.0.2]", "Found\n0"],
     },
+];
+
+/// Follows [`CONFIGURATIONS`] at 3.1.0. Real 2.3.2 finds no listener (L30 in `compat/DIFFERENCES.md`).
+pub(super) const LISTENER: &[Step] = &[Step {
+    name: "ask for an address that listens",
+    acts: &[Write("#ip", "127.0.0.1"), Click(BUTTON, "Search")],
+    shows: &["Found\n1", "stock.properties\nDEFAULT_GROUP"],
+}];
+
+/// The namespace `shop` must be chosen, and have an instance of the service `orders`.
+pub(super) const SERVICES_AND_USERS: &[Step] = &[
     Step {
         name: "list services",
         acts: &[Click(MENU, "ServiceManagement"), Click(MENU, "Service List")],
