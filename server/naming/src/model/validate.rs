@@ -32,7 +32,9 @@ pub const WEIGHT_MIN: f64 = 0.01;
 
 /// The group and the name, if the text has both.
 pub fn split_group(grouped: &str) -> Option<(&str, &str)> {
-    grouped.split_once(SPLITTER)
+    // The searcher of `split_once` takes longer to set up than a name takes to read.
+    let at = grouped.as_bytes().windows(SPLITTER.len()).position(|it| it == SPLITTER.as_bytes())?;
+    Some((grouped.get(..at)?, grouped.get(at + SPLITTER.len()..)?))
 }
 
 /// The group of a grouped name. Empty if there is none.

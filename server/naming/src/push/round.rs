@@ -1,6 +1,6 @@
 //! A round brings the list of one service to all its subscribers. It goes in slices, so that other work comes in between.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use tandem_common::clock::now_ms;
@@ -35,16 +35,17 @@ pub(super) struct Round {
     waiting: std::vec::IntoIter<Arc<Subscriber>>,
     cache_millis: i64,
     /// By clusters.
-    messages: HashMap<String, (ListMessage, Fingerprint)>,
+    messages: BTreeMap<String, (ListMessage, Fingerprint)>,
     /// By clusters, for subscribers without and with groups in names. `None` for a list that is too large.
-    packets: [HashMap<String, Option<PackedList>>; 2],
+    packets: [BTreeMap<String, Option<PackedList>>; 2],
     /// The last agent, and whether it gets groups in names. Most subscribers in a row have the same.
     agent: (String, bool),
 }
 
 /// The last packet to each UDP subscriber, by its place in memory. Each of its requests makes it a new subscriber.
+/// No client chooses these keys, so a fast hash is safe.
 #[derive(Debug, Default)]
-pub(super) struct SentPackets(HashMap<usize, SentPacket>);
+pub(super) struct SentPackets(hashbrown::HashMap<usize, SentPacket>);
 
 #[derive(Debug)]
 struct SentPacket {
@@ -78,7 +79,7 @@ impl Push {
             sent: self.sent.remove(&service).unwrap_or_default(),
             waiting: self.subscribers.of(&service, now_ms(), cache_millis).into_iter(),
             cache_millis,
-            messages: HashMap::new(),
+            messages: BTreeMap::new(),
             packets: Default::default(),
             agent: (String::new(), false),
             service,
@@ -144,7 +145,7 @@ impl Push {
         if to.agent != round.agent.0 {
             round.agent = (to.agent.clone(), Agent::parse(&to.agent).shows_groups().unwrap_or(false));
         }
-        let (shows_groups, made) = (round.agent.1, round.packets.iter().map(HashMap::len).sum::<usize>());
+        let (shows_groups, made) = (round.agent.1, round.packets.iter().map(BTreeMap::len).sum::<usize>());
         let packets = &mut round.packets[usize::from(shows_groups)];
         // Clients that invent clusters must not delay pushes to others. They can still ask for the list.
         if !packets.contains_key(&to.clusters) && made < self.lists_max {
