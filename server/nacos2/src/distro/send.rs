@@ -135,13 +135,10 @@ impl Distro {
     /// Whether an HTTP client may have left at the other side of a partition: the peer has no instance of it, and this node has not
     /// heard it since. After its next heartbeat, a failed verification has it sent.
     async fn may_have_left(&self, peer: &str, id: &SmolStr) -> bool {
-        let is_unheard = {
-            let since = self.since_partition(peer);
-            let table = self.table.lock();
-            match (since, table.clients.get(id).map(|client| &client.kind)) {
-                (Some(since), Some(Kind::Http(addressed))) => !self.has_heard(addressed, since),
-                _ => false,
-            }
+        let Some(since) = self.since_partition(peer) else { return false };
+        let is_unheard = match self.table.lock().clients.get(id).map(|client| &client.kind) {
+            Some(Kind::Http(addressed)) => !self.has_heard(addressed, since),
+            _ => false,
         };
         // A verification would succeed, because an official member keeps a client after its last instance.
         is_unheard && self.query(peer, id).await.is_none_or(|client| client.services("").is_empty())
@@ -152,12 +149,6 @@ impl Distro {
         let request = Request::new(Operation::Query, id, &[]);
         let response: Body = self.links.call(peer, REQUEST, &request, CALL_MAX).await.ok()?;
         serde_json::from_slice(&response.content().ok()?).ok()
-    }
-
-    /// Is rejected with 500 if the peer lacks the client in this revision. 0 fits any.
-    async fn call_verify(&self, peer: &str, id: &SmolStr, revision: i64) -> Result<IgnoredAny, CallError> {
-        let content = serde_json::to_vec(&Verification { client_id: id.clone(), revision }).unwrap_or_default();
-        self.call(peer, Request::new(Operation::Verify, id, &content)).await
     }
 
     async fn verify(&self, peer: &str) {
@@ -192,7 +183,10 @@ impl Distro {
         let is_unversioned = !self.links.version.has(Behaviour::StoredRevisions)
             && !self.parts.members.is_tandem(peer)
             && http::address(&id).is_some();
-        let verified = self.call_verify(peer, &id, if is_unversioned { 0 } else { revision }).await;
+        // A peer that lacks the client in this revision rejects it with 500. 0 fits any.
+        let verification = Verification { client_id: id.clone(), revision: if is_unversioned { 0 } else { revision } };
+        let content = serde_json::to_vec(&verification).unwrap_or_default();
+        let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
         if is_own && (is_unversioned && is_repeated || matches!(verified, Err(CallError::Rejected(500, _)))) {
             let change = self.due_now(http::address(&id).is_some());
             self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));
