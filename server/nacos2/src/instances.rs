@@ -13,7 +13,7 @@ const WEIGHT: &str = "publishInstanceWeight";
 const ENABLED: &str = "publishInstanceEnable";
 
 /// The three names of a service.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub(crate) struct Names {
     pub(crate) namespace: SmolStr,
     pub(crate) group: SmolStr,

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use super::kinds::Kind;
 use super::node::{Node, cluster, copy, files};
 
 /// The last octet of each instance with this value, sorted.
@@ -56,6 +57,22 @@ fn a_health_that_was_set_by_hand_outlasts_restarts_and_ends_with_its_instance() 
         nodes[node].start().until_ready();
         all_show(&nodes, &[3]);
     }
+}
+
+at_both_kinds!(a_change_of_health_undoes_no_registration);
+
+fn a_change_of_health_undoes_no_registration(kind: &Kind) {
+    let nodes = kind.cluster();
+    create(&nodes[0], "web", 30);
+    nodes.iter().for_each(|node| node.until("all are there", |it| having(it, "web", "weight", 1.0).len() == 30));
+    for number in 1..=30 {
+        let (nodes, form) = (&nodes, &instance("web", number));
+        std::thread::scope(|scope| {
+            scope.spawn(move || nodes[number % 3].write("POST /v1/ns/instance", &format!("{form}&weight=2")));
+            nodes[number / 3 % 3].write("PUT /v2/ns/health/instance", &format!("{form}&healthy=false"));
+        });
+    }
+    nodes.iter().for_each(|node| node.until("none is undone", |it| having(it, "web", "weight", 2.0).len() == 30));
 }
 
 #[test]

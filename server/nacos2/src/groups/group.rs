@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures::future::OptionFuture;
 use tandem_cluster::members::Members;
 use tandem_naming::error::NamingError;
 use tandem_persistent::disk::folder::Folder;
@@ -20,7 +21,9 @@ use tandem_raft::{PeerId, private};
 use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::machine::{self, Records, Shown};
+use super::health::{self, InstanceLocks};
+use super::machine::{self, Operation, Records, Shown};
+use super::persistent::Persistent;
 use super::replica::GroupReplica;
 
 /// Time limit of a write or a read, including the wait for a leader.
@@ -39,6 +42,7 @@ pub(super) struct Common {
     /// Time that a leader has to respond to a write.
     pub(super) forward_timeout: Duration,
     pub(super) shown: Shown,
+    pub(super) instances: InstanceLocks,
     /// Read while a group applies an entry, so that a backup can hold all of them still.
     pub(super) applying: parking_lot::RwLock<()>,
     /// Whether this node takes no write as a leader. Each write holds the lock until its outcome.
@@ -136,6 +140,18 @@ impl Group {
             Ok(Some(data)) if self.raft.status().role == Role::Leader => return done(data),
             Ok(Some(_)) => return not_leading(),
             Ok(None) => {}
+        }
+        let of_instance = (request.group == Persistent::GROUP).then(|| Persistent::parse(&request).ok()).flatten();
+        let _lock = OptionFuture::from(of_instance.as_ref().map(|(_, key, _)| self.common.instances.lock(key))).await;
+        if let Some((Operation::Change, (_, names), Some(checked))) = &of_instance {
+            // A new leader may not have applied all writes of the former one.
+            if self.raft.read().await.is_err() {
+                return not_leading();
+            }
+            match health::change(&self.common.shown.registry, &names.id(), &checked.key(), checked.healthy) {
+                Some(current) => request = current,
+                None => return done(Vec::new()),
+            }
         }
         let is_frozen = self.common.is_frozen.read().await;
         if *is_frozen {

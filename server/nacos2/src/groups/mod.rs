@@ -4,12 +4,13 @@
 //! # Layout
 //! - `group`: this node in one group; `machine`: its entries and snapshots; `replica`: what the host needs of them
 //! - `persistent`, `services`, `overrides`, `switches`, `locks`: the records of each group; `beans`: objects that they share
-//! - `writes`: turns the writes of this node into entries
+//! - `writes`: turns the writes of this node into entries; `health`: orders changes of health among them
 //! - `upkeep`: the writes that no client asks for; `rescue`: those that undo a mistake of official members
 //! - `stored`: the groups of a stopped node
 
 mod beans;
 mod group;
+mod health;
 pub(crate) mod locks;
 pub(crate) mod machine;
 pub(crate) mod overrides;
@@ -114,6 +115,7 @@ impl Groups {
                 switches: Arc::clone(&parts.switches),
                 ..Shown::default()
             },
+            instances: health::InstanceLocks::new(),
             applying: Default::default(),
             is_frozen: finish::is_frozen(&settings.home)?.into(),
         });

@@ -16,7 +16,7 @@ use crate::hessian::{self, Value};
 use crate::instances::{Names, PublishInfo, client_id, plain_metadata};
 
 /// The id of a client, and a service.
-type Key = (SmolStr, Names);
+pub(super) type Key = (SmolStr, Names);
 
 #[derive(Default)]
 pub(crate) struct Persistent(BTreeMap<Key, Instance>);

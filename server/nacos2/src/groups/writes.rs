@@ -11,12 +11,12 @@ use tandem_naming::write::instances::new_service;
 use tandem_persistent::entries::{Entry, check_switches};
 use tandem_persistent::messages::WriteRequest;
 
-use super::Groups;
 use super::group::Group;
 use super::machine::Operation;
 use super::overrides::Overrides;
 use super::persistent::Persistent;
 use super::services::Services;
+use super::{Groups, health};
 
 /// Entries of one request that are under way at a time.
 pub(super) const ENTRIES_MAX: usize = 32;
@@ -135,10 +135,8 @@ impl Overriding for Groups {
         Box::pin(async move {
             // The entry replaces the whole instance.
             self.persistent.read().await?;
-            let known = self.registry().get(id).and_then(|service| service.read().persistent.get(address).cloned());
-            let Some(mut instance) = known else { return Ok(()) };
-            instance.healthy = healthy;
-            self.persistent.write(Persistent::request(Operation::Change, id, &instance)).await
+            let Some(request) = health::change(self.registry(), id, address, healthy) else { return Ok(()) };
+            self.persistent.write(request).await
         })
     }
 }
