@@ -172,7 +172,7 @@ impl Node {
     }
 
     /// Whether the node is known to offer no locks. A running server or a Tandem node says so itself.
-    pub(crate) fn lacks_locks(&self) -> bool {
+    fn lacks_locks(&self) -> bool {
         ![NodeKind::Tandem, NodeKind::Url].contains(&self.kind) && !self.version.starts_with("3.")
     }
 

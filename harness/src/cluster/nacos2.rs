@@ -10,7 +10,7 @@ use super::mariadb::{MariaDb, PLATFORM};
 use super::network::Endpoint;
 use super::options::COMPAT;
 use super::spec::Kind;
-use super::{Cluster, LaunchOptions, NodeKind, TargetSpec};
+use super::{Cluster, LaunchOptions, Node, NodeKind, TargetSpec};
 
 pub(super) const MEMBER_OF: &str = "tandem.cluster.nacos";
 
@@ -76,6 +76,12 @@ impl Cluster {
     /// Whether the members speak the protocol of Nacos 2.x or 3.x with each other.
     pub(crate) fn is_nacos_2(&self) -> bool {
         self.shared.is_some() || self.nodes.iter().any(|node| node.kind == NodeKind::Nacos && node.serves_grpc())
+    }
+
+    /// Whether the cluster is known to offer no locks. One that came from Nacos 2.x has none before `finish`.
+    pub(crate) fn lacks_locks(&self) -> bool {
+        let came_from = self.shared.as_ref().and_then(|shared| shared.get(MEMBER_OF));
+        came_from.is_some_and(|version| version.starts_with("2.")) || self.nodes.iter().any(Node::lacks_locks)
     }
 
     /// The Raft group of persistent instances.

@@ -251,6 +251,7 @@ fn unsuitable(target: &TargetSpec, cluster: &Cluster, parts: &Parts, scenario: &
     let limit = protocol_refusal(cluster.access().api().protocol)
         .or_else(|| access_refusal(&parts.options.access))
         .or_else(|| parts.keeps_all(cluster))
+        .or_else(|| scenario::missing_locks(cluster, scenario))
         .or_else(|| (scenario.replaces() && lacks_database(cluster, scenario)).then_some(NO_DATABASE));
     let shape = scenario::shape_of(cluster);
     scenario.unsuitable(shape, cluster.nodes.len(), target.has_former()).or(limit.map(str::to_owned))

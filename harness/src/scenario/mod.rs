@@ -23,5 +23,5 @@ pub(crate) use beside::share_violations;
 pub use file::{Action, Scenario, Setting, Shape};
 pub(crate) use rehearsal::{Attendants, Inspection, Program, Settings};
 pub use run::{Context, run, shape_of};
-pub(crate) use run::{is_rehearsal, run_with_costs};
+pub(crate) use run::{is_rehearsal, missing_locks, run_with_costs};
 pub use verdict::JudgedRun;

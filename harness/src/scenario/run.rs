@@ -75,6 +75,12 @@ pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_
     Ok(run_with_costs(cluster, scenario, context, Attendants::default()).await?.0)
 }
 
+/// The reason why a scenario with locks is not for this cluster, if any.
+pub(crate) fn missing_locks(cluster: &Cluster, scenario: &Scenario) -> Option<&'static str> {
+    (scenario.hold.has_locks() && cluster.lacks_locks())
+        .then_some("only Tandem and Nacos from 3.0 on have locks, and no cluster that came from Nacos 2.x")
+}
+
 /// Whether the scenario replaces nodes as `docs/operate-a-cluster.md` does for Nacos 2.x and 3.x.
 pub(crate) fn is_rehearsal(cluster: &Cluster, scenario: &Scenario) -> bool {
     scenario.replaces() && cluster.is_nacos_2()
@@ -100,8 +106,8 @@ pub(crate) async fn run_with_costs(
     if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
         bail!("only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration");
     }
-    if scenario.hold.has_locks() && cluster.nodes.iter().any(Node::lacks_locks) {
-        bail!("only Tandem and Nacos from 3.0 on have locks");
+    if let Some(reason) = missing_locks(cluster, scenario) {
+        bail!("{reason}");
     }
     if scenario.seats_tandem() {
         // Cargo may have to build it, which must not happen under load.
