@@ -31,6 +31,8 @@ import (
 const (
 	patience = 30 * time.Second
 	rounds   = 21
+	// The default of tandem.push.max-pause-ms.
+	longestPause = time.Second
 )
 
 // server is the HTTP API of a node.
@@ -151,23 +153,31 @@ func changes(address string, node server) {
 func bench(address string, node server) {
 	_, store := connect(address, adsc.ConfigInitialRequests())
 	var medians []time.Duration
-	registered := 0
-	for _, services := range []int{1_000, 10_000} {
-		for ; registered < services; registered++ {
-			node.write("POST", fmt.Sprint("s", registered), "10.0.0.1", 1, nil)
-		}
-		until("all services arrive", func() bool { return len(store.List(gvk.ServiceEntry, "public")) >= services })
+	registered, weight := 0, 1
+	// Returns the median time of changes that each follow this rest.
+	measure := func(rest time.Duration) time.Duration {
 		var times []time.Duration
-		for round := range rounds {
-			time.Sleep(300 * time.Millisecond)
-			weight, began := services/100+round, time.Now()
+		for range rounds {
+			time.Sleep(rest)
+			weight++
+			began := time.Now()
 			node.write("PUT", "s0", "10.0.0.1", float64(weight), nil)
 			until("a change arrives", func() bool { return int(endpoint(store, "s0").GetWeight()) == weight })
 			times = append(times, time.Since(began))
 		}
 		slices.Sort(times)
-		fmt.Printf("%d services: median %v, slowest %v\n", services, times[rounds/2], times[rounds-1])
-		medians = append(medians, times[rounds/2])
+		fmt.Printf("%d services, after a rest of %v: median %v, slowest %v\n", registered, rest, times[rounds/2], times[rounds-1])
+		return times[rounds/2]
+	}
+	for _, services := range []int{1_000, 10_000} {
+		for ; registered < services; registered++ {
+			node.write("POST", fmt.Sprint("s", registered), "10.0.0.1", 1, nil)
+		}
+		until("all services arrive", func() bool { return len(store.List(gvk.ServiceEntry, "public")) >= services })
+		medians = append(medians, measure(longestPause))
+		if measure(0) > longestPause+200*time.Millisecond {
+			fail("in a run of changes, the bound is 200 ms after the longest pause")
+		}
 	}
 	ratio := float64(medians[1]) / float64(medians[0])
 	fmt.Printf("ratio %.1f\n", ratio)
