@@ -7,10 +7,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::*;
 
 /// Starts a server that answers every request head with the same bytes, and its recorder.
-async fn recorded(answer: &'static [u8], port: u16) -> (Recorder, SocketAddr, JoinHandle<()>) {
-    let listens_on: SocketAddr = ([127, 0, 0, 3], port).into();
-    let known_as: SocketAddr = ([127, 0, 0, 2], port).into();
-    let listener = TcpListener::bind(listens_on).await.unwrap();
+async fn recorded(answer: &'static [u8]) -> (Recorder, SocketAddr, JoinHandle<()>) {
+    let listener = TcpListener::bind("127.0.0.3:0").await.unwrap();
+    let listens_on = listener.local_addr().unwrap();
+    let known_as: SocketAddr = ([127, 0, 0, 2], listens_on.port()).into();
     let server = tokio::spawn(async move {
         let mut connections = JoinSet::new();
         while let Ok((mut stream, _)) = listener.accept().await {
@@ -51,8 +51,7 @@ const OK: &[u8] = b"HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nok";
 
 #[tokio::test]
 async fn pipelined_requests_are_recorded_with_their_answers_and_their_sender() {
-    let port = free_port();
-    let (recorder, address, _server) = recorded(OK, port).await;
+    let (recorder, address, _server) = recorded(OK).await;
     let mut stream = connect(address).await;
     let mark = recorder.mark();
     stream.write_all(b"GET /a HTTP/1.1\r\n\r\nDELETE /b?x=1 HTTP/1.1\r\nNacos-Server: 1.4.1\r\n\r\n").await.unwrap();
@@ -71,8 +70,7 @@ async fn pipelined_requests_are_recorded_with_their_answers_and_their_sender() {
 
 #[tokio::test]
 async fn an_address_refuses_while_its_member_does_not_listen() {
-    let port = free_port();
-    let (recorder, address, server) = recorded(OK, port).await;
+    let (recorder, address, server) = recorded(OK).await;
     let mut kept = connect(address).await;
     server.abort();
     let _ = server.await;
@@ -88,10 +86,9 @@ async fn an_address_refuses_while_its_member_does_not_listen() {
 /// machine.
 #[tokio::test]
 async fn passing_through_costs_next_to_nothing() {
-    let port = free_port();
-    let (_recorder, address, _server) = recorded(OK, port).await;
+    let (_recorder, address, _server) = recorded(OK).await;
     let mut through = connect(address).await;
-    let mut direct = TcpStream::connect(SocketAddr::from(([127, 0, 0, 3], port))).await.unwrap();
+    let mut direct = TcpStream::connect(SocketAddr::from(([127, 0, 0, 3], address.port()))).await.unwrap();
     let mut medians = Vec::new();
     for stream in [&mut direct, &mut through] {
         stream.set_nodelay(true).unwrap();
@@ -107,8 +104,4 @@ async fn passing_through_costs_next_to_nothing() {
     }
     assert!(medians[1] < medians[0] + Duration::from_millis(5), "{medians:?}");
     println!("direct {:?}, recorded {:?}", medians[0], medians[1]);
-}
-
-fn free_port() -> u16 {
-    std::net::TcpListener::bind("0.0.0.0:0").unwrap().local_addr().unwrap().port()
 }
