@@ -1,6 +1,6 @@
 //! Keeps a change of health from undoing a registration.
 //!
-//! Its entry replaces the whole persistent instance, and its sender may have read that before a later write. Members must apply it as
+//! A `CHANGE` entry replaces the whole persistent instance, with data that a later write may have outdated. Members must apply it as
 //! official ones do. So the leader takes the writes of an instance one at a time, and puts the current data into such an entry.
 
 use std::hash::{BuildHasher as _, RandomState};
