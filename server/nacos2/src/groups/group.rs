@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use futures::future::OptionFuture;
 use tandem_cluster::members::Members;
 use tandem_naming::error::NamingError;
 use tandem_persistent::disk::folder::Folder;
@@ -22,8 +21,7 @@ use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::health::{self, InstanceLocks};
-use super::machine::{self, Operation, Records, Shown};
-use super::persistent::Persistent;
+use super::machine::{self, PreparedWrite, Records, Shown};
 use super::replica::GroupReplica;
 
 /// Time limit of a write or a read, including the wait for a leader.
@@ -59,7 +57,7 @@ pub(super) struct Group {
 }
 
 /// [`Records::prepare`].
-type Prepare = fn(&mut WriteRequest, &Shown) -> anyhow::Result<Option<Vec<u8>>>;
+type Prepare = fn(&mut WriteRequest, &Shown) -> anyhow::Result<PreparedWrite>;
 
 impl Group {
     /// Loads log and snapshot from a folder of the group's name, and gives the group to the host. Blocks.
@@ -135,20 +133,20 @@ impl Group {
         let failed = |err_msg| Response { err_msg, ..Response::default() };
         let done = |data| Response { success: true, data, ..Response::default() };
         let not_leading = || failed(format!("{NO_LEADER} : {}", self.raft.name()));
-        match (self.prepare)(&mut request, &self.common.shown) {
+        let prepared = (self.prepare)(&mut request, &self.common.shown);
+        let _lock = match prepared {
             Err(error) => return failed(format!("{error:#}")),
-            Ok(Some(data)) if self.raft.status().role == Role::Leader => return done(data),
-            Ok(Some(_)) => return not_leading(),
-            Ok(None) => {}
-        }
-        let of_instance = (request.group == Persistent::GROUP).then(|| Persistent::parse(&request).ok()).flatten();
-        let _lock = OptionFuture::from(of_instance.as_ref().map(|(_, key, _)| self.common.instances.lock(key))).await;
-        if let Some((Operation::Change, (_, names), Some(checked))) = &of_instance {
+            Ok(PreparedWrite::Response(data)) if self.raft.status().role == Role::Leader => return done(data),
+            Ok(PreparedWrite::Response(_)) => return not_leading(),
+            Ok(PreparedWrite::Instance { ref key, .. }) => Some(self.common.instances.lock(key).await),
+            Ok(PreparedWrite::Entry) => None,
+        };
+        if let Ok(PreparedWrite::Instance { key: (_, names), health: Some((checked, healthy)) }) = prepared {
             // A new leader may not have applied all writes of the former one.
             if self.raft.read().await.is_err() {
                 return not_leading();
             }
-            match health::change(&self.common.shown.registry, &names.id(), &checked.key(), checked.healthy) {
+            match health::change(&self.common.shown.registry, &names.id(), &checked, healthy) {
                 Some(current) => request = current,
                 None => return done(Vec::new()),
             }

@@ -17,7 +17,7 @@ use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 
 use super::Groups;
-use super::machine::{Records, Shown, map_in};
+use super::machine::{PreparedWrite, Records, Shown, map_in};
 use crate::hessian::{self, Value};
 
 /// Key in the `extend_info` of an entry: the time of its leader, ms since the epoch.
@@ -95,7 +95,7 @@ impl Records for Locks {
     }
 
     /// A lock that is held gets no entry, which would prolong it.
-    fn prepare(request: &mut WriteRequest, shown: &Shown) -> Result<Option<Vec<u8>>> {
+    fn prepare(request: &mut WriteRequest, shown: &Shown) -> Result<PreparedWrite> {
         let now_ms = now_ms();
         request.extend_info.insert(LEADER_TIME.to_owned(), now_ms.to_string());
         let write = Self::parse(request)?.with_context(|| format!("a lock needs a key and the type {LOCK_TYPE}"))?;
@@ -104,7 +104,7 @@ impl Records for Locks {
             bail!(too_many());
         }
         let is_held = write.operation != LockOperation::Release && !write.succeeds(&table);
-        Ok(is_held.then(|| hessian::encode(&Value::Bool(false))))
+        Ok(if is_held { PreparedWrite::Response(hessian::encode(&Value::Bool(false))) } else { PreparedWrite::Entry })
     }
 
     fn outcome(write: &Self::Write, shown: &Shown) -> Vec<u8> {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use prost::Message as _;
+use tandem_naming::model::InstanceKey;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_persistent::messages::WriteRequest;
@@ -20,6 +21,7 @@ use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
 use super::locks::LockTable;
+use super::persistent::Key;
 use super::rescue::Rescue;
 use crate::hessian::{self, Value};
 
@@ -47,10 +49,9 @@ pub(crate) trait Records: Default + Send + 'static {
     type Write;
 
     fn parse(request: &WriteRequest) -> Result<Self::Write>;
-    /// As the leader, makes a write ready for the log, or fails if members could not apply it. Returns the data of the response if
-    /// the write needs no entry.
-    fn prepare(request: &mut WriteRequest, _: &Shown) -> Result<Option<Vec<u8>>> {
-        Self::parse(request).map(|_| None)
+    /// As the leader, makes a write ready for the log, or fails if members could not apply it.
+    fn prepare(request: &mut WriteRequest, _: &Shown) -> Result<PreparedWrite> {
+        Self::parse(request).map(|_| PreparedWrite::Entry)
     }
     /// The data of the response to a write that is applied next.
     fn outcome(_: &Self::Write, _: &Shown) -> Vec<u8> {
@@ -63,6 +64,17 @@ pub(crate) trait Records: Default + Send + 'static {
     fn save(&self, shown: &Shown) -> Option<(String, Vec<u8>)>;
     /// Replaces all records by those in the files of a snapshot.
     fn load(&mut self, files: &KeyValues, shown: &Shown) -> Result<()>;
+}
+
+/// What the leader has left to do with a write.
+#[derive(Debug)]
+pub(crate) enum PreparedWrite {
+    /// Propose it.
+    Entry,
+    /// Respond with this data, without an entry.
+    Response(Vec<u8>),
+    /// Propose it after the other writes of this persistent instance. Of a change of health, only the health counts.
+    Instance { key: Key, health: Option<(InstanceKey, bool)> },
 }
 
 /// The operations of the groups with Hessian entries.

@@ -11,7 +11,7 @@ use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 
 use super::beans::{self, bean, text};
-use super::machine::{Operation, Records, Shown, hash_of, map_in};
+use super::machine::{Operation, PreparedWrite, Records, Shown, hash_of, map_in};
 use crate::hessian::{self, Value};
 use crate::instances::{Names, PublishInfo, client_id, plain_metadata};
 
@@ -121,6 +121,13 @@ impl Records for Persistent {
             Some(text) => text.into(),
         };
         Ok((operation, key, Some(instance)))
+    }
+
+    fn prepare(request: &mut WriteRequest, _: &Shown) -> Result<PreparedWrite> {
+        let (operation, key, instance) = Self::parse(request)?;
+        let health =
+            instance.filter(|_| operation == Operation::Change).map(|checked| (checked.key(), checked.healthy));
+        Ok(PreparedWrite::Instance { key, health })
     }
 
     fn apply(&mut self, (operation, key, instance): Self::Write, shown: &Shown) {

@@ -8,7 +8,7 @@ use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::archive;
 
 use super::locks::Locks;
-use super::machine::{Operation, Records, Shown};
+use super::machine::{Operation, PreparedWrite, Records, Shown};
 use super::overrides::Overrides;
 use super::persistent::Persistent;
 use super::services::Services;
@@ -162,7 +162,7 @@ fn expired_locks_make_room_and_held_ones_do_not() {
     let mut request = Locks::request("new", LockOperation::Acquire(i64::MAX));
     assert!(Locks::prepare(&mut request, &shown).unwrap_err().to_string().contains("50000 locks"));
     shown.locks.lock().insert("7".to_owned(), 1);
-    assert_eq!(Locks::prepare(&mut request, &shown).unwrap(), None);
+    assert!(matches!(Locks::prepare(&mut request, &shown), Ok(PreparedWrite::Entry)));
     apply(&mut Locks, &request, &shown);
     let table = shown.locks.lock();
     assert!(table.len() == LOCKS_MAX && table.contains_key("new") && !table.contains_key("7"));
