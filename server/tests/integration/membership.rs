@@ -11,7 +11,7 @@ use tandem_server::node::Node;
 use tandem_test_support::process::async_listener;
 use tandem_test_support::wait::within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -173,7 +173,9 @@ fn lines(path: &Path) -> Vec<String> {
 async fn the_core_api_answers_like_the_official_one() {
     // Nobody listens at the second address: only what it reports itself counts.
     let (bound, mut addresses) = listeners(1);
-    let absent = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let absent = reserved.local_addr().unwrap();
     addresses.push(absent.to_string());
     let member = Member::start(bound.into_iter().next().unwrap(), &addresses).await;
     let address = member.node.members.self_address().to_owned();
