@@ -147,6 +147,16 @@ impl Members {
         self.announce(&mut self.list.write());
     }
 
+    /// While this node is isolated, it reports that it joins. One direction of calls carries that, so all members move its services.
+    pub fn note_isolation(&self, is_isolated: bool) {
+        let present = self.phase.write();
+        let phase = if is_isolated && *present == Phase::Serving { Phase::Joining } else { *present };
+        if self.own().and_then(|own| own.phase()).is_some_and(|reported| reported != phase) {
+            self.say(PHASE, phase.as_str().into());
+            self.announce(&mut self.list.write());
+        }
+    }
+
     /// All members, this node included, sorted by address.
     pub fn all(&self) -> Vec<Member> {
         self.list.read().values().cloned().collect()

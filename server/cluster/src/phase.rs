@@ -13,7 +13,7 @@ pub(crate) const PHASE: &str = "tandemPhase";
 /// Where a node is between its start and its stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// The node does not have the data of the cluster yet.
+    /// The node does not have the data of the cluster: it starts, or is isolated.
     Joining,
     /// The node is a full member.
     Serving,

@@ -235,6 +235,7 @@ impl Node {
             (true, None) => info!("this node serves clients again"),
             _ => {}
         }
+        self.members.note_isolation(shedding.is_some() && (found.contains_key(&Isolated) || self.lacks_majority()));
         *self.health.shedding.lock() = shedding;
 
         let former = std::mem::replace(&mut *self.health.raised.lock(), found.clone());

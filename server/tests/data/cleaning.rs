@@ -10,7 +10,10 @@ use super::kinds::Kind;
 use super::node::{Node, standalone_with, start_cluster};
 use super::relay::Relay;
 
-at_both_kinds!(a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing);
+at_both_kinds!(
+    a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing,
+    the_services_of_a_member_that_nobody_can_call_move_to_the_others
+);
 
 /// Settings outlast their instances by a second.
 const HASTY: [&str; 4] = [
@@ -78,6 +81,26 @@ fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing(
     relays[..3].iter().for_each(Relay::switch);
     for node in &nodes {
         node.until("it has all settings", |node| !node.has_alarm("isolated") && has_settings(node));
+    }
+}
+
+fn the_services_of_a_member_that_nobody_can_call_move_to_the_others(kind: &Kind) {
+    let (nodes, relays) = behind_relays(kind);
+    let owns_services = |node: &Node| {
+        let owner = |number| node.get(&format!("/v1/ns/operator/distro/server?serviceName=DEFAULT_GROUP@@s{number}")).1;
+        (0..3).any(|number| owner(number).contains(&format!(":{}", node.port)))
+    };
+    let deaf = nodes.iter().position(|node| !node.leads()).unwrap();
+    // Its HTTP port, then that and its Raft port.
+    for (port, blocked) in [(1, &[deaf][..]), (2, &[deaf, deaf + 3])] {
+        blocked.iter().for_each(|at| relays[*at].switch());
+        nodes[deaf].until("it sheds its clients", |node| !node.is_ready());
+        for number in 0..3 {
+            let form = format!("serviceName=s{number}&ip=10.0.0.1&port={port}");
+            nodes[(deaf + 1) % 3].until("it registers", |node| node.send("POST /v1/ns/instance", &form).0 == 200);
+        }
+        blocked.iter().for_each(|at| relays[*at].switch());
+        nodes[deaf].until("it has its share again", |node| node.is_ready() && owns_services(node));
     }
 }
 
