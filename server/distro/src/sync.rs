@@ -234,7 +234,8 @@ impl Peer {
             // No list is left. Official receivers refuse an empty message for ever, so none is sent.
             return;
         }
-        let ring = self.is_tandem().then(|| self.distro.ring_text());
+        // Without the name of its sender, a Tandem node would replace its list instead of merging.
+        let ring = self.distro.members.may_be_tandem(&self.address).then(|| self.distro.ring_text());
         let bytes = body.len();
         self.membership.mark_unchanged();
         match self.distro.client.push(&self.address, body, ring.as_deref()).await {
@@ -256,10 +257,6 @@ impl Peer {
             }
             let _ = tokio::time::timeout(RING_SETTLES, self.membership.changed()).await;
         }
-    }
-
-    fn is_tandem(&self) -> bool {
-        self.distro.members.is_tandem(&self.address)
     }
 
     /// Waits until changes or offers are pending, and takes all of them.
@@ -285,7 +282,7 @@ impl Peer {
     }
 
     fn add(&mut self, changed: Vec<(ServiceId, Change)>) {
-        let tandem = self.is_tandem();
+        let tandem = self.distro.members.is_tandem(&self.address);
         for (id, change) in changed {
             // Official peers get the health by another way, because they do not take it from a list (§7.6).
             let health = change.health && tandem && self.distro.responsible(&id.name);

@@ -134,9 +134,10 @@ impl NamingService {
 
     /// Remembers the removal of an instance that was deregistered at its owner, at this time or later (ms since the
     /// epoch). An official owner replicates the removal seconds later, or never if it dies first or waits for a dead node.
-    /// A new owner would then restore the instance although the client got `ok`.
+    /// A new owner would then restore the instance although the client got `ok`. A Tandem owner without the stream
+    /// sends lists that cannot express a removal.
     fn remember_removal(&self, owner: &str, id: ServiceId, key: InstanceKey, at: i64) {
-        match self.parts.members.is_tandem(owner) {
+        match self.parts.members.can(owner, Ability::Stream) {
             // The owner has sent the removal, but it may not be here yet.
             true => self.parts.distro.doubt(id, key),
             false => self.parts.distro.removed_at_owner(&id, key, at),
