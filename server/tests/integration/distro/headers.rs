@@ -194,6 +194,7 @@ async fn an_official_member_sees_official_messages_only() {
     entries.push(Entry { host: "127.0.0.1".to_owned(), port });
     for node in 0..2 {
         cluster.node(node).members.replace(&entries);
+        cluster.node(node).members.accept_report(Member::own("127.0.0.1", port).as_official(), 1);
     }
     let id = cluster.service_of(0, "mixed");
     for port in 1..=3 {
@@ -201,13 +202,38 @@ async fn an_official_member_sees_official_messages_only() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     within("at the Tandem peer", SOON, || seen(cluster.node(1), &id).is_some_and(|list| list.len() == 3)).await;
-    let mut first_lines = Vec::new();
-    while let Ok(head) = tokio::time::timeout(Duration::from_millis(300), heads.recv()).await {
-        let head = head.unwrap();
+    for head in heads_with_a_push(&cluster, &mut heads).await {
         assert!(!head.to_ascii_lowercase().contains("tandem"), "{head}");
-        first_lines.push(head.lines().next().unwrap().to_owned());
     }
-    assert!(first_lines.contains(&"PUT /nacos/v1/ns/distro/datum HTTP/1.1".to_owned()), "{first_lines:?}");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_push_names_its_sender_to_a_member_that_has_not_reported() {
+    let (unknown, mut heads) = listener().await;
+    let cluster = Cluster::start(1).await;
+    let ports = [cluster.addresses[0].port(), unknown.rsplit_once(':').unwrap().1.parse().unwrap()];
+    cluster.node(0).members.replace(&ports.map(|port| Entry { host: "127.0.0.1".to_owned(), port }));
+    for head in heads_with_a_push(&cluster, &mut heads).await {
+        assert!(!head.contains("/tandem/"), "{head}");
+        assert_eq!(head.contains("Tandem-Node"), head.starts_with(PUSH), "{head}");
+    }
+}
+
+/// All heads up to a pause after a push. Keeps writing, because the task for a new member begins a moment after it is listed.
+async fn heads_with_a_push(cluster: &Cluster, heads: &mut tokio::sync::mpsc::UnboundedReceiver<String>) -> Vec<String> {
+    let (mut all, mut port) = (Vec::new(), 0);
+    let reading = async {
+        while !all.iter().any(|head: &String| head.starts_with(PUSH)) {
+            port += 1;
+            register(cluster.node(0), &cluster.service_of(0, "pushed"), port);
+            while let Ok(head) = tokio::time::timeout(Duration::from_millis(300), heads.recv()).await {
+                all.push(head.unwrap());
+            }
+        }
+    };
+    assert!(tokio::time::timeout(5 * SOON, reading).await.is_ok(), "no push: {all:?}");
+    all
+}
+
+const PUSH: &str = "PUT /nacos/v1/ns/distro/datum HTTP/1.1";
 const SOON: Duration = Duration::from_secs(2);
