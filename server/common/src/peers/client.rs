@@ -146,7 +146,7 @@ impl PeerClient {
         Arc::clone(&self.headers.read())
     }
 
-    /// Pushes changed lists, `PUT /distro/datum` (§6.1). Only Tandem nodes get `ring`.
+    /// Pushes changed lists, `PUT /distro/datum` (§6.1). A peer that may be a Tandem node gets `ring`.
     ///
     /// # Errors
     /// If the peer did not accept them.
