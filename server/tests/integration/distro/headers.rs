@@ -210,9 +210,7 @@ async fn an_official_member_sees_official_messages_only() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_push_names_its_sender_to_a_member_that_has_not_reported() {
     let (unknown, mut heads) = listener().await;
-    let cluster = Cluster::start(1).await;
-    let ports = [cluster.addresses[0].port(), unknown.rsplit_once(':').unwrap().1.parse().unwrap()];
-    cluster.node(0).members.replace(&ports.map(|port| Entry { host: "127.0.0.1".to_owned(), port }));
+    let (cluster, _) = beside(&unknown).await;
     for head in heads_with_a_push(&cluster, &mut heads).await {
         assert!(!head.contains("/tandem/"), "{head}");
         assert_eq!(head.contains("Tandem-Node"), head.starts_with(PUSH), "{head}");
