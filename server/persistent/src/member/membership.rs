@@ -61,11 +61,13 @@ impl RaftHost {
     }
 
     /// Why the group of this node's log cannot have a leader among the listed members, if so.
-    fn stranded(&self, raft: &RaftGroup) -> Option<String> {
+    async fn stranded(&self, raft: &RaftGroup) -> Option<String> {
         let (status, listed) = (raft.status(), listed(&self.members));
         let voters = status.leader.is_none().then_some(status.configuration)?;
         let gone: Vec<&str> = voters.voters().filter(|it| !listed.contains(it)).map(PeerId::as_str).collect();
-        (!gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter))).then(|| {
+        let lacks_majority = !gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter));
+        // A node that joins has the outdated voters of a snapshot until the leader sends it the log.
+        (lacks_majority && self.leader_elsewhere(raft).await.is_none()).then(|| {
             let gone = gone.join(", ");
             match self.members.secret() {
                 Some(_) => format!(
@@ -133,7 +135,7 @@ impl RaftHost {
             }
             // A member from DNS that has left the voters only waits to be added. A listed one may have moved.
             let is_stuck = unled >= STRANDED_AFTER && (is_voter || members.secret().is_none());
-            if let Some(why) = self.stranded(raft).filter(|_| is_stuck && saying.is_due()) {
+            if is_stuck && let Some(why) = self.stranded(raft).await.filter(|_| saying.is_due()) {
                 tracing::error!("{why}");
             }
             let left: Vec<PeerId> = voters.into_iter().filter(|voter| !listed.contains(voter)).collect();
