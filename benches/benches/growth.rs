@@ -24,6 +24,8 @@ use self::load::for_each;
 use self::node::{Client, Node, Server};
 
 const FACTOR: usize = 10;
+/// The sizes take turns, because the CPU time of one sample varies by a third on a shared host.
+const ROUNDS: usize = 5;
 const RATIO_MAX: f64 = 12.0;
 const START_MIB_MAX: f64 = 256.0;
 /// The usual size. All users have one role, with all permissions.
@@ -207,17 +209,27 @@ fn measure(program: &Path, scale: usize) -> Result<Figures> {
     Ok([stored_data(program, &homes[..1], scale)?, replicas(program, &homes[1..], scale)?].concat())
 }
 
+/// One figure of all rounds, from the least to the greatest.
+fn sorted(rounds: &[Figures], figure: usize) -> Vec<f64> {
+    let mut values: Vec<f64> = rounds.iter().map(|figures| figures[figure].1).collect();
+    values.sort_by(f64::total_cmp);
+    values
+}
+
 fn main() -> Result<()> {
     let Some(program) = std::env::args().skip(1).find(|word| word != "--bench") else {
         println!("growth is not run: it needs the path of tandem-server as an argument");
         return Ok(());
     };
-    let (usual, large) = (measure(Path::new(&program), 1)?, measure(Path::new(&program), FACTOR)?);
-    println!("{:<30}{:>10}{:>12}{:>8}", "", "usual", "ten times", "ratio");
+    let round = |_| Ok((measure(Path::new(&program), 1)?, measure(Path::new(&program), FACTOR)?));
+    let (usual, large): (Vec<Figures>, Vec<Figures>) = (0..ROUNDS).map(round).collect::<Result<_>>()?;
+    println!("{:<30}{:>10}{:>12}{:>8}", "median", "usual", "ten times", "ratio");
     let mut missed = Vec::new();
-    for ((what, usual), (_, large)) in usual.into_iter().zip(large) {
+    for (figure, &(what, _)) in usual[0].iter().enumerate() {
+        let greatest = sorted(&large, figure)[ROUNDS - 1];
+        let [usual, large] = [&usual, &large].map(|rounds| sorted(rounds, figure)[ROUNDS / 2]);
         println!("{what:<30}{usual:>10.2}{large:>12.2}{:>8.1}", large / usual);
-        if large / usual > RATIO_MAX || what == START_MEMORY && large > START_MIB_MAX {
+        if large / usual > RATIO_MAX || what == START_MEMORY && greatest > START_MIB_MAX {
             missed.push(what);
         }
     }
