@@ -1,4 +1,4 @@
-//! How many instructions each frequent task of a node takes. Unlike times, these counts are the same on a busy machine,
+//! How many instructions each frequent task of a node takes. Unlike times, these counts hardly change on a busy machine,
 //! except that of pushes: they are repeated after 10 s, which a starved run may reach.
 //!
 //! ```text
@@ -6,7 +6,7 @@
 //! cargo bench -p tandem-benches --bench instructions -- --save    # stores the counts in instructions.toml
 //! ```
 //!
-//! The program starts itself under valgrind, once for few and once for many repetitions of a task. The difference is
+//! The program starts itself under valgrind, for few and for many repetitions of a task. The difference is
 //! free of everything that happens once.
 
 #[path = "../launcher/cargo.rs"]
@@ -41,8 +41,10 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// A task may take this much more than its stored count.
 const TOLERATED: f64 = 1.05;
-/// How often a task is repeated in the two runs.
+/// How often a task is repeated in a short and in a long run.
 const REPETITIONS: [u32; 2] = [20, 60];
+/// Timers and new connections between two nodes can add 5 % to a task, so the least of several equal runs counts.
+const RUNS: usize = 3;
 /// The stored counts, by task.
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/instructions.toml");
 /// Repeats a task so many times.
@@ -95,7 +97,8 @@ fn count() -> Outcome<BTreeMap<String, u64>> {
     let mut counts = BTreeMap::new();
     for (task, _) in TASKS {
         let [few, many] = REPETITIONS;
-        let each = (instructions(task, many)?.saturating_sub(instructions(task, few)?)) / u64::from(many - few);
+        let least = |times| (0..RUNS).try_fold(u64::MAX, |least, _| instructions(task, times).map(|it| it.min(least)));
+        let each = least(many)?.saturating_sub(least(few)?) / u64::from(many - few);
         println!("{each:>12}  {task}");
         counts.insert(task.to_owned(), each);
     }
