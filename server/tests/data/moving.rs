@@ -50,11 +50,12 @@ fn a_node_with_outdated_voters_advises_no_recovery_while_a_member_leads() {
     let [first, second, mut waiting] = cluster();
     waiting.fill(0);
     waiting.kill();
-    first.until("one of two leads", |first| first.leads() || second.leads());
-    let leader = if first.leads() { first.port } else { second.port };
+    // The only voter stays the leader, also on a busy machine.
+    first.raft_command("changePeers");
+    first.until_it_leads();
     // The leader cannot reach this address, so the node keeps its voters, of which it lists only one.
     ([waiting.port], waiting.address) = (ports(), "127.0.0.2");
-    let list = format!("127.0.0.1:{leader}\n127.0.0.1:{}\n", waiting.port);
+    let list = format!("127.0.0.1:{}\n127.0.0.1:{}\n", first.port, waiting.port);
     std::fs::write(waiting.home.path().join("conf/cluster.conf"), list).unwrap();
     waiting.start().until("it has asked often", |node| node.log().matches("not added to the group yet").count() > 4);
     assert!(!waiting.log().contains("tandem-server recover"), "{}", waiting.log());

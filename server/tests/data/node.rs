@@ -273,9 +273,14 @@ impl Node {
     }
 
     pub(super) fn snapshot(&self) {
+        self.raft_command("doSnapshot");
+    }
+
+    /// Sends an operator's command with its own Raft address as the value, until that succeeds.
+    pub(super) fn raft_command(&self, name: &str) {
         let value = format!("127.0.0.1:{}", self.port - 1000);
-        let command = format!(r#"{{"command":"doSnapshot","value":"{value}"}}"#);
-        self.until("a snapshot is made", |node| {
+        let command = format!(r#"{{"command":"{name}","value":"{value}"}}"#);
+        self.until(name, |node| {
             let (_, answer) = node.call("POST /v1/core/ops/raft", "Content-Type: application/json", command.as_bytes());
             answer.starts_with(br#"{"code":200"#)
         });
