@@ -6,6 +6,7 @@
 
 mod image;
 mod sweep;
+mod variables;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,6 +24,7 @@ use crate::cluster::guard::Guard;
 pub(crate) use image::{Contents, contents, official_tag};
 pub(crate) use sweep::{remove_containers_of, sweep};
 pub(crate) use tandem_docker::Engine;
+pub(crate) use variables::variables;
 
 /// Label with the id of the run.
 const LABEL: &str = "org.tandem.run";
@@ -35,9 +37,6 @@ const HOME: &str = "/home/nacos";
 
 /// The member list, below [`HOME`].
 const MEMBERS_FILE: &str = "conf/cluster.conf";
-
-/// The members, separated by blanks; images write them to `cluster.conf` at every start.
-const MEMBERS_VARIABLE: &str = "NACOS_SERVERS";
 
 /// The container of one node.
 #[derive(Debug)]
@@ -53,6 +52,7 @@ impl Container {
     /// others as soon as [`Runtime::write_members`] names them.
     pub(crate) async fn create(
         image: &str,
+        contents: &Contents,
         seat: &Seat,
         first_members: Option<&BTreeSet<String>>,
         options: &LaunchOptions,
@@ -60,7 +60,7 @@ impl Container {
     ) -> anyhow::Result<Self> {
         let engine = Engine::connect().await?;
         guard.containers();
-        let handle = engine.start(request(image, seat, first_members, options, guard.run())).await?;
+        let handle = engine.start(request(image, contents, seat, first_members, options, guard.run())).await?;
         let pid = handle.pid().await;
         Ok(Self { handle, pid, is_ended: false })
     }
@@ -137,43 +137,18 @@ impl Runtime for Container {
     }
 }
 
-/// Variables of the official image (`compat/spec/reference-targets.md` §8).
-pub(super) fn variables(seat: &Seat, options: &LaunchOptions) -> Vec<(&'static str, String)> {
-    let mut variables = vec![
-        ("NACOS_SERVER_IP", seat.ip.clone()),
-        ("PREFER_HOST_MODE", "ip".to_owned()),
-        ("NACOS_APPLICATION_PORT", seat.port.to_string()),
-    ];
-    if seat.standalone {
-        variables.push(("MODE", "standalone".to_owned()));
-    } else {
-        variables.push(("MODE", "cluster".to_owned()));
-        variables.push((MEMBERS_VARIABLE, seat.members.join(" ")));
-        variables.push(("EMBEDDED_STORAGE", "embedded".to_owned()));
-    }
-    let heap = seat.heap_mb.unwrap_or(512);
-    variables.push(("JVM_XMS", format!("{heap}m")));
-    variables.push(("JVM_XMX", format!("{heap}m")));
-    variables.push(("JVM_XMN", format!("{}m", heap / 2)));
-    let asked: Vec<String> = options.properties_of(seat.index).map(|(key, value)| format!("--{key}={value}")).collect();
-    if !asked.is_empty() {
-        // Appended behind the jar, where Spring reads them as arguments.
-        variables.push(("JAVA_OPT_EXT", asked.join(" ")));
-    }
-    variables
-}
-
 /// The images write `cluster.conf` from `NACOS_SERVERS` at every start. A list that changes while the node runs, and
 /// must still be there when it is started again, is therefore given as the file alone.
 fn request(
     image: &str,
+    contents: &Contents,
     seat: &Seat,
     first_members: Option<&BTreeSet<String>>,
     options: &LaunchOptions,
     run: &str,
 ) -> Request {
-    let mut variables = variables(seat, options);
-    variables.retain(|(name, _)| first_members.is_none() || *name != MEMBERS_VARIABLE);
+    let mut variables = variables(contents, seat, options);
+    variables.retain(|(name, _)| first_members.is_none() || *name != variables::MEMBERS_VARIABLE);
     Request {
         image: image.to_owned(),
         labels: vec![(LABEL, run.to_owned()), (PLACE_LABEL, sweep::place())],
@@ -182,25 +157,5 @@ fn request(
             .map(|members| (format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes()))
             .into_iter()
             .collect(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use super::*;
-
-    #[test]
-    fn a_cluster_node_gets_the_official_variables() {
-        let members = vec!["127.0.0.1:14001".to_owned(), "127.0.0.1:14002".to_owned()];
-        let mut seat = Seat { port: 14_001, members, heap_mb: Some(384), ..Seat::default() };
-        let given: BTreeMap<_, _> = variables(&seat, &LaunchOptions::default()).into_iter().collect();
-        assert_eq!(given["NACOS_SERVERS"], "127.0.0.1:14001 127.0.0.1:14002");
-        assert_eq!((given["EMBEDDED_STORAGE"].as_str(), given["MODE"].as_str()), ("embedded", "cluster"));
-        assert_eq!((given["JVM_XMX"].as_str(), given["NACOS_APPLICATION_PORT"].as_str()), ("384m", "14001"));
-        seat.standalone = true;
-        let alone: BTreeMap<_, _> = variables(&seat, &LaunchOptions::default()).into_iter().collect();
-        assert!(alone["MODE"] == "standalone" && !alone.contains_key("NACOS_SERVERS"));
     }
 }

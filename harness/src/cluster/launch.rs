@@ -474,11 +474,11 @@ impl Launcher {
         let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
         let runtime: Box<dyn Runtime> = match (self, &cluster.namespace) {
             (Self::Image { .. }, _) if options.record => bail!("what containers say to each other cannot be recorded"),
-            (Self::Image { image, .. }, Some(namespace)) => {
-                Box::new(Pod::create(namespace, image, seat, options).await?)
+            (Self::Image { image, contents }, Some(namespace)) => {
+                Box::new(Pod::create(namespace, image, contents, seat, options).await?)
             }
-            (Self::Image { image, .. }, None) => {
-                Box::new(Container::create(image, seat, first_members, options, guard).await?)
+            (Self::Image { image, contents }, None) => {
+                Box::new(Container::create(image, contents, seat, first_members, options, guard).await?)
             }
             _ => Box::new(Process::spawn(self.command(seat, options, cluster)?, guard)?),
         };
@@ -526,14 +526,15 @@ impl Launcher {
         Ok(command)
     }
 
-    /// Whether a node is a process of Nacos 3, or one that stands in for it.
+    /// Whether a node is Nacos 3, or a process that stands in for it.
     fn is_of_nacos_3(&self, seat: &Seat, options: &LaunchOptions) -> bool {
         match self {
             Self::Nacos(nacos) => nacos.version.starts_with("3."),
             Self::Tandem(_) => {
                 options.properties_of(seat.index).any(|(key, version)| key == COMPAT && version.starts_with("3."))
             }
-            Self::Rnacos(_) | Self::Image { .. } => false,
+            Self::Image { contents, .. } => contents.is_nacos_3(),
+            Self::Rnacos(_) => false,
         }
     }
 

@@ -55,17 +55,16 @@ const PATIENT_DATABASE: (&str, &str) = ("db.pool.config.connectionTimeout", "300
 /// snapshot of a peer can undo changes of a running benchmark (`compat/spec/reference-targets.md` §11).
 const EARLY_LOAD: (&str, &str) = ("nacos.core.protocol.distro.data.load.retryDelayMs", "500");
 
-const PROPERTIES_2: [(&str, &str); 2] = [PATIENT_DATABASE, EARLY_LOAD];
+pub(super) const PROPERTIES_2: [(&str, &str); 2] = [PATIENT_DATABASE, EARLY_LOAD];
 
 /// The settings in `conf/application.properties` of the official 3.1.0 distribution for a server without console
 /// (`compat/spec/reference-targets.md` §11).
-const PROPERTIES_3: [(&str, &str); 15] = [
+pub(super) const PROPERTIES_3: [(&str, &str); 14] = [
     PATIENT_DATABASE,
     EARLY_LOAD,
     ("nacos.server.contextPath", "/nacos"),
     ("nacos.config.push.maxRetryTime", "50"),
     ("nacos.naming.empty-service.auto-clean", "true"),
-    ("server.tomcat.basedir", ""),
     ("server.error.include-message", "ALWAYS"),
     ("nacos.core.auth.system.type", "nacos"),
     ("nacos.core.auth.enabled", "false"),
@@ -85,8 +84,9 @@ pub(super) fn unknown(asked: &str) -> anyhow::Error {
     let known: Vec<&str> = ARTIFACTS.iter().map(|artifact| artifact.version).collect();
     anyhow::anyhow!(
         "Nacos {asked} cannot be fetched from Maven (known: {}); give an unpacked distribution with --nacos-home, or \
-         use docker:nacos/nacos-server:{asked}",
-        known.join(", ")
+         use docker:nacos/nacos-server:{}",
+        known.join(", "),
+        super::docker::official_tag(asked)
     )
 }
 
@@ -179,7 +179,7 @@ impl Nacos {
         }
         args.push(LARGE_HEADS.into());
         if !is_first_generation(&self.version) {
-            // The empty folder in the properties is no folder for this generation of Spring Boot.
+            // The empty folder in the official properties is no folder for this generation of Spring Boot.
             args.push(format!("--server.tomcat.basedir=file:{}", seat.home.display()).into());
         }
         args.push(format!("--spring.config.additional-location=file:{}/conf/", seat.home.display()).into());

@@ -24,6 +24,13 @@ pub(crate) struct Contents {
     pub(crate) artifact: String,
 }
 
+impl Contents {
+    /// Whether the server is real Nacos 3, as it is under the tag `latest`.
+    pub(crate) fn is_nacos_3(&self) -> bool {
+        self.kind == NodeKind::Nacos && (self.version.starts_with("3.") || self.version == "latest")
+    }
+}
+
 /// Pulls an image if necessary, and returns its contents.
 pub(crate) async fn contents(engine: &Engine, image: &str) -> anyhow::Result<Contents> {
     Ok(contents_of(image, &engine.image(image).await?))
