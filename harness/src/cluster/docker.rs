@@ -60,7 +60,7 @@ impl Container {
     ) -> anyhow::Result<Self> {
         let engine = Engine::connect().await?;
         guard.containers();
-        let handle = engine.start(request(image, contents, seat, first_members, options, guard.run())).await?;
+        let handle = engine.start(request(image, contents, seat, first_members, options, guard.run())?).await?;
         let pid = handle.pid().await;
         Ok(Self { handle, pid, is_ended: false })
     }
@@ -146,16 +146,40 @@ fn request(
     first_members: Option<&BTreeSet<String>>,
     options: &LaunchOptions,
     run: &str,
-) -> Request {
+) -> anyhow::Result<Request> {
     let mut variables = variables(contents, seat, options);
     variables.retain(|(name, _)| first_members.is_none() || *name != variables::MEMBERS_VARIABLE);
-    Request {
-        image: image.to_owned(),
-        labels: vec![(LABEL, run.to_owned()), (PLACE_LABEL, sweep::place())],
-        variables,
-        files: first_members
-            .map(|members| (format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes()))
-            .into_iter()
-            .collect(),
+    let mut files = tls_files(seat, options)?;
+    files.extend(first_members.map(|members| (format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes())));
+    let labels = vec![(LABEL, run.to_owned()), (PLACE_LABEL, sweep::place())];
+    Ok(Request { image: image.to_owned(), labels, variables, files })
+}
+
+/// The files of this machine that the TLS settings of a node name, by path. Any other file must be in the image.
+fn tls_files(seat: &Seat, options: &LaunchOptions) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+    options
+        .properties_of(seat.index)
+        .filter(|(key, _)| key.starts_with("nacos.remote.server.rpc.tls."))
+        .filter_map(|(_, value)| value.strip_prefix("file:"))
+        .filter(|path| path.starts_with('/') && Path::new(path).is_file())
+        .map(|path| Ok((path.to_owned(), std::fs::read(path).with_context(|| format!("cannot read {path}"))?)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conformance::session::launch_options_as;
+
+    #[test]
+    fn a_container_gets_the_certificate_of_the_grpc_cases() {
+        let compat = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat");
+        let mut options = launch_options_as("grpc", "2.3.2", &compat, &LaunchOptions::default()).unwrap();
+        let in_the_image = "file:/only/in/the/image.pem".to_owned();
+        options.properties.insert("nacos.remote.server.rpc.tls.trustCollectionCertFile".into(), in_the_image);
+        let files = tls_files(&Seat::default(), &options).unwrap();
+        let names: Vec<_> = files.iter().filter_map(|(path, _)| path.rsplit('/').next()).collect();
+        assert_eq!(names, ["certificate.pem", "key.pem"]);
+        assert!(files.iter().all(|(path, content)| *content == std::fs::read(path).unwrap()));
     }
 }
