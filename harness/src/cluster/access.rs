@@ -23,9 +23,10 @@ pub const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
 const TOKEN_KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==";
 
 /// The properties that turn authentication on, under the names of all versions.
-const AUTHENTICATION: [(&str, &str); 3] = [
+const AUTHENTICATION: [(&str, &str); 4] = [
     (AUTHENTICATION_PROPERTY, "true"),
     ("nacos.core.auth.admin.enabled", "true"),
+    ("nacos.core.auth.console.enabled", "true"),
     ("nacos.core.auth.enable.userAgentAuthWhite", "false"),
 ];
 

@@ -96,6 +96,16 @@ mod tests {
     }
 
     #[test]
+    fn authentication_covers_every_api_of_nacos_3() {
+        let mut options = LaunchOptions::default();
+        options.authenticate();
+        let node = given("3.1.0", &Seat::default(), &options);
+        for switch in ["enabled", "admin.enabled", "console.enabled"] {
+            assert!(node["JAVA_OPT_EXT"].contains(&format!("--nacos.core.auth.{switch}=true")), "{node:?}");
+        }
+    }
+
+    #[test]
     fn a_property_replaces_the_default() {
         let mut options = LaunchOptions::default();
         options.properties.insert("nacos.core.auth.server.identity.key".into(), "mine".into());

@@ -47,7 +47,6 @@ fn later_options(version: &str) -> LaunchOptions {
     options.properties.extend(properties(&[
         ("harness.console", "true"),
         ("harness.setup", &format!("schema={version}")),
-        ("nacos.core.auth.console.enabled", "true"),
         // The instance gets no heartbeats.
         ("nacos.naming.client.expired.time", "3600000"),
     ]));
