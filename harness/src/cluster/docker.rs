@@ -147,7 +147,7 @@ fn request(
     options: &LaunchOptions,
     run: &str,
 ) -> anyhow::Result<Request> {
-    let mut variables = variables(contents, seat, options);
+    let mut variables = variables(contents, seat, options)?;
     variables.retain(|(name, _)| first_members.is_none() || *name != variables::MEMBERS_VARIABLE);
     let mut files = tls_files(seat, options)?;
     files.extend(first_members.map(|members| (format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes())));

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::ensure;
+
 use super::Contents;
 use crate::cluster::options::LaunchOptions;
 use crate::cluster::ports::CONSOLE_OFFSET;
@@ -11,6 +13,9 @@ use crate::cluster::{NodeKind, nacos};
 /// The members, separated by blanks; images write them to `cluster.conf` at every start.
 pub(super) const MEMBERS_VARIABLE: &str = "NACOS_SERVERS";
 
+/// The characters at which the entry script splits `JAVA_OPT_EXT`. Quotes do not prevent that.
+const SEPARATORS: [char; 3] = [' ', '\t', '\n'];
+
 /// Variables without which the entry script of 3.x exits, each with its property.
 const SECRETS: [(&str, &str); 3] = [
     ("NACOS_AUTH_TOKEN", "nacos.core.auth.plugin.nacos.token.secret.key"),
@@ -18,8 +23,12 @@ const SECRETS: [(&str, &str); 3] = [
     ("NACOS_AUTH_IDENTITY_VALUE", "nacos.core.auth.server.identity.value"),
 ];
 
-/// The variables of one node.
-pub(crate) fn variables(contents: &Contents, seat: &Seat, options: &LaunchOptions) -> Vec<(&'static str, String)> {
+/// The variables of one node. Fails for a property that they cannot carry.
+pub(crate) fn variables(
+    contents: &Contents,
+    seat: &Seat,
+    options: &LaunchOptions,
+) -> anyhow::Result<Vec<(&'static str, String)>> {
     let mut variables = vec![
         ("NACOS_SERVER_IP", seat.ip.clone()),
         ("PREFER_HOST_MODE", "ip".to_owned()),
@@ -44,13 +53,20 @@ pub(crate) fn variables(contents: &Contents, seat: &Seat, options: &LaunchOption
     // Each key stands once, because Spring joins the values of a repeated argument.
     let mut properties: BTreeMap<&str, &str> = base_properties(contents).iter().copied().collect();
     properties.extend(options.properties_of(seat.index).map(|(key, value)| (key.as_str(), value.as_str())));
+    for (key, value) in &properties {
+        ensure!(
+            !key.contains(SEPARATORS) && !value.contains(SEPARATORS),
+            "a container or pod cannot get the property {key:?}, because its entry script splits properties at blanks; \
+             put it into conf/application.properties of the image"
+        );
+    }
     variables.extend(SECRETS.iter().filter_map(|(name, key)| Some((*name, (*properties.get(key)?).to_owned()))));
     if !properties.is_empty() {
         // Appended behind the jar, where Spring reads them as arguments.
         let arguments: Vec<String> = properties.iter().map(|(key, value)| format!("--{key}={value}")).collect();
         variables.push(("JAVA_OPT_EXT", arguments.join(" ")));
     }
-    variables
+    Ok(variables)
 }
 
 /// From 2.0 on, real Nacos has the same settings in a container as in a process.
@@ -66,9 +82,12 @@ fn base_properties(contents: &Contents) -> &'static [(&'static str, &'static str
 mod tests {
     use super::*;
 
+    fn official(version: &str) -> Contents {
+        Contents { kind: NodeKind::Nacos, version: version.into(), launch: "", artifact: String::new() }
+    }
+
     fn given(version: &str, seat: &Seat, options: &LaunchOptions) -> BTreeMap<&'static str, String> {
-        let contents = Contents { kind: NodeKind::Nacos, version: version.into(), launch: "", artifact: String::new() };
-        variables(&contents, seat, options).into_iter().collect()
+        variables(&official(version), seat, options).unwrap().into_iter().collect()
     }
 
     #[test]
@@ -102,6 +121,16 @@ mod tests {
         let node = given("3.1.0", &Seat::default(), &options);
         for switch in ["enabled", "admin.enabled", "console.enabled"] {
             assert!(node["JAVA_OPT_EXT"].contains(&format!("--nacos.core.auth.{switch}=true")), "{node:?}");
+        }
+    }
+
+    #[test]
+    fn a_property_that_would_be_split_is_refused_by_its_key() {
+        for password in ["open sesame", "open\tsesame", "open\nsesame"] {
+            let mut options = LaunchOptions::default();
+            options.properties.insert("db.password.0".into(), password.into());
+            let error = variables(&official("2.3.2"), &Seat::default(), &options).unwrap_err().to_string();
+            assert!(error.contains("db.password.0") && !error.contains("sesame"), "{error}");
         }
     }
 

@@ -70,7 +70,7 @@ impl Pod {
         // Members are listed by their services but call from their pods, and the harness acts as an operator. Official
         // nodes trust everybody as well.
         options.properties.entry("tandem.peer.trusted".to_owned()).or_insert_with(|| "all".to_owned());
-        let (node, variables) = (manifest::node_name(seat.index), docker::variables(contents, seat, &options));
+        let (node, variables) = (manifest::node_name(seat.index), docker::variables(contents, seat, &options)?);
         let template = manifest::node(&node, image, &variables, &namespace.kubernetes.busybox_image);
         let (kubectl, earlier_output, looked) =
             (namespace.kubectl.clone(), seat.logs().join("earlier.log"), Instant::now());
