@@ -148,9 +148,13 @@ fn request(
     run: &str,
 ) -> anyhow::Result<Request> {
     let mut variables = variables(contents, seat, options)?;
-    variables.retain(|(name, _)| first_members.is_none() || *name != variables::MEMBERS_VARIABLE);
     let mut files = tls_files(seat, options)?;
-    files.extend(first_members.map(|members| (format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes())));
+    if let Some(members) = first_members {
+        variables.retain(|(name, _)| *name != variables::MEMBERS_VARIABLE);
+        // The official entry script would empty the file. Only that script takes the path from this variable.
+        variables.push(("CLUSTER_CONF", "/dev/null".to_owned()));
+        files.push((format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes()));
+    }
     let labels = vec![(LABEL, run.to_owned()), (PLACE_LABEL, sweep::place())];
     Ok(Request { image: image.to_owned(), labels, variables, files })
 }

@@ -100,6 +100,22 @@ async fn containers_take_faults_and_keep_their_logs() {
     assert_eq!(containers_of(std::process::id()), Vec::<String>::new());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_official_minority_knows_all_members_after_a_restart() {
+    let Some(_turn) = engine().await else { return };
+    let official = "tandem/nacos-stand-in:1.4.1";
+    if let Err(why) = docker(&["image", "inspect", official]) {
+        return skip(Need::Docker, format!("no image {official} of compat/docker/stand-in/build: {why}"));
+    }
+    let options = options();
+    let mut cluster = launch(&format!("docker:{official}+2xdocker:{IMAGE}").parse().unwrap(), &options).await.unwrap();
+    cluster.kill_node(0).await.unwrap();
+    cluster.start_node(0).await.unwrap();
+    // A cluster is ready when each node lists all members as up.
+    cluster.wait_ready(options.ready_timeout, options.progress.as_ref()).await.unwrap();
+    cluster.shutdown().await.unwrap();
+}
+
 /// A harness that is killed whatever the test does.
 struct Harness(Child);
 
