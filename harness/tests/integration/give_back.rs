@@ -35,12 +35,17 @@ impl Harness {
     }
 
     fn start_with(script: &str, flags: &[&str]) -> Self {
+        Self::run(&["up"], script, flags)
+    }
+
+    fn run(command: &[&str], script: &str, flags: &[&str]) -> Self {
         let place = tempfile::tempdir().unwrap();
         let server = place.path().join("server");
         fs::write(&server, script).unwrap();
         fs::set_permissions(&server, fs::Permissions::from_mode(0o755)).unwrap();
         let child = Command::new(env!("CARGO_BIN_EXE_tandem"))
-            .args(["up", "2xtandem", "--work-dir"])
+            .args(command)
+            .args(["2xtandem", "--work-dir"])
             .arg(place.path().join("work"))
             .args(flags)
             .env("TANDEM_SERVER_BIN", &server)
@@ -164,6 +169,17 @@ fn a_server_that_ends_by_itself_is_reported_and_leaves_nothing() {
     let errors = harness.errors();
     assert!(errors.contains("ended by itself") && errors.contains("the port is taken"), "{errors}");
     assert!(harness.run_dirs().is_empty());
+}
+
+#[test]
+fn a_failed_launch_names_the_folder_of_its_logs() {
+    let out = tempfile::tempdir().unwrap();
+    let mut harness = Harness::run(&["bench", "latency"], ENDS_AT_ONCE, &["--out", out.path().to_str().unwrap()]);
+    assert_eq!(harness.wait().code(), Some(2));
+    let errors = harness.errors();
+    let (_, folder) = errors.lines().find_map(|line| line.split_once("its logs are in ")).expect(&errors);
+    let said = |node| fs::read_to_string(format!("{folder}/node{node}/logs/stdout.log")).unwrap();
+    assert!((said(0) + &said(1)).contains("the port is taken"));
 }
 
 #[test]
