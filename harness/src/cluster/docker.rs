@@ -147,7 +147,8 @@ fn request(
     options: &LaunchOptions,
     run: &str,
 ) -> anyhow::Result<Request> {
-    let mut variables = variables(contents, seat, options)?;
+    let members = first_members.map_or_else(|| seat.members.clone(), |first| first.iter().cloned().collect());
+    let mut variables = variables(contents, &Seat { members, ..seat.clone() }, options)?;
     let mut files = tls_files(seat, options)?;
     if let Some(members) = first_members {
         variables.retain(|(name, _)| *name != variables::MEMBERS_VARIABLE);

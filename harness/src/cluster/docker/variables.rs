@@ -52,6 +52,10 @@ pub(crate) fn variables(
 
     // Each key stands once, because Spring joins the values of a repeated argument.
     let mut properties: BTreeMap<&str, &str> = base_properties(contents).iter().copied().collect();
+    if contents.kind == NodeKind::Nacos && !seat.standalone && seat.members.len() == 1 {
+        // With the image's default, a node without peers waits for their data for ever.
+        properties.insert("nacos.naming.data.warmup", "false");
+    }
     properties.extend(options.properties_of(seat.index).map(|(key, value)| (key.as_str(), value.as_str())));
     for (key, value) in &properties {
         ensure!(
@@ -99,6 +103,11 @@ mod tests {
         assert_eq!((member["EMBEDDED_STORAGE"].as_str(), member["MODE"].as_str()), ("embedded", "cluster"));
         assert_eq!((member["JVM_XMX"].as_str(), member["NACOS_APPLICATION_PORT"].as_str()), ("384m", "14001"));
         assert!(!member.contains_key("JAVA_OPT_EXT"));
+        seat.members.pop();
+        assert_eq!(
+            given("1.4.1", &seat, &LaunchOptions::default())["JAVA_OPT_EXT"],
+            "--nacos.naming.data.warmup=false"
+        );
         seat.standalone = true;
         let alone = given("1.4.1", &seat, &LaunchOptions::default());
         assert!(alone["MODE"] == "standalone" && !alone.contains_key("NACOS_SERVERS"));
