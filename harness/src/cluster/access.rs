@@ -19,14 +19,17 @@ const OWN_ADMINISTRATOR: (&str, &str) = ("rehearsal", "$2a$10$Qm9vdHN0cmFwUmVoZW
 /// The switch for authentication in every version.
 pub const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
 
+/// The switches for logins that are on by default from Nacos 3.0 on.
+pub(crate) const OPERATORS_LOG_IN: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
+
 /// 64 bytes in Base64, which every version accepts. It is public, like the password.
 const TOKEN_KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==";
 
 /// The properties that turn authentication on, under the names of all versions.
 const AUTHENTICATION: [(&str, &str); 4] = [
     (AUTHENTICATION_PROPERTY, "true"),
-    ("nacos.core.auth.admin.enabled", "true"),
-    ("nacos.core.auth.console.enabled", "true"),
+    (OPERATORS_LOG_IN[0], "true"),
+    (OPERATORS_LOG_IN[1], "true"),
     ("nacos.core.auth.enable.userAgentAuthWhite", "false"),
 ];
 

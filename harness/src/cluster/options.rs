@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::cluster::nemesis::Clocks;
 use crate::cluster::network::ClientSide;
 
-use super::access::AccessOptions;
+use super::access::{AccessOptions, OPERATORS_LOG_IN};
 use super::kubernetes::Kubernetes;
 use super::mariadb::PLATFORM;
 use super::progress::{Progress, Silent};
@@ -184,7 +184,7 @@ impl LaunchOptions {
 
     /// Lets operators in without a login at nodes that stand in for Nacos 3, as at the reference.
     pub(crate) fn open_to_operators(&mut self) {
-        self.beside_nacos_3(["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"], false);
+        self.beside_nacos_3(OPERATORS_LOG_IN, false);
     }
 
     /// Has such nodes serve all of `/v1`, by which the harness compares their replicas.

@@ -8,7 +8,7 @@ use anyhow::{Result, bail, ensure};
 use java_properties::PropertiesIter;
 use regex::{Captures, Regex};
 
-use crate::cluster::access::AUTHENTICATION_PROPERTY;
+use crate::cluster::access::{AUTHENTICATION_PROPERTY, OPERATORS_LOG_IN};
 use crate::text_file;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -28,8 +28,6 @@ const SIGNING_KEYS: [&str; 2] =
     ["nacos.core.auth.plugin.nacos.token.secret.key", "nacos.core.auth.default.token.secret.key"];
 /// The signing key in the package of Nacos up to 2.2.0. Beside it, a Tandem node with authentication does not start.
 const KEY_OF_THE_PACKAGE: &str = "SecretKey012345678901234567890123456789012345678901234567890123456789";
-/// The switches for logins that are on by default from Nacos 3.0 on.
-const OPERATORS_LOG_IN: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Settings {
