@@ -92,7 +92,8 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     let started = start(&mut cluster, spec, &launchers, options).await;
     if let Err(error) = started {
         if let Some(dest) = options.keep_logs.as_ref().filter(|_| !cluster.nodes.is_empty()) {
-            cluster.keep_logs(dest).await.context("the logs of the failed launch cannot be kept")?;
+            let dest = if dest.join("node0").exists() { cluster.logs_below(dest) } else { dest.clone() };
+            cluster.keep_logs(&dest).await.context("the logs of the failed launch cannot be kept")?;
             options.progress.line(&format!("{spec} did not start; its logs are in {}", dest.display()));
         }
         return Err(error);

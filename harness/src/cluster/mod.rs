@@ -390,6 +390,11 @@ impl Cluster {
 
     // === shutdown ===
 
+    /// The folder for the logs of this cluster, where `dir` has those of several.
+    pub(crate) fn logs_below(&self, dir: &Path) -> PathBuf {
+        dir.join(self.target.replace(['/', ':'], "_"))
+    }
+
     /// Copies each node's configuration and logs to `dest/nodeN/`.
     pub async fn keep_logs(&self, dest: &Path) -> anyhow::Result<()> {
         for (i, (node, runtime)) in self.nodes.iter().zip(&self.runtimes).enumerate() {

@@ -114,7 +114,8 @@ pub struct LaunchOptions {
     /// How long instances stay without heartbeats at servers that ignore the timeouts in the metadata of instances. The
     /// default is the server's own timeout.
     pub keep_instances: Option<Duration>,
-    /// Where the nodes' logs go when the launch fails; nowhere by default.
+    /// Where the nodes' logs go when the launch fails; nowhere by default. If the folder has the logs of another failure,
+    /// they go to a folder in it with the name of the target.
     pub keep_logs: Option<PathBuf>,
     /// Receives progress messages.
     pub progress: Arc<dyn Progress>,

@@ -70,7 +70,7 @@ impl Parts {
     /// When a node cannot be stopped or a log cannot be copied.
     pub async fn shut_down(&self, cluster: Cluster, logs: Option<&Path>) -> Result<()> {
         if let Some(logs) = logs {
-            cluster.keep_logs(&logs.join(cluster.target.replace(['/', ':'], "_"))).await?;
+            cluster.keep_logs(&cluster.logs_below(logs)).await?;
         }
         cluster.shutdown().await
     }

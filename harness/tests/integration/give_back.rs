@@ -172,14 +172,18 @@ fn a_server_that_ends_by_itself_is_reported_and_leaves_nothing() {
 }
 
 #[test]
-fn a_failed_launch_names_the_folder_of_its_logs() {
+fn each_failed_launch_names_its_own_folder_of_logs() {
     let out = tempfile::tempdir().unwrap();
-    let mut harness = Harness::run(&["bench", "latency"], ENDS_AT_ONCE, &["--out", out.path().to_str().unwrap()]);
+    let flags = ["--out", out.path().to_str().unwrap()];
+    let mut harness = Harness::run(&["bench", "latency", "2xtandem/v1"], ENDS_AT_ONCE, &flags);
     assert_eq!(harness.wait().code(), Some(2));
     let errors = harness.errors();
-    let (_, folder) = errors.lines().find_map(|line| line.split_once("its logs are in ")).expect(&errors);
-    let said = |node| fs::read_to_string(format!("{folder}/node{node}/logs/stdout.log")).unwrap();
-    assert!((said(0) + &said(1)).contains("the port is taken"));
+    let folders: BTreeSet<_> = errors.lines().filter_map(|line| Some(line.split_once("its logs are in ")?.1)).collect();
+    assert_eq!(folders.len(), 2, "{errors}");
+    for folder in folders {
+        let said = |node| fs::read_to_string(format!("{folder}/node{node}/logs/stdout.log")).unwrap();
+        assert!((said(0) + &said(1)).contains("the port is taken"));
+    }
 }
 
 #[test]
