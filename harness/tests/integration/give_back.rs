@@ -49,6 +49,8 @@ impl Harness {
             .arg(place.path().join("work"))
             .args(flags)
             .env("TANDEM_SERVER_BIN", &server)
+            // With it, a run ends at the first target that does not start.
+            .env_remove("TANDEM_REQUIRE_REFERENCE")
             .stdout(Stdio::null())
             .stderr(fs::File::create(place.path().join("errors")).unwrap())
             .spawn()
