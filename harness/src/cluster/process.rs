@@ -16,8 +16,8 @@ use super::seat::Seat;
 use crate::cluster::guard::Guard;
 use crate::cluster::network::Namespace;
 
-/// Time between SIGTERM and SIGKILL.
-pub(crate) const GRACE: Duration = Duration::from_secs(8);
+/// Time between SIGTERM and SIGKILL, as with `docker stop`.
+pub(crate) const GRACE: Duration = Duration::from_secs(10);
 
 /// Environment variables that a node inherits. Others could change the measurement, because variables such as `MODE`
 /// configure the official image and `tandem-server`.
