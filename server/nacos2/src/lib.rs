@@ -148,8 +148,8 @@ impl Membership {
 
     /// Sends the last changes and the last report. Call it after the last client was served.
     pub async fn hand_over(&self) {
-        let MemberProtocol { parts, links, distro, .. } = &*self.protocol;
-        tokio::join!(distro.hand_over(), self.groups.remind_successor());
+        let MemberProtocol { parts, links, .. } = &*self.protocol;
+        tokio::join!(self.protocol.hand_over_clients(), self.groups.remind_successor());
         reports::send_last(&parts.members, links).await;
     }
 }

@@ -48,6 +48,11 @@ impl MemberProtocol {
         self.distro.load().await;
     }
 
+    /// Waits for the clients of this node to register at other members, and withdraws them. Call it when none is connected any more.
+    pub async fn hand_over_clients(&self) {
+        self.distro.hand_over().await;
+    }
+
     /// Keeps a task for each other member.
     async fn call_members(self: &Arc<Self>) {
         let (members, mut running) = (&self.parts.members, BTreeMap::new());

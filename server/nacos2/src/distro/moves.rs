@@ -4,6 +4,7 @@
 //! (compat/spec/members-2.md §5). Only Tandem nodes restore the override. So an old connection must be empty before it
 //! ends at an official member.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use smol_str::SmolStr;
@@ -16,6 +17,10 @@ use super::{Client, Distro, Kind, Table};
 /// How long a node that stops waits for its clients to register elsewhere. Official clients need up to 3 s, and official
 /// members another second to tell.
 const MOVE_MAX: Duration = Duration::from_secs(8);
+/// A member tells each peer on its own, so another one may learn of a registration 1.1 s after this node.
+const SPREAD: Duration = Duration::from_millis(1_500);
+/// How long the node waits until its peers have the last emptied connection.
+const SEND_MAX: Duration = Duration::from_millis(300);
 const MOVE_LOOK: Duration = Duration::from_millis(100);
 /// A copy has missed three verifications after this time.
 const STALE_AFTER: Duration = Duration::from_secs(15);
@@ -55,8 +60,8 @@ impl Distro {
         }
     }
 
-    /// Empties each own connection once its instances are registered at another member. Official ones would otherwise list them for
-    /// minutes, also after a deregistration. Call it when no client is connected any more.
+    /// Empties each own connection [`SPREAD`] after its instances are registered at another member. Official ones would otherwise list
+    /// them for minutes, also after a deregistration. Call it when no client is connected any more.
     pub(crate) async fn hand_over(&self) {
         if !self.parts.members.owns_by_address() {
             return;
@@ -66,19 +71,23 @@ impl Distro {
         };
         let mut staying: Vec<_> = self.table.lock().clients.iter().filter_map(own).collect();
         let is_elsewhere = |client: &Client| matches!(client.kind, Kind::Copy) && !client.is_stale();
-        let begun = Instant::now();
-        while begun.elapsed() < MOVE_MAX {
+        let give_up = Instant::now() + MOVE_MAX;
+        let (mut end, mut moved) = (give_up, VecDeque::new());
+        while Instant::now() < end {
             {
-                let table = &mut *self.table.lock();
-                staying.retain(|(id, _)| table.clients.contains_key(id));
-                let moved: Vec<_> = staying.extract_if(.., |it| self.are_held(table, &it.1, is_elsewhere)).collect();
-                for (id, _) in moved {
+                let (table, now) = (&mut *self.table.lock(), Instant::now());
+                staying.retain(|(id, _)| now < give_up && table.clients.contains_key(id));
+                for (id, _) in staying.extract_if(.., |it| self.are_held(table, &it.1, is_elsewhere)) {
+                    moved.push_back((now + SPREAD, id));
+                    end = end.max(now + SPREAD + SEND_MAX);
+                }
+                while let Some((_, id)) = moved.pop_front_if(|(due, _)| *due <= now) {
                     let empty = table.begin(&id);
                     table.insert(&empty, Kind::Own);
                     self.announce(table, &id);
                 }
                 let is_sent = table.due.iter().all(|(peer, due)| due.is_empty() || !self.parts.members.is_up(peer));
-                if staying.is_empty() && is_sent {
+                if staying.is_empty() && moved.is_empty() && is_sent {
                     return;
                 }
             }

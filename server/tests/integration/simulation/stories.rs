@@ -8,6 +8,7 @@ use http::Method;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
+use tandem_naming::model::Instance;
 use tokio::time::sleep;
 
 use super::checks::{CLIENT_IP, service, shown};
@@ -22,14 +23,21 @@ fn three_members_of_nacos_2() -> Plan {
     Plan { nodes: 3, stream, clocks_ahead_ms, lost: 0, broken: 0, late: 0, delay_ms_max: 3, ..drawn }
 }
 
+/// Sends a node a request about a client, as an official member does. Returns the content of the response.
+fn distro(host: &Host, operation: &str, id: &str, content: &str) -> String {
+    let key = json!({"resourceKey": id, "resourceType": "Nacos:Naming:v2:ClientData"});
+    let data = json!({"distroKey": key, "content": STANDARD.encode(content)});
+    let request = json!({"dataOperation": operation, "distroData": data});
+    let response = host.protocol.get().unwrap().respond("DistroDataRequest", request.to_string().as_bytes());
+    let response: Value = serde_json::from_str(&response).unwrap();
+    assert_eq!(response["resultCode"], 200);
+    String::from_utf8(STANDARD.decode(response["distroData"]["content"].as_str().unwrap_or("")).unwrap()).unwrap()
+}
+
 /// Gives a node a client without instances, as an official member keeps it after a deregistration.
 fn keep_empty_client(host: &Host, port: i32) {
     let id = format!("{CLIENT_IP}:{port}#true");
-    let key = json!({"resourceKey": id, "resourceType": "Nacos:Naming:v2:ClientData"});
-    let content = STANDARD.encode(json!({"clientId": id}).to_string());
-    let request = json!({"dataOperation": "CHANGE", "distroData": {"distroKey": key, "content": content}});
-    let response = host.protocol.get().unwrap().respond("DistroDataRequest", request.to_string().as_bytes());
-    assert_eq!(serde_json::from_str::<Value>(&response).unwrap()["resultCode"], 200);
+    distro(host, "CHANGE", &id, &json!({"clientId": id}).to_string());
 }
 
 #[test]
@@ -66,4 +74,39 @@ fn an_owner_that_was_cut_off_brings_back_only_the_clients_that_it_hears_again() 
         }
         assert!(!shows(0, leaves));
     });
+}
+
+#[test]
+fn a_node_that_stops_withdraws_a_client_only_when_every_member_can_know_of_its_move() {
+    // The second client moves just before the node gives up on it.
+    for moves_after_ms in [1_000, 7_800] {
+        simulated(async move {
+            let world = World::new(three_members_of_nacos_2(), 0, None, false);
+            let host = |at| world.network.host(at).unwrap();
+            let instance = Instance { ip: CLIENT_IP.into(), port: 80, ..Instance::default() };
+            let is_shown =
+                || host(2).node.registry.get(&service(0)).is_some_and(|it| it.read().record(&instance.key()).is_some());
+            world.begin();
+            sleep(Duration::from_secs(20)).await;
+            let Host { process, node, protocol } = host(0);
+            let session = process.within(|| node.sessions().open("1_old".into(), || {}));
+            process.within(|| session.register(service(0), vec![instance.clone()])).await.unwrap();
+            sleep(Duration::from_secs(1)).await;
+            let moved = distro(&host(0), "QUERY", "1_old", "").replace("1_old", "2_new");
+
+            let stopping = tokio::spawn(process.run(async move { protocol.get().unwrap().hand_over_clients().await }));
+            sleep(Duration::from_millis(moves_after_ms)).await;
+            distro(&host(0), "CHANGE", "2_new", &moved);
+            for _ in 0..12 {
+                sleep(Duration::from_millis(100)).await;
+                assert!(is_shown(), "withdrawn before the new registration has arrived");
+            }
+            distro(&host(2), "CHANGE", "2_new", &moved);
+            stopping.await.unwrap();
+
+            assert!(is_shown());
+            distro(&host(2), "DELETE", "2_new", "");
+            assert!(!is_shown(), "the old connection still has the instance");
+        });
+    }
 }
