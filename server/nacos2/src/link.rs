@@ -33,6 +33,8 @@ pub(crate) const WINDOW_BYTES: u32 = 1 << 20;
 /// Error codes: the member still starts, and it does not know the connection.
 pub(crate) const STARTING: i32 = 300;
 const UNREGISTERED: i32 = 301;
+/// How the `clientVersion` of a Tandem member begins. An official one calls itself a Java client.
+const OWN_CLIENT: &str = "Nacos-Server:v";
 /// Pause until a member is asked again whether it knows the connection.
 const SETUP_PAUSE: Duration = Duration::from_millis(20);
 
@@ -127,6 +129,12 @@ pub(crate) fn port_of(member: &str) -> Option<String> {
     Some(format!("{host}:{}", port.parse::<u16>().ok()?.checked_add(PORT_OFFSET)?))
 }
 
+/// Whether an official member has sent this `ConnectionSetupRequest`.
+pub(crate) fn is_of_official_member(setup: &[u8]) -> bool {
+    let setup: serde_json::Value = serde_json::from_slice(setup).unwrap_or_default();
+    setup["clientVersion"].as_str().is_some_and(|it| !it.starts_with(OWN_CLIENT))
+}
+
 #[derive(Debug)]
 struct Connection {
     calls: Calls,
@@ -155,7 +163,7 @@ impl Connection {
         let driver = AbortOnDropHandle::new(tokio::spawn(async { drop(connection.await) }));
         let calls = Calls { sender, authority };
         unary(&calls, "ServerCheckRequest", HashMap::new(), &json!({})).await?;
-        let setup = json!({"clientVersion": format!("Nacos-Server:v{version}"), "labels": {"source": "cluster"}});
+        let setup = json!({"clientVersion": format!("{OWN_CLIENT}{version}"), "labels": {"source": "cluster"}});
         let setup = payload::write("ConnectionSetupRequest", setup.to_string().into_bytes());
         let (response, mut stream) = calls.begin(STREAM, setup, false).await?;
         // A member asks on the stream whether a silent client lives.

@@ -81,6 +81,9 @@ async fn call(
     if is_stream {
         // Nothing is pushed to members, but they take the end of the stream for that of the connection.
         let _open = respond.send_response(frame::head(), false)?;
+        if let Some(setup) = messages.next().await? {
+            protocol.note_setup(&setup.json);
+        }
         while messages.next().await?.is_some() {}
         return Ok(());
     }

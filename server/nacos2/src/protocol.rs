@@ -10,7 +10,7 @@ use tandem_common::tasks;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::distro::{self, Distro};
-use crate::link::Links;
+use crate::link::{self, Links};
 use crate::port::Rejection;
 use crate::reports::{self, Reporter};
 use crate::{Parts, balance, notices};
@@ -51,6 +51,14 @@ impl MemberProtocol {
     /// Waits for the clients of this node to register at other members, and withdraws them. Call it when none is connected any more.
     pub async fn hand_over_clients(&self) {
         self.distro.hand_over().await;
+    }
+
+    /// Takes the first message of a connection. An official member connects early in its start, seconds before it can be called.
+    pub(crate) fn note_setup(&self, json: &[u8]) {
+        let members = &self.parts.members;
+        if link::is_of_official_member(json) && members.peers().iter().any(|peer| !members.is_up(&peer.address)) {
+            self.reporter.member_starts.notify_one();
+        }
     }
 
     /// Keeps a task for each other member.

@@ -89,7 +89,7 @@ pub(crate) async fn ask_all(members: &Members, links: &Links) -> Vec<Member> {
 pub(crate) struct Reporter {
     http: PeerHttp,
     context_path: String,
-    /// Notified when a member is found to be starting. It does so for some seconds before it serves.
+    /// Notified when a member is found to be starting: when it connects, and when it says so, which may be just before it serves.
     pub(crate) member_starts: Notify,
 }
 

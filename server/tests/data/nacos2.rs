@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
 
-use super::clients::{Api, Sdk};
+use super::clients::{Api, Sdk, grpc};
 use super::kinds::{Kind, STATED};
 use super::moving::on_mysql;
-use super::node::{KEY, Node, PROGRAM, list_members, standalone, start_cluster, text};
+use super::node::{KEY, Node, PROGRAM, files, list_members, standalone, start_cluster, text};
 use super::restarts::{failures_during_a_restart, move_and_deregister};
 use super::upgrade::{former_cluster, former_program, restart_with};
 
@@ -223,6 +223,34 @@ fn a_member_of_the_official_protocol_learns_that_the_client_of_a_dead_member_is_
     nodes[2].flags.push(WITHOUT_STREAM.to_owned());
     start_cluster(&mut nodes);
     move_and_deregister(&mut nodes);
+}
+
+#[test]
+fn an_official_member_is_reminded_of_offline_instances_as_soon_as_it_connects() {
+    let Some(kind) = Kind::nacos2() else { return };
+    let mut nodes = kind.cluster();
+    let at = "serviceName=web&ip=127.0.0.1&port=1&ephemeral=false";
+    nodes[0].write(&format!("POST {INSTANCE}"), at);
+    nodes[0].write(&format!("PUT {INSTANCE}"), &format!("{at}&enabled=false"));
+    let reminder = b"0.0.0.0:0:tandem";
+    let has_reminder =
+        |node: &Node| files(&node.groups()).values().any(|file| file.windows(reminder.len()).any(|it| it == reminder));
+    nodes[2].kill();
+    for node in &nodes[..2] {
+        node.until("a member is down", |node| node.log().contains("from=Up to=Down"));
+        assert!(!has_reminder(node));
+    }
+
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let connect = async |node: &Node| {
+        let mut member = grpc::Client::connect(node.port + 1001).await;
+        member
+            .set_up(json!({"clientVersion": "Nacos-Java-Client:v2.3.2", "labels": {"source": "cluster"}}), false)
+            .await;
+        member
+    };
+    let _connections = [&nodes[0], &nodes[1]].map(|node| runtime.block_on(connect(node)));
+    nodes[0].until("the log has a reminder", has_reminder);
 }
 
 #[test]
