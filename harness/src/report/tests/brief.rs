@@ -12,7 +12,8 @@ fn lines(results: &Results) -> Vec<String> {
 
 #[test]
 fn a_run_reads_at_a_glance() {
-    insta::assert_snapshot!("brief", lines(super::figures::published("overview", "3xtandem")).join("\n"));
+    let results = super::figures::released("57eccb3-20261230-143301-overview");
+    insta::assert_snapshot!("brief", lines(&results).join("\n"));
 }
 
 #[test]

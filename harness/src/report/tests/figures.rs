@@ -69,8 +69,13 @@ static RUNS: LazyLock<Vec<Results>> = LazyLock::new(|| {
 });
 
 /// The newest published run of a profile at a target.
-pub(super) fn published(profile: &str, target: &str) -> &'static Results {
+fn published(profile: &str, target: &str) -> &'static Results {
     RUNS.iter().find(|it| it.run.profile == profile && it.targets.iter().any(|it| it.target == target)).unwrap()
+}
+
+/// A real run that stays when other runs are published.
+pub(super) fn released(name: &str) -> Results {
+    load(&root().join(format!("compat/released/results/{name}.json.gz"))).unwrap()
 }
 
 fn markdown_table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> String {
@@ -246,7 +251,7 @@ fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine
 
 #[test]
 fn a_dirty_run_on_a_busy_machine_has_two_objections() {
-    let mut results = published("quick", "3xtandem").clone();
+    let mut results = released("26ea54e-20261128-191708-quick");
     results.run.git_commit.push_str("-dirty");
     results.run.load.cpu_busy_share_before = Some(0.9);
     assert_eq!(objections(&results).len(), 2);
@@ -256,7 +261,8 @@ fn a_dirty_run_on_a_busy_machine_has_two_objections() {
 
 #[test]
 fn the_sentence_about_a_load_states_its_latency_and_not_cpu_time() {
-    let groups = figures::groups(published("quick", "3xtandem"));
+    let results = released("1f58d26-20261220-015502-standard");
+    let groups = figures::groups(&results);
     let first = groups.iter().find(|it| it.name == "load-query").unwrap();
     assert!(first.variant.contains_key("rate"), "{:?}", first.variant);
 }
