@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process};
 use serde_json::json;
-use tandem_test_support::wait::until;
+use tandem_test_support::wait::{PATIENCE, until, until_ok};
 
 use super::clients::{Api, Sdk};
 use super::kinds::Kind;
-use super::node::{Node, start_cluster};
+use super::node::{Node, list_members, start_cluster};
 
 at_both_kinds!(
     no_registration_fails_while_a_member_restarts,
@@ -18,6 +18,7 @@ at_both_kinds!(
     members_have_one_id_and_compare_their_replicas,
     a_backup_without_a_quorum_says_so,
     the_only_copy_is_kept_when_a_majority_loses_its_disks,
+    a_running_leader_that_the_others_no_longer_list_leaves_the_voters,
 );
 
 fn anybody(node: &Node) -> Api<'_> {
@@ -112,4 +113,24 @@ fn the_only_copy_is_kept_when_a_majority_loses_its_disks(kind: &Kind) {
     nodes[1..].iter().for_each(|node| std::fs::remove_dir_all(node.data()).unwrap());
     start_cluster(&mut nodes);
     nodes.iter().for_each(|node| node.until_stored("app", "kept"));
+}
+
+fn a_running_leader_that_the_others_no_longer_list_leaves_the_voters(kind: &Kind) {
+    let mut nodes: [Node; 5] = kind.nodes(&[""; 0]);
+    nodes.sort_by_key(|node| node.port);
+    start_cluster(&mut nodes);
+    let names = |node: &Node, voter: &Node| {
+        node.get("/v1/core/cluster/self").1.contains(&format!("127.0.0.1:{}", voter.port - 1000))
+    };
+    nodes.iter().for_each(|node| node.until("all vote", |node| nodes.iter().all(|voter| names(node, voter))));
+    let leader = until_ok(PATIENCE, || nodes.iter().position(Node::leads).ok_or("no leader"));
+    nodes.rotate_left(leader);
+    // The leader's first choice of a successor is removed with it.
+    let (removed, staying) = nodes.split_at(2);
+    list_members(staying);
+    for node in staying {
+        node.until("three vote", |node| names(node, node) && !removed.iter().any(|voter| names(node, voter)));
+    }
+    nodes[..3].iter_mut().for_each(Node::kill);
+    nodes[3].until("two are a quorum", |node| node.try_store("later", "1") == 200);
 }

@@ -42,7 +42,7 @@ impl RaftHost {
     }
 
     /// The other voters that run and stay.
-    fn staying(&self, raft: &RaftGroup) -> Vec<PeerId> {
+    pub(super) fn staying(&self, raft: &RaftGroup) -> Vec<PeerId> {
         let voters = raft.status().configuration;
         let peers = self.members.peers().into_iter().filter(|it| self.members.is_up(&it.address));
         let peers = peers.filter(|it| it.phase().is_none_or(|phase| phase == Phase::Serving));

@@ -4,6 +4,9 @@
 //! left the member list. A member that was removed while it was away still has a log that names it as a voter. It hears
 //! from no leader, and asks as well.
 //!
+//! Every node lists itself, so a removed leader would stay. It notices that most members send it no reports, and
+//! transfers the leadership.
+//!
 //! Members from DNS are missing from the list whenever they restart, so their group keeps [`VOTERS_MIN`] voters.
 
 use std::collections::HashSet;
@@ -11,6 +14,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tandem_cluster::phase::Phase;
+use tandem_cluster::reach::Reach;
 use tandem_common::clock;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
@@ -39,6 +43,10 @@ const UNLED_FOR: u32 = 2;
 /// After this many times it looks for a reason, and repeats that at this interval.
 const STRANDED_AFTER: u32 = 4;
 const STRANDED_PERIOD: Duration = Duration::from_secs(30);
+/// A leader steps down after it has lacked the reports of a majority this many times in a row.
+const IGNORED_FOR: u32 = 3;
+/// Least time between two attempts. All members may share a fault of the network, and then each new leader steps down.
+const STEP_DOWN_PERIOD: Duration = Duration::from_secs(60);
 
 /// The leader of a group that another listed member names, unless it is `me`.
 pub async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
@@ -96,6 +104,7 @@ impl RaftHost {
         let (raft, members) = (&*group.raft, &self.members);
         let mut apart = 0;
         let mut timed = None;
+        let (mut ignored, stepping_down) = (0, Seldom::every(STEP_DOWN_PERIOD));
         let mut list = (Vec::new(), true);
         let (mut known, mut gone) = (HashSet::new(), 0);
         let (mut admitted, mut unled, saying) = (false, 0, Seldom::every(STRANDED_PERIOD));
@@ -143,8 +152,21 @@ impl RaftHost {
             if gone >= GONE_FOR && group.is_led_here() {
                 let_go(raft, &left, &known, if members.secret().is_some() { VOTERS_MIN } else { 0 }).await;
             }
+            ignored = if group.is_led_here() && members.reach() == Reach::Minority { ignored + 1 } else { 0 };
+            if ignored >= IGNORED_FOR
+                && let Some(next) = self.successor(raft).filter(|_| stepping_down.is_due())
+            {
+                let begun = raft.transfer(Some(next)).await;
+                tracing::info!(group = raft.name(), ?begun, "the leader steps down: most members send it no reports");
+            }
             clock::next_tick(UPKEEP).await;
         }
+    }
+
+    /// The next voter by address, so that members that were removed together do not pass the leadership back.
+    fn successor(&self, raft: &RaftGroup) -> Option<PeerId> {
+        let voters = self.staying(raft);
+        voters.iter().min_by_key(|voter| (voter.as_str() < self.me.as_str(), voter.as_str())).cloned()
     }
 
     async fn ask_in(&self, raft: &RaftGroup) {
