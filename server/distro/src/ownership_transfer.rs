@@ -16,6 +16,7 @@ use std::time::Duration;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use tandem_cluster::ability::Ability;
+use tandem_cluster::phase::Phase;
 use tandem_cluster::ring::Ring;
 use tandem_common::clock::now_ms;
 use tandem_common::flaw::{Flaw, is_broken};
@@ -34,6 +35,10 @@ pub(super) const RING_SETTLES: Duration = Duration::from_secs(2);
 
 /// After an offer has arrived, a list that the new owner sent earlier may still be under way for this long.
 const UNDER_WAY: Duration = Duration::from_secs(1);
+
+/// How long an isolated node repeats offers that are refused. After two heartbeats, its clients have registered at the
+/// others. A much older list would bring back instances whose removal they have forgotten.
+const REFUSED_OFFERS_LAST: Duration = Duration::from_secs(10);
 
 /// A list that is offered to its new owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -190,6 +195,14 @@ impl Distro {
     /// services without knowing their latest changes.
     pub(super) fn may_receive_lists(&self, peer: &str) -> bool {
         self.members.may_be_tandem(peer) || self.members.ring().contains(peer) && self.ownership_transfer.is_settled()
+    }
+
+    /// Whether this node has just left the ring as an isolated member, and may hold the only copy of its last writes.
+    pub(super) fn is_newly_isolated(&self) -> bool {
+        let moved = self.ownership_transfer.state.lock().stands_since;
+        self.members.phase() == Phase::Serving
+            && !self.members.ring().contains(self.members.self_address())
+            && moved.is_some_and(|at| at.elapsed() < REFUSED_OFFERS_LAST)
     }
 
     /// Follows a change of the ring, and offers each list that has a new owner to that owner.

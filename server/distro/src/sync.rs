@@ -37,6 +37,8 @@ const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 const REFUSALS_MAX: u32 = 5;
 /// How many new sessions in a row a peer may issue before that counts as a failure. One is normal.
 const REOPENED_MAX: u32 = 3;
+/// Time between two attempts at a peer that does not list this node.
+const UNLISTED_PAUSE: Duration = Duration::from_millis(250);
 
 /// Keeps one task per peer until dropped, or until one of them panics.
 pub(super) async fn run(distro: Arc<Distro>) {
@@ -206,6 +208,11 @@ impl Peer {
                     self.failed(batch, &PeerError::Transport("another node sends in our name".to_owned())).await;
                 }
             },
+            // A peer that does not list this node would acknowledge whole lists, and ignore them.
+            Err(PeerError::Status(..)) if distro.is_newly_isolated() => {
+                self.pending.extend(batch);
+                tokio::time::sleep(UNLISTED_PAUSE).await;
+            }
             Err(error @ PeerError::Status(..)) => {
                 tracing::debug!(peer = self.address, %error, "changes refused, whole lists are sent instead");
                 // The next changes go by the stream again. The peer may have struck this node off its list for a while,

@@ -16,10 +16,15 @@ use super::network::Host;
 use super::plan::Plan;
 use super::world::{World, probe, simulated};
 
-/// Three nodes that speak only the protocol of Nacos 2.x, on a network that loses nothing.
+/// Three nodes that speak only the protocol of Nacos 2.x.
 fn three_members_of_nacos_2() -> Plan {
-    let drawn = Plan::draw(&mut SmallRng::seed_from_u64(0)).of_nacos_2();
-    let (stream, clocks_ahead_ms) = (vec![false; 3], vec![0; 3]);
+    Plan { stream: vec![false; 3], ..three_members().of_nacos_2() }
+}
+
+/// Three nodes on a network that loses nothing.
+fn three_members() -> Plan {
+    let drawn = Plan::draw(&mut SmallRng::seed_from_u64(0));
+    let (stream, clocks_ahead_ms) = (vec![true; 3], vec![0; 3]);
     Plan { nodes: 3, stream, clocks_ahead_ms, lost: 0, broken: 0, late: 0, delay_ms_max: 3, ..drawn }
 }
 
@@ -107,6 +112,42 @@ fn a_node_that_stops_withdraws_a_client_only_when_every_member_can_know_of_its_m
             assert!(is_shown());
             distro(&host(2), "DELETE", "2_new", "");
             assert!(!is_shown(), "the old connection still has the instance");
+        });
+    }
+}
+
+#[test]
+fn a_member_that_is_listed_again_keeps_its_last_registration_and_brings_back_no_stale_one() {
+    // After the longer time, the others have forgotten what they removed.
+    for unlisted_s in [2, 200] {
+        simulated(async move {
+            let world = World::new(three_members(), 0, None, false);
+            let (network, seconds) = (&world.network, Duration::from_secs);
+            let node = |at| network.host(at).unwrap().node;
+            let shows = |at, port| shown(&node(at), &service(0)).iter().any(|one| one.port == port);
+            let (stale, last) = (1, 2);
+            world.begin();
+            sleep(seconds(20)).await;
+            let owner = (0..3).find(|at| node(*at).members.responsible(&service(0).name, true)).unwrap();
+            let other = (owner + 1) % 3;
+            probe(network, owner, Method::POST, stale).await;
+            sleep(seconds(1)).await;
+
+            world.list(owner, false).await;
+            sleep(seconds(5)).await;
+            probe(network, other, Method::DELETE, stale).await;
+            probe(network, owner, Method::POST, last).await;
+            node(owner).members.note_isolation(true);
+            sleep(seconds(unlisted_s)).await;
+            assert!(shows(owner, stale) && !shows(other, last));
+            world.list(owner, true).await;
+            probe(network, other, Method::POST, 3).await;
+
+            for _ in 0..70 {
+                sleep(Duration::from_millis(100)).await;
+                assert!(!shows(other, stale), "back after {unlisted_s} s");
+            }
+            assert!((0..3).all(|at| shows(at, last) == (unlisted_s == 2)), "after {unlisted_s} s");
         });
     }
 }

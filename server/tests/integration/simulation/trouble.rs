@@ -142,7 +142,7 @@ impl World {
     }
 
     /// Removes a node from the member list or adds it. Each node learns of that at a different time.
-    async fn list(&self, node: usize, present: bool) {
+    pub(super) async fn list(&self, node: usize, present: bool) {
         {
             let mut listed = self.listed.lock();
             if present {
