@@ -122,13 +122,13 @@ fn deployment_table() -> String {
 }
 
 fn other_latencies() -> String {
-    let row = |(profile, target): (&str, &str)| {
-        let results = published(profile, target);
+    let row = |target: &str| {
+        let results = published("latency", target);
         let groups = figures::groups(results);
         let cell = |name| group_of(&groups, &("", name, None)).unwrap().cell(target, "p50");
         vec![target.to_owned(), cell("sync-latency"), cell("push-latency"), results.run.id.clone()]
     };
-    let targets = [("latency", "3xnacos@3.1.0"), ("latency", "3xrnacos"), ("quick", "3xnacos@1.4.1")];
+    let targets = ["3xnacos@3.1.0", "3xrnacos", "3xnacos@1.4.1"];
     markdown_table(&["sync latency", "push latency", "run"].map(str::to_owned), targets.map(row))
 }
 
