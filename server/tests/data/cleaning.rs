@@ -7,8 +7,8 @@ use serde_json::json;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node};
 use super::kinds::Kind;
-use super::node::{Node, standalone_with, start_cluster};
-use super::relay::Relay;
+use super::node::{Node, standalone_with};
+use super::relay::{Relay, behind_relays};
 
 at_both_kinds!(
     a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing,
@@ -27,15 +27,6 @@ const BEYOND_DOUBT: Duration = Duration::from_secs(25);
 
 fn anybody(node: &Node) -> Api<'_> {
     Api { node, token: String::new() }
-}
-
-/// Three members whose HTTP ports the others reach through the first three relays.
-fn behind_relays(kind: &Kind) -> ([Node; 3], Vec<Relay>) {
-    let mut nodes = kind.nodes(&HASTY).map(|node| Node { address: "127.0.0.2", ..node });
-    let ports = [0, -1000, 1000, 1001].map(|offset| nodes.each_ref().map(|node| node.port.strict_add_signed(offset)));
-    let relays = ports.as_flattened().iter().map(|port| Relay::between(*port, ("127.0.0.2", *port))).collect();
-    start_cluster(&mut nodes);
-    (nodes, relays)
 }
 
 /// Gives six services a client at this node, a threshold, and takes the instance offline.
@@ -60,7 +51,7 @@ fn has_settings(node: &Node) -> bool {
 }
 
 fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing(kind: &Kind) {
-    let (nodes, relays) = behind_relays(kind);
+    let (nodes, relays) = behind_relays::<3>(kind.nodes(&HASTY));
     let (_held, mut sent_away) = (operate(&nodes[0]), Sdk::connect(&anybody(&nodes[2]), "shop"));
     relays[2].switch();
     nodes[2].until("it sheds its clients", |node| node.has_alarm("isolated") && !node.is_ready());
@@ -85,7 +76,7 @@ fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing(
 }
 
 fn the_services_of_a_member_that_nobody_can_call_move_to_the_others(kind: &Kind) {
-    let (nodes, relays) = behind_relays(kind);
+    let (nodes, relays) = behind_relays::<3>(kind.nodes(&HASTY));
     let owns_services = |node: &Node| {
         let owner = |number| node.get(&format!("/v1/ns/operator/distro/server?serviceName=DEFAULT_GROUP@@s{number}")).1;
         (0..3).any(|number| owner(number).contains(&format!(":{}", node.port)))

@@ -6,6 +6,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
+use super::node::{Node, start_cluster};
+
+/// Starts a cluster whose members reach each other through relays: first those of all HTTP ports, then those of Raft.
+pub(super) fn behind_relays<const N: usize>(nodes: [Node; N]) -> ([Node; N], Vec<Relay>) {
+    let mut nodes = nodes.map(|node| Node { address: "127.0.0.2", ..node });
+    let ports = [0, -1000, 1000, 1001].map(|offset| nodes.each_ref().map(|node| node.port.strict_add_signed(offset)));
+    let relays = ports.as_flattened().iter().map(|port| Relay::between(*port, ("127.0.0.2", *port))).collect();
+    start_cluster(&mut nodes);
+    (nodes, relays)
+}
+
 pub(super) struct Relay {
     port: u16,
     /// Odd while the host hangs. A connection passes bytes only in the even era in which it began.

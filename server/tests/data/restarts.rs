@@ -11,6 +11,7 @@ use tandem_test_support::wait::{PATIENCE, until, until_ok};
 use super::clients::{Api, Sdk};
 use super::kinds::Kind;
 use super::node::{Node, list_members, start_cluster};
+use super::relay::behind_relays;
 
 at_both_kinds!(
     no_registration_fails_while_a_member_restarts,
@@ -19,6 +20,7 @@ at_both_kinds!(
     a_backup_without_a_quorum_says_so,
     the_only_copy_is_kept_when_a_majority_loses_its_disks,
     a_running_leader_that_the_others_no_longer_list_leaves_the_voters,
+    a_removed_leader_passes_over_a_voter_whose_raft_port_hangs,
 );
 
 fn anybody(node: &Node) -> Api<'_> {
@@ -115,16 +117,29 @@ fn the_only_copy_is_kept_when_a_majority_loses_its_disks(kind: &Kind) {
     nodes.iter().for_each(|node| node.until_stored("app", "kept"));
 }
 
-fn a_running_leader_that_the_others_no_longer_list_leaves_the_voters(kind: &Kind) {
+/// Five nodes in the order of their addresses.
+fn five(kind: &Kind) -> [Node; 5] {
     let mut nodes: [Node; 5] = kind.nodes(&[""; 0]);
     nodes.sort_by_key(|node| node.port);
-    start_cluster(&mut nodes);
-    let names = |node: &Node, voter: &Node| {
-        node.get("/v1/core/cluster/self").1.contains(&format!("127.0.0.1:{}", voter.port - 1000))
-    };
+    nodes
+}
+
+fn names(node: &Node, voter: &Node) -> bool {
+    node.get("/v1/core/cluster/self").1.contains(&format!("127.0.0.1:{}", voter.port - 1000))
+}
+
+/// Waits until all nodes vote, and rotates the leader to the front. Returns its former position.
+fn leader_first(nodes: &mut [Node]) -> usize {
     nodes.iter().for_each(|node| node.until("all vote", |node| nodes.iter().all(|voter| names(node, voter))));
     let leader = until_ok(PATIENCE, || nodes.iter().position(Node::leads).ok_or("no leader"));
     nodes.rotate_left(leader);
+    leader
+}
+
+fn a_running_leader_that_the_others_no_longer_list_leaves_the_voters(kind: &Kind) {
+    let mut nodes = five(kind);
+    start_cluster(&mut nodes);
+    leader_first(&mut nodes);
     // The leader's first choice of a successor is removed with it.
     let (removed, staying) = nodes.split_at(2);
     list_members(staying);
@@ -133,4 +148,14 @@ fn a_running_leader_that_the_others_no_longer_list_leaves_the_voters(kind: &Kind
     }
     nodes[..3].iter_mut().for_each(Node::kill);
     nodes[3].until("two are a quorum", |node| node.try_store("later", "1") == 200);
+}
+
+fn a_removed_leader_passes_over_a_voter_whose_raft_port_hangs(kind: &Kind) {
+    let (mut nodes, relays) = behind_relays(five(kind));
+    let first_choice = (leader_first(&mut nodes) + 1) % 5;
+    relays[5 + first_choice].switch();
+    list_members(&nodes[1..]);
+    for node in &nodes[2..] {
+        node.until("four vote", |node| names(node, node) && !names(node, &nodes[0]));
+    }
 }

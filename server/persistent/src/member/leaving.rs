@@ -42,17 +42,22 @@ impl RaftHost {
     }
 
     /// The other voters that run and stay.
-    pub(super) fn staying(&self, raft: &RaftGroup) -> Vec<PeerId> {
+    fn staying(&self, raft: &RaftGroup) -> Vec<PeerId> {
         let voters = raft.status().configuration;
         let peers = self.members.peers().into_iter().filter(|it| self.members.is_up(&it.address));
         let peers = peers.filter(|it| it.phase().is_none_or(|phase| phase == Phase::Serving));
         peers.filter_map(|it| peer_of_member(&it)).filter(|peer| voters.contains(peer)).collect()
     }
 
+    /// The voters that can take over from this leader: they stay, and respond to its Raft requests.
+    pub(super) async fn successors(&self, raft: &RaftGroup) -> Vec<PeerId> {
+        let alive = raft.alive_peers().await.unwrap_or_default();
+        self.staying(raft).into_iter().filter(|peer| alive.contains(peer)).collect()
+    }
+
     async fn pass_leadership(&self, group: &HostedGroup) {
         while group.is_led_here() {
-            let alive = group.raft.alive_peers().await.unwrap_or_default();
-            let Some(next) = self.staying(&group.raft).into_iter().find(|peer| alive.contains(peer)) else { return };
+            let Some(next) = self.successors(&group.raft).await.into_iter().next() else { return };
             // Refused while an earlier transfer or a change of voters is under way.
             let _ = group.raft.transfer(Some(next)).await;
             sleep(RETRY).await;

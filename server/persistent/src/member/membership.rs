@@ -154,7 +154,7 @@ impl RaftHost {
             }
             ignored = if group.is_led_here() && members.reach() == Reach::Minority { ignored + 1 } else { 0 };
             if ignored >= IGNORED_FOR
-                && let Some(next) = self.successor(raft).filter(|_| stepping_down.is_due())
+                && let Some(next) = self.next_successor(raft).await.filter(|_| stepping_down.is_due())
             {
                 let begun = raft.transfer(Some(next)).await;
                 tracing::info!(group = raft.name(), ?begun, "the leader steps down: most members send it no reports");
@@ -163,9 +163,9 @@ impl RaftHost {
         }
     }
 
-    /// The next voter by address, so that members that were removed together do not pass the leadership back.
-    fn successor(&self, raft: &RaftGroup) -> Option<PeerId> {
-        let voters = self.staying(raft);
+    /// The next successor by address, so that members that were removed together do not pass the leadership back.
+    async fn next_successor(&self, raft: &RaftGroup) -> Option<PeerId> {
+        let voters = self.successors(raft).await;
         voters.iter().min_by_key(|voter| (voter.as_str() < self.me.as_str(), voter.as_str())).cloned()
     }
 
