@@ -4,6 +4,7 @@
 //! |---|---|
 //! | is named with another checksum than here | this node pulls it |
 //! | is here but not named, by a Tandem node | this node sends it, because the owner never received it |
+//! | the same, at a node that has been isolated for long | removed here, because the owner may have forgotten it |
 //! | is here but not named, by an official node | removed here if the owner does not serve it either |
 //!
 //! A difference is therefore repaired within the time between two messages, 5 s ([`super::verify`]).
@@ -123,13 +124,15 @@ impl Distro {
     }
 
     /// Offers lists to a Tandem node that became their owner without ever receiving them. An owner remembers an emptied
-    /// list for minutes and names it, so a list that is not named was not emptied there.
+    /// list for minutes and names it, so a list that is not named was not emptied there, unless this node missed those
+    /// minutes.
     fn offer_unnamed(&self, source: &str, named: &HashSet<ServiceId>) {
+        let is_stale = self.has_stale_lists();
         for service in self.unnamed(source, named) {
             if self.receipt(service.id()).is_some_and(|at| at.elapsed() < RECENT) {
                 continue;
             }
-            if service.read().ephemeral.is_empty() {
+            if is_stale || service.read().ephemeral.is_empty() {
                 self.drop_list(&service, source, Trust::Owner { sends_removals: true });
             } else {
                 self.registry.update(&service, |_| ((), Change { ephemeral_local: true, ..Change::default() }));

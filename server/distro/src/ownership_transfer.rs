@@ -8,6 +8,9 @@
 //! Most copies are equal, so the digest goes first and the list only if it differs. The former owner adds its last
 //! beats, so that the new owner does not judge by old ones. Official nodes get no offers: they would replace newer data
 //! with them.
+//!
+//! An isolated member gets no changes and expires nothing, because it owns nothing. After [`STALE_AFTER`] it makes no
+//! new offers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -36,9 +39,9 @@ pub(super) const RING_SETTLES: Duration = Duration::from_secs(2);
 /// After an offer has arrived, a list that the new owner sent earlier may still be under way for this long.
 const UNDER_WAY: Duration = Duration::from_secs(1);
 
-/// How long an isolated node repeats offers that are refused. After two heartbeats, its clients have registered at the
+/// How long the lists of an isolated node are worth offering. After two heartbeats, its clients have registered at the
 /// others. A much older list would bring back instances whose removal they have forgotten.
-const REFUSED_OFFERS_LAST: Duration = Duration::from_secs(10);
+const STALE_AFTER: Duration = Duration::from_secs(10);
 
 /// A list that is offered to its new owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,6 +96,8 @@ struct State {
     settled: bool,
     /// The same moment on the monotonic clock.
     stands_since: Option<Instant>,
+    /// When this node left the ring, while it is outside.
+    outside_since: Option<Instant>,
     /// The number of the latest offers.
     number: u64,
     /// Offers that have not arrived yet, by new owner.
@@ -197,17 +202,26 @@ impl Distro {
         self.members.may_be_tandem(peer) || self.members.ring().contains(peer) && self.ownership_transfer.is_settled()
     }
 
+    /// For how long this node has been outside the ring although it serves.
+    fn isolated_for(&self) -> Option<Duration> {
+        let since = self.ownership_transfer.state.lock().outside_since?;
+        let is_outside = !self.members.ring().contains(self.members.self_address());
+        (is_outside && self.members.phase() == Phase::Serving).then(|| since.elapsed())
+    }
+
     /// Whether this node has just left the ring as an isolated member, and may hold the only copy of its last writes.
     pub(super) fn is_newly_isolated(&self) -> bool {
-        let moved = self.ownership_transfer.state.lock().stands_since;
-        self.members.phase() == Phase::Serving
-            && !self.members.ring().contains(self.members.self_address())
-            && moved.is_some_and(|at| at.elapsed() < REFUSED_OFFERS_LAST)
+        self.isolated_for().is_some_and(|time| time < STALE_AFTER)
+    }
+
+    /// Whether this node has been isolated for so long that its lists must not reach other nodes.
+    pub(super) fn has_stale_lists(&self) -> bool {
+        self.isolated_for().is_some_and(|time| time >= STALE_AFTER)
     }
 
     /// Follows a change of the ring, and offers each list that has a new owner to that owner.
     pub(super) fn ring_moved(&self, now: Arc<Ring>) {
-        let own = self.members.self_address();
+        let (own, is_stale) = (self.members.self_address(), self.has_stale_lists());
         let mut state = self.ownership_transfer.state.lock();
         let Some(before) = state.ring.replace(Arc::clone(&now)).filter(|before| *before != now) else {
             drop(state);
@@ -232,7 +246,7 @@ impl Distro {
                 let list = service.read();
                 !list.ephemeral.is_empty() || !list.removals.is_empty()
             };
-            if understood && known && !is_broken(Flaw::KeepsToItself) {
+            if understood && known && !is_stale && !is_broken(Flaw::KeepsToItself) {
                 state.offers.entry(new_owner.to_owned()).or_default().insert(id.clone(), offer);
             }
         }
@@ -241,6 +255,7 @@ impl Distro {
         state.settled = at - state.moved_at >= SETTLING_MS;
         state.moved_at = at;
         state.stands_since = Some(Instant::now());
+        state.outside_since = state.outside_since.or(state.stands_since).filter(|_| !now.contains(own));
         drop(state);
         self.ownership_transfer.added.notify_waiters();
     }

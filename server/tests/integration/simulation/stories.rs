@@ -12,7 +12,7 @@ use tandem_naming::model::Instance;
 use tokio::time::sleep;
 
 use super::checks::{CLIENT_IP, service, shown};
-use super::network::Host;
+use super::network::{Host, Port, address};
 use super::plan::Plan;
 use super::world::{World, probe, simulated};
 
@@ -150,4 +150,67 @@ fn a_member_that_is_listed_again_keeps_its_last_registration_and_brings_back_no_
             assert!((0..3).all(|at| shows(at, last) == (unlisted_s == 2)), "after {unlisted_s} s");
         });
     }
+}
+
+/// A member is isolated for minutes while an instance deregisters. Another member dies, and the first one returns.
+fn no_stale_instance_returns(is_unlisted: bool, has_other_instance: bool) {
+    simulated(async move {
+        let world = World::new(three_members(), 0, None, false);
+        let (network, seconds) = (&world.network, Duration::from_secs);
+        let node = |at| network.host(at).unwrap().node;
+        let owns = |at: &usize| node(*at).members.responsible(&service(0).name, true);
+        let shows_stale = |at| shown(&node(at), &service(0)).iter().any(|one| one.port == 1);
+        world.begin();
+        sleep(seconds(20)).await;
+        let isolated = (0..3).find(owns).unwrap();
+        let others = (0..3).filter(|at| *at != isolated);
+        let fault = async |begins: bool| match is_unlisted {
+            true => world.list(isolated, !begins).await,
+            false => others.clone().for_each(|from| network.cut_port((Port::Http, from, isolated), begins)),
+        };
+        probe(network, isolated, Method::POST, 1).await;
+        sleep(seconds(1)).await;
+
+        fault(true).await;
+        node(isolated).members.note_isolation(true);
+        sleep(seconds(5)).await;
+        let dying = others.clone().find(owns).unwrap();
+        let staying = 3 - isolated - dying;
+        probe(network, dying, Method::DELETE, 1).await;
+        sleep(seconds(200)).await;
+        assert!(shows_stale(isolated));
+
+        let stays_gone = async |time_s| {
+            for _ in 0..time_s * 10 {
+                sleep(Duration::from_millis(100)).await;
+                assert!(!shows_stale(staying));
+            }
+        };
+        world.kill(dying);
+        stays_gone(5).await;
+        assert_eq!(node(isolated).members.owner(&service(0).name), Some(address(staying)));
+        if has_other_instance {
+            probe(network, staying, Method::POST, 2).await;
+        }
+        fault(false).await;
+        stays_gone(7).await;
+        node(isolated).members.note_isolation(false);
+        stays_gone(10).await;
+        assert!(!shows_stale(isolated));
+    });
+}
+
+#[test]
+fn an_unlisted_member_brings_back_no_stale_instance_after_another_change_of_the_ring() {
+    no_stale_instance_returns(true, true);
+}
+
+#[test]
+fn an_unlisted_member_brings_back_no_service_that_has_ended() {
+    no_stale_instance_returns(true, false);
+}
+
+#[test]
+fn a_member_that_nobody_can_call_offers_no_stale_list() {
+    no_stale_instance_returns(false, true);
 }
