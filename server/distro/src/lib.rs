@@ -157,7 +157,9 @@ impl Distro {
         }
         // Subscribes to changes before anything is loaded, so that none is missed.
         tasks.keep("distro sync", sync::run(Arc::clone(self)));
-        self.first_load.send_replace(FirstLoad::Running);
+        if *self.first_load.borrow() == FirstLoad::Ahead {
+            self.first_load.send_replace(FirstLoad::Running);
+        }
         let has_lists = !self.members.owns_by_address();
         let lists = async { has_lists && load::first_attempt(self).await };
         let (is_loaded, ()) = futures::future::join(lists, clients::load(self)).await;
@@ -169,6 +171,11 @@ impl Distro {
             tasks.spawn("distro load", load::again(Arc::clone(self), status));
         }
         tasks.keep("distro verify", verify::run(Arc::clone(self)));
+    }
+
+    /// Declares before the start that the registry has the lists of the whole cluster, so that starting peers get them.
+    pub fn note_all_lists(&self) {
+        self.first_load.send_replace(FirstLoad::Over);
     }
 
     /// Waits until the lists of a peer are loaded, in limited time. Peers that see this node return offer it every list

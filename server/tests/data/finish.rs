@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
+use tandem_test_support::process::ports;
 
 use super::clients::grpc::Client;
 use super::clients::{Api, PASSWORD, closing};
@@ -16,6 +17,7 @@ use super::moving::on_mysql;
 use super::nacos2::{INSTANCE, cluster, fill, until_filled};
 use super::node::{Node, standalone, start_cluster, text};
 use super::peer_tls::tls;
+use super::relay::Relay;
 
 const CLIENTS: u16 = 1000;
 /// Locked by the tests that use up two cores. Writers that queue for a row of the database would time out beside them.
@@ -46,6 +48,12 @@ fn listed(node: &Node, service: &str) -> Option<BTreeSet<u64>> {
     )
 }
 
+/// Registers an ephemeral instance at port 2000 that needs no heartbeat during a test.
+fn register_by_http(node: &Node, service: &str) {
+    let lasting = "metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000";
+    node.write(&format!("POST {INSTANCE}"), &format!("serviceName={service}&ip=127.0.0.1&port=2000&{lasting}"));
+}
+
 /// Connects a client for each port, and registers it.
 async fn connect(nodes: &[Node], ports: std::ops::Range<u16>) -> Vec<Client> {
     let connect = async |port: u16| {
@@ -73,12 +81,8 @@ fn under_load_no_write_is_lost_and_no_list_lacks_a_client() {
     .unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let _former = runtime.block_on(connect(&nodes, 1..CLIENTS + 1));
-    let at = |port| format!("serviceName=shop&ip=127.0.0.1&port={port}");
-    nodes[0].write(
-        &format!("POST {INSTANCE}"),
-        &format!("{}&metadata=preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000", at(2000)),
-    );
-    nodes[1].write(&format!("PUT {INSTANCE}"), &format!("{}&enabled=false", at(1)));
+    register_by_http(&nodes[0], "shop");
+    nodes[1].write(&format!("PUT {INSTANCE}"), "serviceName=shop&ip=127.0.0.1&port=1&enabled=false");
     let all: BTreeSet<u64> = (2..=CLIENTS.into()).chain([2000]).collect();
     nodes.iter().for_each(|node| node.until("it lists all", |node| listed(node, "shop").as_ref() == Some(&all)));
 
@@ -121,6 +125,36 @@ fn under_load_no_write_is_lost_and_no_list_lacks_a_client() {
     let _returned = runtime.block_on(connect(&nodes, 1..CLIENTS / 2));
     let left: BTreeSet<u64> = all.into_iter().filter(|port| *port < u64::from(CLIENTS / 2) || *port == 2000).collect();
     nodes.iter().for_each(|node| node.until("the others end", |node| listed(node, "shop").as_ref() == Some(&left)));
+}
+
+#[test]
+fn no_list_lacks_an_http_instance_when_the_first_member_starts_last() {
+    let Some(server) = MariaDb::start() else { return };
+    let flags = [on_mysql(&server, "nacos2"), vec![STATED.to_owned()]].concat();
+    let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
+    nodes.sort_by_key(|node| node.port.to_string());
+    let [port] = ports();
+    let relay = Relay::open(port, server.port);
+    nodes[0].flags.push(format!("-Ddb.url.0=jdbc:mysql://127.0.0.1:{port}/nacos2"));
+    start_cluster(&mut nodes);
+    // Each member owns one of them.
+    let (services, all) = (["shop0", "shop1", "shop2"], BTreeSet::from([2000]));
+    services.iter().for_each(|service| register_by_http(&nodes[0], service));
+    let lists = || nodes.each_ref().map(|node| services.map(|service| listed(node, service)));
+    nodes[0].until("all list all", |_| lists().as_flattened().iter().all(|list| list.as_ref() == Some(&all)));
+
+    // The first member opens its port, and then waits for its database.
+    drop(relay);
+    nodes.iter().for_each(|node| drop(node.run(&["finish"])));
+    let has_started =
+        |node: &Node| node.log().split_once("an ordinary cluster now").is_some_and(|(_, log)| log.contains("serving"));
+    nodes[1..].iter().for_each(|node| node.until("it has started again", has_started));
+    let _relay = Relay::open(port, server.port);
+    nodes[0].until("all serve", |_| {
+        let lists = lists();
+        assert!(lists.as_flattened().iter().flatten().all(|list| *list == all), "{lists:?}");
+        lists.as_flattened().iter().all(Option::is_some)
+    });
 }
 
 #[test]
