@@ -364,6 +364,7 @@ async fn addresses(
     options: &LaunchOptions,
 ) -> anyhow::Result<Vec<(String, u16)>> {
     if let (Some(kubernetes), Some(guard)) = (&options.kubernetes, &cluster.guard) {
+        cluster.prober.calls_services = true;
         let namespace = cluster.namespace.insert(Namespace::create(kubernetes, options, guard).await?);
         return Ok(namespace.reserve(launchers.len()).await?.into_iter().map(|ip| (ip, Pod::PORT)).collect());
     }

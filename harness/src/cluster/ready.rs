@@ -9,6 +9,7 @@ use reqwest::Client;
 use serde_json::Value;
 
 use super::access::FIRST_USER;
+use super::kubernetes::is_routed;
 use super::nacos2::MEMBER_OF;
 use super::{Node, NodeKind};
 use crate::client::text::excerpt;
@@ -23,6 +24,9 @@ const METRICS_PATH: &str = "/v1/ns/operator/metrics";
 
 /// The finding at a node of Nacos 1.4 that has missed its own election (`compat/spec/reference-targets.md` §5).
 pub(super) const UNANNOUNCED_LEADER: &str = "has not announced itself as the leader of persistent data";
+
+/// The finding at a node that does not listen yet.
+const NO_ANSWER: &str = "no answer";
 
 /// Timeout of a request to a starting node.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,6 +65,8 @@ impl Node {
 #[derive(Debug, Clone)]
 pub(crate) struct Prober {
     client: Client,
+    /// Whether the addresses of the nodes are Kubernetes services.
+    pub(super) calls_services: bool,
 }
 
 impl Prober {
@@ -71,13 +77,16 @@ impl Prober {
             .timeout(REQUEST_TIMEOUT)
             .build()
             .context("cannot set up an HTTP client")?;
-        Ok(Self { client })
+        Ok(Self { client, calls_services: false })
     }
 
     /// Returns `Ok` if the node is up and sees all `members` as up, and otherwise what is missing. If the embedded
     /// storage of a real node has no leader (`has_storage` is false), the node never reports that it is ready, but its
     /// naming module works (`compat/spec/membership.md` §8).
     pub(crate) async fn check(&self, node: &Node, members: &BTreeSet<String>, has_storage: bool) -> Result<(), String> {
+        if !self.may_call(node).await {
+            return Err(NO_ANSWER.to_owned());
+        }
         if members.len() == 1 && node.is_nacos("1.4.") {
             self.leader_announced(node).await?;
         }
@@ -105,7 +114,13 @@ impl Prober {
 
     /// Whether a node listens at all.
     pub(crate) async fn answers(&self, node: &Node) -> bool {
-        matches!(send(node, METRICS_PATH).await, Ok(_) | Err(ClientError::Denied { .. }))
+        self.may_call(node).await && matches!(send(node, METRICS_PATH).await, Ok(_) | Err(ClientError::Denied { .. }))
+    }
+
+    /// Whether a request to a starting node does no harm. One to a service without a route spoils later ones.
+    async fn may_call(&self, node: &Node) -> bool {
+        let (ip, _) = node.address.rsplit_once(':').unwrap_or_default();
+        !self.calls_services || is_routed(ip).await
     }
 
     async fn get(&self, node: &Node, path: &str) -> Result<(u16, String), String> {
@@ -115,7 +130,7 @@ impl Prober {
                 self.create_administrator(node).await;
                 Err(reason)
             }
-            Err(_) => Err("no answer".to_owned()),
+            Err(_) => Err(NO_ANSWER.to_owned()),
         }
     }
 

@@ -11,6 +11,9 @@ use crate::cluster::process::GRACE;
 /// The HTTP port of every node.
 pub(super) const PORT: u16 = 8848;
 
+/// A second port of each service that leads to [`PORT`], for [`super::is_routed`].
+pub(super) const ROUTE_PORT: u16 = 8847;
+
 /// The label by which a service or the harness finds pods.
 pub(super) const NAME_LABEL: &str = "app.kubernetes.io/name";
 
@@ -52,7 +55,8 @@ pub(super) fn namespace(name: &str) -> [Value; 2] {
 
 pub(super) fn service(name: &str) -> Value {
     let ports = [("http", PORT), ("raft", PORT - 1000), ("grpc", PORT + 1000), ("members", PORT + 1001)];
-    let ports = ports.map(|(name, port)| json!({ "name": name, "port": port }));
+    let mut ports = ports.map(|(name, port)| json!({ "name": name, "port": port })).to_vec();
+    ports.push(json!({ "name": "route", "port": ROUTE_PORT, "targetPort": PORT }));
     let spec = json!({ "selector": { NAME_LABEL: name }, "ports": ports, "publishNotReadyAddresses": true });
     object("Service", name, spec)
 }

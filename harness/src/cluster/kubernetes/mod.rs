@@ -4,7 +4,7 @@
 //! chose, so the current context is never used.
 //!
 //! - `kubectl`: runs the program; `namespace`: creates, probes and removes the namespace
-//! - `manifest`: the objects; `status`: reads the state of a pod
+//! - `manifest`: the objects; `status`: reads the state of a pod; `route`: whether a service leads to it
 //! - `pod`: the runtime of a node; `job`: the workers of a load
 
 mod job;
@@ -12,6 +12,7 @@ mod kubectl;
 mod manifest;
 mod namespace;
 mod pod;
+mod route;
 mod status;
 
 use std::time::Duration;
@@ -27,6 +28,7 @@ use super::spec::Kind;
 pub use job::{Job, WORKER_SUBCOMMAND};
 pub(crate) use namespace::{Namespace, remove_namespace};
 pub(super) use pod::Pod;
+pub(super) use route::is_routed;
 
 /// Repository of the official image of Nacos.
 pub const NACOS_IMAGE: &str = "nacos/nacos-server";

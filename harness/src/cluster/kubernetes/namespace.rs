@@ -4,12 +4,11 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::kubectl::Kubectl;
 use super::status::State;
-use super::{Kubernetes, POLL, manifest};
+use super::{Kubernetes, POLL, is_routed, manifest};
 use crate::cluster::guard::Guard;
 use crate::cluster::options::LaunchOptions;
 
@@ -62,7 +61,7 @@ impl Namespace {
         self.kubectl.create(&[manifest::probe(PROBE, &self.kubernetes.busybox_image)]).await?;
         self.await_running(&format!("{}={PROBE}", manifest::NAME_LABEL), 1).await?;
         let began = Instant::now();
-        while !matches!(timeout(Duration::from_secs(1), TcpStream::connect((ip, manifest::PORT))).await, Ok(Ok(_))) {
+        while !is_routed(&ip.to_string()).await {
             ensure!(
                 began.elapsed() < ROUTE_LIMIT,
                 "this machine cannot reach the service address {ip} of a running pod; run tandem in a pod or on a node \
