@@ -33,7 +33,12 @@ impl Node {
         let distro = Arc::clone(&self.distro);
         let responsible = Box::new(move |service: &str| distro.responsible(service));
         let checks = HealthCheck::new(Arc::clone(&self.registry), responsible, Arc::clone(&self.switches));
-        self.tasks.keep("health check", self.replication.share_checks(checks).run());
+        let (status, checks) = (Arc::clone(&self.status), self.replication.share_checks(checks));
+        self.tasks.keep("health check", async move {
+            // Until then, instances may be here without the present settings of their checks.
+            status.wait_consensus().await;
+            checks.run().await;
+        });
         let push = Push::new(
             Arc::clone(&self.registry),
             Arc::clone(&self.subscribers),

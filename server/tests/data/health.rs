@@ -41,7 +41,7 @@ fn discovers(node: &Node, service: &str) {
 }
 
 /// Three members, of which the last follows the leader through the first of the relays.
-fn relayed_cluster(kind: &Kind, flags: &[impl AsRef<str>]) -> ([Node; 3], [Relay; 4]) {
+pub(super) fn relayed_cluster(kind: &Kind, flags: &[impl AsRef<str>]) -> ([Node; 3], [Relay; 4]) {
     let mut nodes = kind.nodes(flags);
     nodes[2].address = "127.0.0.2";
     let port = nodes[2].port;

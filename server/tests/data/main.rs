@@ -23,6 +23,7 @@ mod databases;
 mod finish;
 mod gray;
 mod health;
+mod health_checks;
 mod https;
 mod istio;
 mod joining;

@@ -231,6 +231,22 @@ async fn http_takes_200_alone_for_life() {
 }
 
 #[tokio::test]
+async fn a_check_that_ends_after_its_checker_was_replaced_changes_nothing() {
+    let server = server().await;
+    let listener = listen(0);
+    let port = port_of(&listener);
+    configure(&server, "late", port, true, r#"{"type":"HTTP","path":"/"}"#).await;
+    register(&server, "late", port, true).await;
+    let (mut check, _) = timeout(CHANGE_MAX, listener.accept()).await.unwrap().unwrap();
+    configure(&server, "late", port, true, r#"{"type":"NONE"}"#).await;
+    check.write_all(b"HTTP/1.1 500 X\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno").await.unwrap();
+    // The first check of another service comes seconds later.
+    register(&server, "later", 1, true).await;
+    becomes(&server, "later", 1, false).await;
+    assert!(healthy(&server, "late", port).await);
+}
+
+#[tokio::test]
 async fn mysql_takes_a_read_only_server_for_a_replica() {
     let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use tandem_cluster::member::{Member, MemberState};
+use tandem_naming::error::NamingError;
 use tandem_naming::health_check::ByAddress;
-use tandem_naming::model::{InstanceKey, Override, ServiceId};
+use tandem_naming::model::{Cluster, InstanceKey, Override, ServiceId};
 use tandem_naming::write::consistency::Overriding as _;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -25,15 +26,48 @@ impl ByAddress for Groups {
     }
 
     fn found(self: Arc<Self>, id: ServiceId, key: InstanceKey, healthy: bool) {
+        let used = self.check_settings(&id, &key);
         self.tasks.clone().spawn("result of a health check", async move {
             // After a failure, the next check finds the same.
-            let kept = self.keep_health(&id, &key, healthy).await;
-            tracing::info!(service = %id.name, ip = %key.ip, key.port, healthy, ?kept, "a health check changed the health");
+            let kept = self.keep_result(&id, &key, healthy, used).await;
+            tracing::info!(service = %id.name, ip = %key.ip, key.port, healthy, ?kept, "a health check found another health");
         });
     }
 }
 
+/// The settings that say whether and how an instance is checked.
+#[derive(PartialEq)]
+struct CheckSettings {
+    cluster: Option<Cluster>,
+    is_enabled: bool,
+    is_on_white_list: bool,
+}
+
 impl Groups {
+    fn check_settings(&self, id: &ServiceId, key: &InstanceKey) -> CheckSettings {
+        let cluster =
+            self.registry().get(id).and_then(|service| service.read().clusters.get(key.cluster.as_str()).cloned());
+        let switches = self.common.shown.switches.get();
+        let is_on_white_list = switches.health_check_white_list.iter().any(|name| **name == *id.name);
+        CheckSettings { cluster, is_enabled: switches.health_check_enabled, is_on_white_list }
+    }
+
+    /// Stores the result of a check, unless the settings that it `used` turn out to be old. They are in other groups than
+    /// the instance, and this node may lag there. Returns whether the result is stored.
+    async fn keep_result(
+        &self,
+        id: &ServiceId,
+        key: &InstanceKey,
+        healthy: bool,
+        used: CheckSettings,
+    ) -> Result<bool, NamingError> {
+        tokio::try_join!(self.services.read(), self.switches.read())?;
+        if self.check_settings(id, key) != used {
+            return Ok(false);
+        }
+        self.keep_health(id, key, healthy).await.map(|()| true)
+    }
+
     /// Reminds an official member that returns, if this is the first Tandem node. That happens while it starts, because it serves
     /// before its first report, and again after that report. Runs until dropped.
     pub(crate) async fn remind_returning_members(&self, member_starts: &Notify) {

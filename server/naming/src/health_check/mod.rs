@@ -5,6 +5,7 @@
 //! | which node checks? | the owner of the service, unless the switch `healthCheckEnabled` is off | `schedule` |
 //! | how often? | every 1 to 5 s by TCP: the interval follows the response times | `check_rt` |
 //! | when does the health change? | after 3 equal results in a row; a refused connection counts at once | `status` |
+//! | which results count? | those of checks that the settings of the cluster still ask for | `schedule` |
 //! | what is a failure? | depends on the kind of check | `tcp`, `http`, `mysql` |
 //!
 //! The numbers are defaults of the switches ([`crate::switches`]).

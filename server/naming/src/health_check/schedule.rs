@@ -19,7 +19,7 @@ use super::probe::{self, Feedback, Finished, Kept, Kind, Target};
 use super::status::{HealthCheckStatus, Verdict};
 use crate::changes::Change;
 use crate::expiry::Responsible;
-use crate::model::{HealthChecker, InstanceKey, ServiceId};
+use crate::model::{Cluster, HealthChecker, InstanceKey, ServiceId};
 use crate::registry::Registry;
 use crate::switches::{SwitchDomain, Switches};
 
@@ -89,6 +89,18 @@ struct PendingCheck {
     key: InstanceKey,
     kind: Kind,
     target: Target,
+}
+
+impl PendingCheck {
+    /// Whether the settings of a cluster still ask for this check.
+    fn is_asked_for(&self, cluster: &Cluster) -> bool {
+        cluster.health_checker == *self.target.checker
+            && checked_port(cluster, self.kind, &self.key) == self.target.port
+    }
+}
+
+fn checked_port(cluster: &Cluster, kind: Kind, key: &InstanceKey) -> i32 {
+    if cluster.use_instance_port || kind == Kind::Mysql { key.port } else { cluster.check_port }
 }
 
 /// The state of [`HealthCheck::run`].
@@ -278,7 +290,6 @@ impl HealthCheck {
             }
             *last_number += 1;
             checked.pending = Some(*last_number);
-            let own_port = cluster.use_instance_port || kind == Kind::Mysql;
             waiting.push_back(PendingCheck {
                 number: *last_number,
                 cluster: id.clone(),
@@ -286,7 +297,7 @@ impl HealthCheck {
                 kind,
                 target: Target {
                     address: Arc::from(instance.ip.as_str()),
-                    port: if own_port { instance.port } else { cluster.check_port },
+                    port: checked_port(cluster, kind, &key),
                     checker: Arc::clone(&watched.checker),
                 },
             });
@@ -312,6 +323,9 @@ impl HealthCheck {
         let Some(checked) = state.checked(&check) else { return };
         checked.pending = None;
         let Some(service) = self.registry.get(&check.cluster.service) else { return };
+        if !service.read().clusters.get(check.cluster.cluster.as_ref()).is_some_and(|it| check.is_asked_for(it)) {
+            return;
+        }
         let Some(healthy) = service.read().persistent.get(&check.key).map(|instance| instance.healthy) else { return };
         let switches = self.switches.get();
         let acting = self.judges(&check.cluster.service, &switches);
