@@ -15,6 +15,8 @@ at_both_kinds!(a_member_that_starts_with_old_settings_checks_nothing);
 const INSTANCES: usize = 40;
 /// More than the time until the first check of a cluster.
 const FIRST_CHECK: Duration = Duration::from_secs(8);
+/// How long the result of a check waits for a leader.
+const LEADER_WAIT: Duration = Duration::from_secs(8);
 
 /// Persistent instances with the default check by TCP, each in a service of its own.
 fn listening(nodes: &[Node]) -> Vec<TcpListener> {
@@ -77,7 +79,6 @@ fn a_member_of_nacos_2_that_has_missed_new_settings_stores_no_result() {
     nodes[2].until("its checks fail", |node| node.log().contains("a health check"));
     raft.switch();
     until_unchecked(&nodes[2]);
-    // Its results wait that long for a leader.
-    std::thread::sleep(FIRST_CHECK);
+    std::thread::sleep(LEADER_WAIT);
     nodes.iter().for_each(|node| assert_eq!(healthy(node), INSTANCES, "{}", nodes[2].log()));
 }
