@@ -9,7 +9,7 @@ use super::finding::{Evidence, seconds};
 use super::lifetimes::{self, Lifetime};
 use super::looks::{self, Looks, Seen};
 use crate::cluster::spec::TargetSpec;
-use crate::history::{Action, Ended, Event, Fault, Header, LOCK, OpKind, Outcome, Phase, Us};
+use crate::history::{Action, Ended, Event, Fault, Header, LOCK, OpKind, Outcome, Phase, SNAPSHOT_LOADED_BY, Us};
 
 /// Line of the history file, from 1.
 pub(super) type Line = usize;
@@ -25,6 +25,8 @@ pub(super) struct Spell<'a> {
     pub(super) proofs: Vec<(bool, Line)>,
     /// When another server took the place of the node, and the kind of that server.
     pub(super) seated: Option<(Us, &'a str)>,
+    /// When each official node that the fault has restarted loaded the clients of another member.
+    pub(super) loaded: HashMap<usize, Us>,
 }
 
 impl Spell<'_> {
@@ -221,13 +223,19 @@ fn spells(events: &[Event]) -> Vec<Spell<'_>> {
     for (position, event) in events.iter().enumerate() {
         let line = position + 1;
         match event {
-            Event::Fault(fault) => spells.push(Spell { fault, healed: None, proofs: Vec::new(), seated: None }),
+            Event::Fault(fault) => {
+                spells.push(Spell { fault, healed: None, proofs: Vec::new(), seated: None, loaded: HashMap::new() });
+            }
             Event::Healed { at, fault } => {
                 let of_it = spells.iter_mut().filter(|it| it.fault.fault == *fault);
                 of_it.for_each(|it| it.healed = Some((*at, line)));
             }
             Event::Proof { at, fault, bit, what } => {
                 for spell in spells.iter_mut().filter(|it| it.fault.fault == *fault) {
+                    if let Some(node) = what.strip_prefix(SNAPSHOT_LOADED_BY).and_then(|it| it.parse().ok()) {
+                        spell.loaded.insert(node, *at);
+                        continue;
+                    }
                     spell.proofs.push((*bit, line));
                     let kinds = what.strip_prefix("now ").filter(|_| *bit && spell.fault.kind == "become");
                     spell.seated = spell.seated.or(kinds.and_then(|it| Some((*at, it.split(',').next()?))));

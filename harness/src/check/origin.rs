@@ -5,7 +5,8 @@
 //! too long may also be of a node that a fault has taken away: members of both kinds keep its clients for three minutes.
 //!
 //! An official node of 2.x or 3.x that starts again copies all clients long before it answers a look. It misses the
-//! removals that follow, and then sends the HTTP clients that it owns to all members.
+//! removals that follow, and then sends the HTTP clients that it owns to all members. A removal from more than a settling time before
+//! the copy is not among them: the member that gave the copy had to know of it.
 
 use super::history_index::{HistoryIndex, Spell};
 use crate::cluster::ring::responsible;
@@ -29,9 +30,33 @@ pub(super) fn is_official(history: &HistoryIndex<'_>, instance: u32, at: Us, is_
 
 /// Whether an instance that has left at `left` and is back at `at` came from its official owner, which did not answer yet.
 pub(super) fn is_of_starting_owner(history: &HistoryIndex<'_>, instance: u32, left: Us, at: Us) -> bool {
-    let Some(node) = owner(history, instance).filter(|it| history.is_later_nacos(*it)) else { return false };
-    let mut kills = history.faults.iter().filter(|it| it.fault.kind == "kill" && it.involves(node));
-    kills.any(|it| it.fault.at <= left && at < it.over()) && is_wrong_at_official(history, instance, at, false)
+    kills_of_owner(history, instance, left).any(|(_, kill)| at < kill.over())
+        && is_wrong_at_official(history, instance, at, false)
+}
+
+/// Whether the official owner of an instance has provably missed its removal at `left`: it had loaded its clients by then, and
+/// its first response afterwards has the instance.
+pub(super) fn is_missed_by_owner(history: &HistoryIndex<'_>, instance: u32, left: Us) -> bool {
+    let (service, local) = ((instance % history.services()) as usize, instance / history.services());
+    kills_of_owner(history, instance, left).any(|(node, kill)| {
+        let looks = history.nodes.get(node).and_then(|it| it.services.get(service)).map_or(&[][..], Vec::as_slice);
+        let first = kill.loaded.get(&node).and_then(|loaded| looks.iter().find(|it| *loaded <= it.done));
+        first.is_some_and(|it| left < it.done && it.present.binary_search(&local).is_ok())
+    })
+}
+
+/// The official owner of an instance, with each of its kills that can have made it miss a removal at `left`.
+fn kills_of_owner<'a>(
+    history: &'a HistoryIndex<'a>,
+    instance: u32,
+    left: Us,
+) -> impl Iterator<Item = (usize, &'a Spell<'a>)> {
+    let owner = owner(history, instance).filter(|it| history.is_later_nacos(*it));
+    let kills = history.faults.iter().filter(move |it| it.fault.kind == "kill" && it.fault.at <= left);
+    kills.filter_map(move |kill| {
+        let node = owner.filter(|it| kill.involves(*it))?;
+        kill.loaded.get(&node).is_none_or(|loaded| *loaded <= left + history.settled).then_some((node, kill))
+    })
 }
 
 /// The node that owns the address of the instance while all members are up.

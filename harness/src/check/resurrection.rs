@@ -35,6 +35,10 @@ use super::looks::Seen;
 use super::origin;
 use crate::history::{Phase, Us};
 
+/// Figure with a value for each instance that came back because its official owner missed the removal while it started: the
+/// time until it was back.
+pub(crate) const MISSED_AT_START: &str = "back from a starting official node";
+
 /// A departed instance that a node still shows or shows again.
 struct Back {
     departed: Departed,
@@ -68,8 +72,13 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         }
         finding.figures.push(Figure::new("shown after deregistration", "ms", stale).at(node));
     }
+    let mut missed = Vec::new();
     for (instance, back) in &backs {
-        finding.of_tandem += u64::from(began_at_tandem(history, *instance, back));
+        if began_at_tandem(history, *instance, back) {
+            finding.of_tandem += 1;
+        } else if back.gone.is_some() && origin::is_missed_by_owner(history, *instance, back.departed.at) {
+            missed.push(ms(back.sent - back.departed.at));
+        }
         finding.violated(history, || {
             let left = when(back.departed.at, back.departed.line);
             let (name, shown) = (history.node_name_at(back.node, back.sent), when(back.shown.0, back.shown.1));
@@ -79,6 +88,9 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let lines = [back.departed.line, back.shown.1].into_iter().chain(back.gone.map(|it| it.1));
             (says, lines.collect())
         });
+    }
+    if !missed.is_empty() {
+        finding.figures.push(Figure::new(MISSED_AT_START, "ms", missed));
     }
     Some(finding)
 }

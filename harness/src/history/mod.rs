@@ -20,6 +20,9 @@ pub(crate) use recorder::Recorder;
 /// Microseconds since the beginning of the run.
 pub type Us = u64;
 
+/// Begins the proof that a starting official node has loaded the clients of another member. The number of the node follows.
+pub(crate) const SNAPSHOT_LOADED_BY: &str = "a snapshot of the clients is loaded by node ";
+
 /// A line of the history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]

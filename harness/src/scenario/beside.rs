@@ -1,7 +1,7 @@
 //! Compares a target with the official cluster of the same run: its violations, and how long instances were missing.
 
 use super::{JudgedRun, Shape};
-use crate::check::{Check, Figure, Verdict};
+use crate::check::{Check, Figure, Finding, MISSED_AT_START, Verdict};
 
 /// Figures of the time for which instances with a live client were missing.
 const MISSING: [&str; 2] = ["gone again", "not there yet"];
@@ -40,7 +40,7 @@ pub fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
 pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     let violated = |run: &JudgedRun| {
         let failed = run.judgement.findings.iter().filter(|it| it.verdict == Verdict::Fail);
-        (run.later_version(), failed.map(|it| (it.check, it.count)).collect())
+        (run.later_version(), failed.map(|it| (it.check, comparable_count(it))).collect())
     };
     let official: Vec<_> = runs.iter().filter(|it| it.shape == Shape::Nacos).map(|it| violated(it)).collect();
     let mut changed = Vec::new();
@@ -51,6 +51,13 @@ pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
         changed.extend((before != run.verdict()).then_some(position));
     }
     changed
+}
+
+/// The violations that are compared between clusters. Removals that a starting official node has missed are left out, because chance
+/// decides their number.
+pub(super) fn comparable_count(finding: &Finding) -> u64 {
+    let missed = finding.figures.iter().filter(|it| it.what == MISSED_AT_START).flat_map(|it| &it.values);
+    finding.count.saturating_sub(missed.count() as u64)
 }
 
 /// The largest value of a figure over all nodes, ms.

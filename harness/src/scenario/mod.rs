@@ -3,7 +3,7 @@
 //! - `file`: a scenario as written in its file: steps, load and requirements
 //! - [`run()`]: runs a scenario at a cluster; `timeline`: its steps; `inject`: beginning and end of a fault
 //! - `rehearsal`: what an operator does and checks while the nodes of Nacos 2.x or 3.x are replaced
-//! - `choose`, `leader`: selection of nodes; `costs`: their CPU time and memory
+//! - `choose`, `leader`: selection of nodes; `costs`: their CPU time and memory; `snapshot_watch`: when an official one loads its clients
 //! - [`JudgedRun`]: the judgement of the history ([`check`](crate::check)), and the requirements for the target;
 //!   `beside`: comparison with the official cluster
 
@@ -15,6 +15,7 @@ mod inject;
 mod leader;
 mod rehearsal;
 mod run;
+mod snapshot_watch;
 mod timeline;
 mod verdict;
 

@@ -15,9 +15,10 @@ use super::file::{Action, READY_WITHIN, Selector, Step};
 use super::inject::{self, Begun};
 use super::rehearsal::Rehearsal;
 use super::run::Context;
+use super::snapshot_watch::SnapshotWatch;
 use crate::cluster::nemesis::{Action as Deed, Applied};
 use crate::cluster::{Cluster, HangWatch};
-use crate::history::{Event, Fault, Recorder, Us};
+use crate::history::{Event, Fault, Recorder, SNAPSHOT_LOADED_BY, Us};
 use crate::workload::Observer;
 
 /// Precision of the end of faults.
@@ -41,12 +42,12 @@ enum State {
     /// The fault is in force: the applied deeds, and the deeds that end it.
     Holds { done: Vec<Applied>, undo: Vec<Deed> },
     /// The fault was undone. It is over when these nodes have answered a request sent since then.
-    Answering { nodes: Vec<usize>, since: Us, began: Instant, hung: HangWatch },
+    Answering { nodes: Vec<usize>, since: Us, began: Instant, hung: HangWatch, snapshots: SnapshotWatch },
 }
 
 impl State {
-    fn answering(nodes: Vec<usize>, since: Us) -> Self {
-        Self::Answering { nodes, since, began: Instant::now(), hung: HangWatch::default() }
+    fn answering(nodes: Vec<usize>, since: Us, snapshots: SnapshotWatch) -> Self {
+        Self::Answering { nodes, since, began: Instant::now(), hung: HangWatch::default(), snapshots }
     }
 }
 
@@ -189,7 +190,7 @@ impl<'a> Timeline<'a> {
             self.recorder.add(Event::Healed { at: self.recorder.now(), fault: number });
             return;
         } else {
-            State::answering(begun.restarted, self.recorder.now())
+            State::answering(begun.restarted, self.recorder.now(), SnapshotWatch::default())
         };
         let until = lasts.filter(|_| matches!(state, State::Holds { .. })).map(|it| Instant::now() + it);
         self.active.push(Active { number, until, state });
@@ -269,12 +270,13 @@ impl<'a> Timeline<'a> {
             let (bit, what) = inject::proof(self.cluster, &done).await;
             self.recorder.add(Event::Proof { at: self.recorder.now(), fault: number, bit, what });
             let since = self.recorder.now();
+            let snapshots = SnapshotWatch::before(&undo, &self.cluster.nodes);
             match inject::undo(self.cluster, &undo).await {
                 Ok(nodes) if nodes.is_empty() => {
                     self.recorder.add(Event::Healed { at: self.recorder.now(), fault: number });
                 }
                 Ok(nodes) => {
-                    let state = State::answering(nodes, since);
+                    let state = State::answering(nodes, since, snapshots);
                     self.active.push(Active { number, until: None, state });
                 }
                 Err(error) => failure = failure.and(Err(error)),
@@ -283,10 +285,15 @@ impl<'a> Timeline<'a> {
         failure
     }
 
-    /// Restarts official nodes that hang during their start, and fails for a Tandem node that has ended.
+    /// Records when official nodes load their clients, restarts those that hang during their start, and fails for a Tandem node
+    /// that has ended.
     async fn watch_starts(&mut self) -> Result<()> {
         for it in &mut self.active {
-            let State::Answering { nodes, began, hung, .. } = &mut it.state else { continue };
+            let State::Answering { nodes, began, hung, snapshots, .. } = &mut it.state else { continue };
+            for node in snapshots.loaded() {
+                let what = format!("{SNAPSHOT_LOADED_BY}{node}");
+                self.recorder.add(Event::Proof { at: self.recorder.now(), fault: it.number, bit: true, what });
+            }
             self.cluster.demand_running(nodes).await?;
             if hung.is_due(began.elapsed()) {
                 self.cluster.start_hung_again(nodes, hung, self.context.progress).await?;

@@ -1,12 +1,14 @@
 //! Compares a judgement with the requirements for the target. In a mixed cluster, a flaw of official members does not count
 //! if every violation began at an official node. The report shows it all the same. The flaws of 1.4 are known by their
-//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations.
+//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations, apart from the
+//! removals that an official node has provably missed while it started.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use anyhow::{Context as _, Result};
 
+use super::beside::comparable_count;
 use super::file::Shape;
 use crate::check::{Check, Finding, Judgement, Verdict, judge};
 use crate::cluster::spec::{Kind, TargetSpec};
@@ -62,8 +64,10 @@ impl JudgedRun {
         let is_failure = finding.verdict == Verdict::Fail && finding.unknown.len() == finding.of_silence;
         let is_of_others = is_failure && finding.check.tells_origin() && finding.of_tandem == 0;
         let flaw = match self.later_version() {
+            Some(_) if comparable_count(finding) == 0 => Some("an official node missed the removal while it started"),
             Some(_) => {
-                let is_within = self.official_violations.get(&finding.check).is_some_and(|it| finding.count <= *it);
+                let is_within =
+                    self.official_violations.get(&finding.check).is_some_and(|it| comparable_count(finding) <= *it);
                 is_within.then_some("it began at official nodes, which alone violate it as often")
             }
             None => official_flaw(finding.check),

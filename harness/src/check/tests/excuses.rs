@@ -5,7 +5,7 @@ use super::judged;
 use super::tale::{Fate, S, Tale, op};
 use crate::cluster::ring::responsible;
 use crate::history::addresses::client_address;
-use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, Us};
+use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, SNAPSHOT_LOADED_BY, Us};
 use crate::scenario::{JudgedRun, Shape, share_violations};
 
 const ADDRESSES: [&str; 3] = ["10.0.0.1:8848", "10.0.0.2:8848", "10.0.0.3:8848"];
@@ -78,6 +78,46 @@ fn a_starting_official_node_answers_only_for_what_it_owns_and_official_nodes_sho
     assert_eq!(of_tandem(0, "kill", &[(2, 30), (0, 31)]), (1, 1), "its owner runs");
     assert_eq!(of_tandem(1, "kill", &[(2, 42), (0, 43)]), (1, 1), "its owner answers, and does not show it");
     assert_eq!(of_tandem(1, "partition", &[(2, 30), (0, 31)]), (1, 1), "its owner does not start");
+}
+
+/// Node 1 is killed at 20 s, loads its clients at 30 s if its log says so, and answers from 40 s on. Each instance leaves at its time.
+/// It is back from 37 s to 60 s at these nodes.
+fn restart(third: &str, is_logged: bool, backs: &[(u32, Us, &[usize])]) -> JudgedRun {
+    let mut tale = Tale { fault: "kill", silent: vec![(1, 20, 40)], ..tale(third, Check::NoResurrection, &[]) };
+    for (instance, left, nodes) in backs {
+        tale.fates[*instance as usize] = Fate::LeavesAt(*left);
+        tale.lies.extend(nodes.iter().map(|node| (*node, *instance, 37, 60, true)));
+    }
+    let loaded = Event::Proof { at: 30 * S, fault: 0, bit: true, what: format!("{SNAPSHOT_LOADED_BY}1") };
+    tale.others.extend(is_logged.then_some(loaded));
+    let mut events = tale.events();
+    for event in &mut events {
+        if let Event::Fault(fault) = event {
+            fault.nodes = vec![1];
+        }
+    }
+    JudgedRun::of(if third == "nacos" { Shape::Nacos } else { Shape::Mixed }, events).unwrap()
+}
+
+#[test]
+fn only_removals_after_the_snapshot_of_a_starting_official_node_are_excused_in_any_number() {
+    let (own, all) = (owned_by(1), &[0, 1, 2][..]);
+    let held = |is_logged, mixed, official: &[_]| {
+        let (mut mixed, mut official) = (restart("tandem", is_logged, &[mixed]), restart("nacos", is_logged, official));
+        assert_eq!(mixed.judgement.finding(Check::NoResurrection).unwrap().count, 1);
+        share_violations(&mut [&mut mixed, &mut official]);
+        mixed.held()
+    };
+    assert!(held(true, (own, 31, all), &[]));
+    assert!(held(true, (own, 26, all), &[]), "the removal was under way");
+    assert!(!held(false, (own, 31, all), &[]), "nothing says when the snapshot was loaded");
+    assert!(!held(true, (own, 31, &[0, 2]), &[]), "its owner does not have it");
+    assert!(!held(true, (own, 31, &[2]), &[]), "only the Tandem node has it");
+    assert!(!held(true, (owned_by(0), 31, all), &[]), "its owner runs");
+
+    let in_snapshot = (own, 24, all);
+    assert!(!held(true, in_snapshot, &[]), "the snapshot had a removed client");
+    assert!(!held(true, in_snapshot, &[(own, 31, all)]), "a missed removal in the official cluster does not hide that");
 }
 
 #[test]
