@@ -83,7 +83,7 @@ fn snapshot(criterion: &mut Criterion) {
         let node = LazyCell::new(|| filled(count));
         group.bench_function(BenchmarkId::new("configurations of 2 KB", count), |bencher| {
             let member = node.node.persistent.get().expect("a member");
-            let save = |()| node.runtime.block_on(member.maintain("doSnapshot", "")).expect("a snapshot");
+            let save = |()| node.runtime.block_on(member.host().maintain(None, "doSnapshot", "")).expect("a snapshot");
             // Without a new entry, no snapshot is made.
             bencher.iter_batched(|| publish(&node, 0), save, BatchSize::PerIteration);
         });

@@ -4,7 +4,6 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_auth::resource;
 use tandem_auth::token::Tokens;
@@ -12,7 +11,6 @@ use tandem_cluster::conf_syntax;
 use tandem_cluster::member::{Member, Outcome};
 use tandem_common::java::charset::Charset;
 use tandem_common::java::jackson;
-use tandem_common::peers::link;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::SigningKey;
 use tandem_distro::from_strangers;
@@ -169,7 +167,6 @@ fn text(bytes: &[u8]) {
     let _ = from_strangers::keys(bytes);
     let _ = jackson::read_bytes::<Member>(bytes);
     let _ = Outcome::of_answer(200, bytes);
-    let _ = link::read_answer(bytes).now_or_never();
     let _ = Command::read(bytes);
     let _ = archive::unpack(Cursor::new(bytes));
     let _ = tandem_config::archive::read(bytes);
@@ -206,7 +203,6 @@ fn text_seeds() -> Vec<Vec<u8>> {
         r#"{"type":"TCP"}"#,
         "CONSUMER.label.a = PROVIDER.label.a & CONSUMER.label.b = PROVIDER.label.b",
         "# members\n10.0.0.1:8848\n[::1]:8848,host\r\n",
-        "HTTP/1.1 200 \r\nTransfer-Encoding: chunked\r\nContent-Length: 2\r\n\r\n2\r\n[]\r\n0\r\n\r\n",
         "a=b,c=d",
         "metadata:\n- &a {dataId: \"a\", group: G}\n- <<: *a\n  desc: |\n    text\n---\n",
         "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuYWNvcyIsImV4cCI6MTc5NzU2MDg1OX0.vNTAVG3j92st5LDijCgvjyJflU4zzRcqPfq58zLgu5w",

@@ -27,10 +27,5 @@ pub mod http;
 pub mod istio;
 pub mod large_requests;
 pub mod node;
-#[doc(hidden)]
-mod released;
 pub mod reload;
 mod tls;
-
-#[doc(hidden)]
-pub use self::released::*;

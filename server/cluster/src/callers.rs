@@ -152,11 +152,6 @@ impl Callers {
         }
     }
 
-    /// Whether a request carries an identity that only members know. `header` finds a header of the request.
-    pub fn has_identity<'a>(&self, header: impl Fn(&str) -> Option<&'a [u8]>) -> bool {
-        self.sends_identity(header, false)
-    }
-
     fn sends_identity<'a>(&self, header: impl Fn(&str) -> Option<&'a [u8]>, is_from_member: bool) -> bool {
         let counts = |name: &str| is_from_member || name != MEMBER || !self.is_key_public.load(Ordering::Relaxed);
         let is_sent = |(name, value): &(String, String)| {
@@ -344,9 +339,9 @@ mod tests {
         let callers = callers(&[], |settings| settings.identity = identity);
         for (value, speaks) in [("secret", true), ("secreT", false), ("secret1", false), ("secre", false), ("", false)]
         {
-            assert_eq!(callers.has_identity(header("identity", value)), speaks, "{value}");
+            assert_eq!(callers.has_secret(ip("192.0.2.9"), header("identity", value)), speaks, "{value}");
         }
-        assert!(!callers.has_identity(|_| None));
+        assert!(!callers.has_secret(ip("192.0.2.9"), |_| None));
     }
 
     #[test]
@@ -359,7 +354,7 @@ mod tests {
             ("serverIdentity", "x", true),
         ] {
             let callers = callers(&[], |settings| settings.identity = Some((name.to_owned(), value.to_owned())));
-            assert_eq!(callers.has_identity(header(name, value)), speaks, "{name}: {value}");
+            assert_eq!(callers.has_secret(ip("192.0.2.9"), header(name, value)), speaks, "{name}: {value}");
         }
     }
 

@@ -26,7 +26,6 @@ mod here;
 pub mod overrides;
 pub mod permitted;
 mod registrations;
-mod released;
 mod route;
 pub mod rules;
 pub mod services;

@@ -216,7 +216,6 @@ impl NamingService {
     ///
     /// # Errors
     /// When the service is ephemeral.
-    #[doc(hidden)]
     pub fn check_persistent_beside_connected(&self, id: &ServiceId) -> Result<(), Rejection> {
         if self.rules().is_v2() { self.check_kind(id, false, true) } else { Ok(()) }
     }

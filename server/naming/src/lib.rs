@@ -26,7 +26,6 @@ pub mod model;
 pub mod push;
 pub mod read;
 pub mod registry;
-mod released;
 pub mod switch_entries;
 pub mod switches;
 pub mod write;

@@ -262,7 +262,6 @@ impl Registry {
     }
 
     /// Whether a remembered removal is later than this record, so that a copy of it would be refused.
-    #[doc(hidden)]
     pub fn is_outdated(&self, id: &ServiceId, record: &Instance) -> bool {
         match self.get(id) {
             Some(service) => service.read().removals.covers(record),

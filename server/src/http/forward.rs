@@ -36,15 +36,10 @@ use tandem_naming_service::permitted::resource_of;
 use super::content_type::{self, Accept};
 use super::error_page;
 use super::pipeline;
-#[allow(deprecated, reason = "keeps the released path")]
-pub use super::released::filter;
 use super::request::{Params, Request};
 use super::response::{JSON, Response};
 use super::routes::Route;
 use crate::node::Node;
-
-#[doc(hidden)]
-pub use self::as_forwarded as as_handed_on;
 
 /// `User-Agent` of official nodes. A request with it is never forwarded again.
 pub(super) const PEER_AGENT: &str = "Nacos-Server";

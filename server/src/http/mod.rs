@@ -16,7 +16,6 @@
 //! - [`forward`]: hands a request to the owner of its service
 //! - [`request`], [`response`]: what controllers take and give; [`rest_result`]: the envelope of the core and console
 //!   APIs
-//! - `released`: public functions that only programs of released versions call
 //! - [`streams`]: bodies that are too large for memory
 //! - [`headers`]: the headers of a request
 //! - [`params`]: required, optional and Spring-bound parameters
@@ -41,7 +40,6 @@ pub mod operators;
 pub mod params;
 pub mod peers;
 pub mod pipeline;
-mod released;
 pub mod request;
 pub mod response;
 pub mod rest_result;
@@ -49,6 +47,3 @@ mod retired;
 pub mod routes;
 pub mod server;
 pub mod streams;
-
-#[doc(hidden)]
-pub use crate::released::in_http::*;

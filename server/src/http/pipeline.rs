@@ -26,8 +26,6 @@ use super::connection::head::Head;
 use super::content_type::{self, Accept};
 use super::form::{ContentType, Pairs};
 use super::forward::{self, Filtered};
-#[allow(deprecated, reason = "keeps the released path")]
-pub use super::released::run;
 use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
 use super::routes::{Caller, Family, Found, Route, Router};

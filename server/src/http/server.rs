@@ -74,7 +74,6 @@ pub fn serve_with(
 }
 
 /// As [`serve_with`], for the port of the console.
-#[doc(hidden)]
 pub fn serve_console(
     (listener, context_path): (TcpListener, String),
     https: Option<Https>,

@@ -12,7 +12,6 @@ pub mod client;
 pub mod connector;
 mod forward_request;
 pub mod headers;
-pub mod link;
 pub mod tls;
 pub mod transport;
 

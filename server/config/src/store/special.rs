@@ -135,27 +135,8 @@ impl Store {
         Ok(rows)
     }
 
-    /// Publishes a version for some clients.
-    ///
-    /// # Errors
-    /// Errors of the database.
-    pub async fn publish_special(
-        &self,
-        key: &ConfigKey,
-        special: &Special,
-        content: &Arc<str>,
-        app_name: &str,
-        source: &Source,
-    ) -> Result<(), DatabaseError> {
-        let formal = Formal { content: Arc::clone(content), app_name: Some(app_name.to_owned()), ..Formal::default() };
-        self.publish_release(key, special, &formal, None, source).await.map(drop).map_err(|error| match error {
-            ConfigError::Database(error) => error,
-            refusal => DatabaseError::unfit(refusal),
-        })
-    }
-
-    /// The same with the content, the application and the key of `formal`, if the present release has this MD5 or there is
-    /// none. Returns whether it did.
+    /// Publishes the content, the application and the key of `formal` for some clients, if the present release has this MD5 or
+    /// there is none. Returns whether it did.
     pub(crate) async fn publish_release(
         &self,
         key: &ConfigKey,

@@ -15,7 +15,6 @@ pub(crate) mod locks;
 pub(crate) mod machine;
 pub(crate) mod overrides;
 pub(crate) mod persistent;
-mod released;
 mod replica;
 mod rescue;
 pub(crate) mod services;

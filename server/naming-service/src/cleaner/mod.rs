@@ -39,9 +39,4 @@ impl NamingService {
             futures::future::join3(cleaning.certainty.watch(), cleaning.end_overrides(), cleaning.end_services()).await;
         })
     }
-
-    /// As [`Self::clean`], without a file.
-    pub async fn expire_overrides(&self) {
-        self.clean(None).await;
-    }
 }

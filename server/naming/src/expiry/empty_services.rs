@@ -8,28 +8,15 @@
 //! its clients arrive.
 
 use std::collections::{HashMap, HashSet};
-use std::time::Duration;
 
 use crate::changes::Change;
 use crate::model::{Cluster, Metadata, Selector, Service, ServiceId, ServiceState};
 use crate::registry::Registry;
-pub use crate::released::run;
 
 /// A service ends at the run after this many that found it empty.
 pub const EMPTY_RUNS: u32 = 4;
 /// Clusters without instances and settings that a service may collect. Official nodes keep all of them.
 const IDLE_CLUSTERS_MAX: usize = 16;
-
-/// When empty services are removed. The official keys are `nacos.naming.empty-service.*`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CleanSettings {
-    /// `auto-clean`.
-    pub enabled: bool,
-    /// `clean.initial-delay-ms`.
-    pub initial_delay: Duration,
-    /// `clean.period-time-ms`.
-    pub period: Duration,
-}
 
 /// What an operator has set for a service.
 #[derive(Debug, Clone, PartialEq)]
@@ -155,19 +142,14 @@ mod tests {
     use crate::model::{HealthChecker, Instance};
 
     #[test]
-    fn the_fifth_run_removes() {
+    fn only_the_owner_counts_the_runs_that_find_a_service_empty() {
         let registry = Registry::new();
         let id = ServiceId::new("public", "g@@s");
         registry.get_or_create(&id, || ServiceState::new("g"));
         let mut cleaner = Cleaner::default();
-        for _ in 0..4 {
-            assert!(cleaner.run(&registry, |_| true).is_empty());
-        }
-        assert!(cleaner.run(&registry, |_| false).is_empty());
-        for _ in 0..4 {
-            assert!(cleaner.run(&registry, |_| true).is_empty());
-        }
-        assert_eq!(cleaner.run(&registry, |_| true), [id]);
+        let runs = [true, true, true, false, true, true]
+            .map(|is_owner| cleaner.look(&registry, |_| is_owner).get(&id).map(|found| found.runs));
+        assert_eq!(runs, [Some(0), Some(1), Some(2), None, Some(0), Some(1)]);
     }
 
     #[test]
@@ -199,11 +181,11 @@ mod tests {
     fn settings_wait_for_the_first_instance() {
         let (registry, id, mut cleaner) = (Registry::new(), ServiceId::new("public", "g@@s"), Cleaner::default());
         let service = registry.get_or_create(&id, || ServiceState { protect_threshold: 0.5, ..ServiceState::new("g") });
-        let mut removed_within = |runs| (0..runs).any(|_| !cleaner.run(&registry, |_| true).is_empty());
-        assert!(!removed_within(20));
+        let mut is_found = || cleaner.look(&registry, |_| true).contains_key(&id);
+        assert!((0..20).all(|_| !is_found()));
         registry.update(&service, |state| (state.ephemeral.insert(Instance::default()), Change::default()));
-        assert!(!removed_within(1));
+        assert!(!is_found());
         registry.update(&service, |state| (state.ephemeral = Default::default(), Change::default()));
-        assert!(removed_within(5));
+        assert!(is_found());
     }
 }

@@ -14,8 +14,7 @@ use super::view::shown_in_order;
 use crate::error::NamingError;
 use crate::json::JsonBuffer;
 use crate::model::validate::{group_of, ipv4, name_of};
-use crate::model::{Cluster, Instance, Service, ServiceState};
-use crate::registry::Registry;
+use crate::model::{Cluster, Service, ServiceState};
 
 /// Maximum memory of a client's regular expression when it is compiled, bytes. It also limits the time.
 const EXPRESSION_BYTES_MAX: usize = 1 << 20;
@@ -33,11 +32,6 @@ pub fn catalog_service(service: &Service) -> Vec<u8> {
 /// Writes a cluster, as `catalog/service` shows it and as the record of a service contains it.
 pub fn catalog_cluster(json: &mut JsonBuffer, service: &str, name: &str, cluster: &Cluster, empty: bool) {
     json.value(&CatalogCluster::of(service, name, cluster, empty));
-}
-
-/// Writes an instance with all fields, as `catalog/instances` shows it.
-pub fn full_instance(json: &mut JsonBuffer, instance: &Instance) {
-    json.value(&FullInstance::of(instance));
 }
 
 /// `GET catalog/instances`: one page of a cluster's instances.
@@ -92,18 +86,10 @@ pub struct ServicesQuery<'a> {
     pub only_filled: bool,
 }
 
-/// A page of services, and the number of matches.
-pub fn services_page(
-    registry: &Registry,
-    query: &ServicesQuery<'_>,
-) -> Result<(Vec<Arc<Service>>, usize), NamingError> {
-    page_of(registry.namespace(query.namespace), query)
-}
-
-/// As [`services_page`], among these services. `None` stands for an unknown namespace.
+/// A page of these services, and the number of matches. `None` stands for an unknown namespace.
 ///
 /// # Errors
-/// As there.
+/// If the search is no regular expression, or the instance is no address.
 pub fn page_of(
     services: Option<Vec<Arc<Service>>>,
     query: &ServicesQuery<'_>,

@@ -30,12 +30,8 @@ mod founding;
 mod host;
 pub mod identity;
 mod leaving;
-/// A released path, without items.
-#[doc(hidden)]
-pub mod maintenance {}
 mod membership;
 mod naming_group;
-mod released;
 mod stored;
 
 use std::sync::{Arc, Weak};

@@ -151,16 +151,6 @@ impl Writer {
         self.until_done(|| self.attempt_switch(entry, value)).await
     }
 
-    /// Removes a service that stayed empty on this node, unless the group has instances of it.
-    pub async fn remove_empty(&self, id: &ServiceId) {
-        if !self.data.holds(id) {
-            return;
-        }
-        if let Err(error) = self.until_done(|| self.attempt_removal(id)).await {
-            tracing::warn!(service = %id.name, %error, "an empty service could not be removed from the group");
-        }
-    }
-
     /// As [`NamingData::unreadable`].
     pub fn unreadable(&self) -> Option<String> {
         self.data.unreadable()

@@ -382,12 +382,6 @@ async fn a_service_goes_with_its_instances_and_leaves_nothing() {
     let node = world.node(1);
     node.consistency.write_persistent(&node.registry, &id(), Subject::Instances, write).await.unwrap();
     assert_eq!((world.log.lock().len(), world.reads.load(Ordering::SeqCst)), (entries, reads + 1));
-    // An empty service can be removed, unless it is used again.
-    node.writer.get().unwrap().remove_empty(&id()).await;
-    assert!(!node.data.holds(&id()));
-    world.node(0).register("b").await.unwrap();
-    world.node(0).writer.get().unwrap().remove_empty(&id()).await;
-    assert!(world.node(0).data.holds(&id()));
 }
 
 #[tokio::test(start_paused = true)]

@@ -254,19 +254,6 @@ impl Writer {
         self.send(route, request, fingerprint).await.map_err(Failure::from)
     }
 
-    pub(super) async fn attempt_removal(&self, id: &ServiceId) -> Result<(), Failure> {
-        let _lock = self.locks.of(Record::Service(id.clone())).await;
-        let route = self.route().await?;
-        let base = self.data.base(id);
-        let list = self.data.value(&list_key(id)).and_then(|value| record::list(&value).ok()).unwrap_or_default();
-        // The service is in use again, or the group has instances of it that this node does not show.
-        if !base.is_held || base.here.is_some_and(|here| here.all().next().is_some()) || !list.is_empty() {
-            return Ok(());
-        }
-        let request = delete(id, |key| self.data.contains(key));
-        self.send(route, request, base.fingerprint).await.map_err(Failure::from)
-    }
-
     /// Commits a write and waits until it is applied here.
     pub(super) async fn send(
         &self,
