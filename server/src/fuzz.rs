@@ -170,7 +170,7 @@ fn text(bytes: &[u8]) {
     let _ = Command::read(bytes);
     let _ = archive::unpack(Cursor::new(bytes));
     let _ = tandem_config::archive::read(bytes);
-    let _ = tandem_common::settings::text::decode(bytes);
+    let _ = tandem_text::Text::decode(bytes).map(|text| text.properties());
     let _ = Key::of(bytes);
     let _ = record::meta(bytes);
     let _ = record::list(bytes);

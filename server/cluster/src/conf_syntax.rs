@@ -4,7 +4,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use futures::future::join_all;
-use tandem_common::settings::text;
+use tandem_text::{SyntaxError, Text, is_invisible};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
@@ -48,6 +48,18 @@ pub struct BadLine {
     pub error: ConfError,
 }
 
+/// The text of `cluster.conf`.
+///
+/// # Errors
+/// The first line with bytes that cannot be read outside a comment.
+pub(crate) fn decode(bytes: &[u8]) -> Result<String, SyntaxError> {
+    let text = Text::decode(bytes)?;
+    for (line, number) in text.as_str().lines().zip(1..) {
+        text.check(line.split('#').next().unwrap_or(line), number)?;
+    }
+    Ok(text.as_str().to_owned())
+}
+
 /// Entries of a whole text, in order.
 ///
 /// # Errors
@@ -61,7 +73,7 @@ pub fn parse(text: &str) -> Result<Vec<Entry>, BadLine> {
 }
 
 fn parse_line(raw: &str) -> Result<Vec<Entry>, ConfError> {
-    let mut line = raw.trim_matches(text::is_invisible);
+    let mut line = raw.trim_matches(is_invisible);
     // Official nodes refuse a line of blanks, which no editor shows.
     if line.is_empty() || line.starts_with('#') {
         return Ok(Vec::new());
@@ -225,6 +237,12 @@ mod tests {
             let found = read(text).unwrap_err();
             assert!(found.contains(error), "{text:?}: {found}");
         }
+    }
+
+    #[test]
+    fn only_comments_may_have_another_encoding() {
+        assert_eq!(read(&decode(b"# \xc5\xe4\na:1 # \xd6\xc3").unwrap()).unwrap(), ["a:1"]);
+        assert_eq!(decode(b"a:1\nb\xe4:1"), Err(SyntaxError::unreadable(2)));
     }
 
     #[tokio::test]

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use tandem_text::Text;
 
 use crate::certificates;
 use crate::settings::layers::SettingsError;
-use crate::settings::text;
 
 /// The first bytes of Java's own formats, JKS and JCEKS.
 const JAVA_MAGIC: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];
@@ -87,7 +87,8 @@ impl KeyFile {
     }
 
     fn content(&self) -> Result<Content, SettingsError> {
-        let bytes = text::read(&self.path).map_err(|error| self.unusable(format!("it cannot be read: {error}")))?;
+        let bytes = tandem_text::read_bytes(&self.path)
+            .map_err(|error| self.unusable(format!("it cannot be read: {error}")))?;
         if JAVA_MAGIC.iter().any(|magic| bytes.starts_with(magic)) {
             let path = self.path.display();
             return Err(self.unusable(format!(
@@ -95,13 +96,15 @@ impl KeyFile {
                  NEW.p12 -deststoretype PKCS12`"
             )));
         }
-        match text::decode(&bytes) {
-            Ok(text) if text.contains("-----BEGIN") => {
-                Ok(Content::Pem(text.lines().flat_map(|line| [line.trim(), "\n"]).collect()))
+        match Text::decode(&bytes) {
+            Ok(text) if text.as_str().contains("-----BEGIN") => {
+                Ok(Content::Pem(text.as_str().lines().flat_map(|line| [line.trim(), "\n"]).collect()))
             }
             _ => KeyStore::from_pkcs12(&bytes, &self.password, Pkcs12ImportPolicy::Relaxed)
                 .map(Content::Store)
-                .map_err(|error| self.unusable(format!("it is neither PEM nor PKCS#12 with that password ({error})"))),
+                .map_err(|error| {
+                    self.unusable(format!("it is neither PEM in UTF-8 nor PKCS#12 with that password ({error})"))
+                }),
         }
     }
 

@@ -4,8 +4,7 @@ use std::cell::Cell;
 use std::collections::HashMap;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Span};
-
-use crate::settings::properties::SyntaxError;
+use tandem_text::SyntaxError;
 
 /// Maximum bytes of a key, which also limits the nesting.
 const KEY_BYTES_MAX: usize = 512;

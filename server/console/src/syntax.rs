@@ -1,8 +1,8 @@
 //! Syntax checks for the types of configurations. No check resolves references or reads anything but the text.
 
 use serde::de::IgnoredAny;
-use tandem_common::settings::properties;
 use tandem_common::yaml;
+use tandem_text::{SyntaxError, properties};
 use xmlparser::{ElementEnd, Token, Tokenizer};
 
 /// Maximum bytes of a content that is checked. Parsers take many times its size in memory.
@@ -19,7 +19,7 @@ pub(crate) struct Mistake {
 /// Checks a content. `None` for a type without a check, and beyond [`BYTES_MAX`].
 pub(crate) fn check(file_type: &str, content: &str) -> Option<Result<(), Mistake>> {
     let text = content.strip_prefix('\u{feff}').unwrap_or(content);
-    let of_settings = |error: properties::SyntaxError| Mistake { line: error.line, what: error.what };
+    let of_settings = |error: SyntaxError| Mistake { line: error.line, what: error.what };
     Some(match file_type {
         _ if text.len() > BYTES_MAX => return None,
         "yaml" => yaml::flatten(text, &mut |_| Ok(())).map_err(of_settings),

@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
-use tandem_common::settings::text;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
@@ -74,7 +73,8 @@ impl FileLookup {
             return;
         }
         let text: String = servers.iter().map(|server| format!("{server}\n")).collect();
-        let written = std::fs::read_to_string(&self.target.path).ok();
+        let written =
+            tandem_text::read_bytes(&self.target.path).ok().and_then(|bytes| conf_syntax::decode(&bytes).ok());
         let same = |written: String| conf_syntax::parse(&written).ok() == conf_syntax::parse(&text).ok();
         if written.is_some_and(same) {
             return;
@@ -170,7 +170,7 @@ impl FileLookup {
 
     async fn text(&self) -> Text {
         match tokio::fs::read(&self.target.path).await {
-            Ok(bytes) => text::decode(&bytes).map_or_else(|error| Text::Unreadable(error.to_string()), Text::Is),
+            Ok(bytes) => conf_syntax::decode(&bytes).map_or_else(|error| Text::Unreadable(error.to_string()), Text::Is),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Text::Missing,
             Err(error) => Text::Unreadable(error.to_string()),
         }

@@ -19,7 +19,7 @@ use anyhow::Context as _;
 use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Note, Settings, text};
+use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Note, Settings};
 use tandem_common::tasks::Tasks;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -40,7 +40,7 @@ pub fn listed(settings: &Settings) -> anyhow::Result<Vec<String>> {
         _ if !members.servers.is_empty() => conf_syntax::parse(&members.servers.join("\n")).context("NACOS_SERVERS")?,
         Some(list) if !path.exists() => conf_syntax::parse_list(list).context("nacos.member.list")?,
         _ => {
-            let read = || anyhow::Ok(conf_syntax::parse(&text::decode(&text::read(&path)?)?)?);
+            let read = || anyhow::Ok(conf_syntax::parse(&conf_syntax::decode(&tandem_text::read_bytes(&path)?)?)?);
             read().with_context(|| format!("{} cannot be read", path.display()))?
         }
     };

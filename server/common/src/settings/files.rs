@@ -4,9 +4,11 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::layers::{Layers, Origin, SettingsError, is_same_key};
-use super::properties::{self, Property, SyntaxError};
-use super::text;
+use tandem_text::properties::Property;
+use tandem_text::spelling::is_same_key;
+use tandem_text::{SyntaxError, Text, is_invisible};
+
+use super::layers::{Layers, Origin, SettingsError};
 use crate::yaml;
 
 /// The folders below the home directory, each with the name of its files. Later ones win.
@@ -61,7 +63,7 @@ impl Files {
     pub(super) fn apply(&self, layers: &mut Layers) {
         for (name, document) in self.documents.iter().filter(|(_, document)| self.is_active(document)) {
             for Property { key, value, line } in document {
-                layers.set(&key.replace(text::is_invisible, ""), value, Origin::File(Arc::clone(name), *line));
+                layers.set(key, value, Origin::File(Arc::clone(name), *line));
             }
         }
     }
@@ -105,22 +107,29 @@ impl Files {
         }
         let name: Arc<str> = path.display().to_string().into();
         let is_yaml = path.extension().is_some_and(|it| it == "yml" || it == "yaml");
-        let read = text::read(&path);
+        let read = Text::read(&path);
         let is_broken_link = path.is_symlink();
         self.paths.push(path);
-        let bytes = match read {
-            Ok(bytes) => bytes,
+        let text = match read {
+            Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound && !is_broken_link => return Ok(()),
             Err(error) => return Err(SettingsError(format!("{name} cannot be read: {error}"))),
         };
-        let documents = text::decode(&bytes).and_then(|text| match is_yaml {
-            true => of_yaml(&text),
-            false => Ok(vec![properties::parse(&text)?]),
-        });
+        let documents =
+            if is_yaml { of_yaml_file(&text) } else { text.properties().map(|properties| vec![properties]) };
         let documents = documents.map_err(|error| SettingsError(format!("{name} cannot be read: {error}")))?;
         self.documents.extend(documents.into_iter().map(|document| (Arc::clone(&name), document)));
         Ok(())
     }
+}
+
+fn of_yaml_file(text: &Text) -> Result<Vec<Vec<Property>>, SyntaxError> {
+    let documents = of_yaml(text.as_str())?;
+    for Property { key, value, line } in documents.iter().flatten() {
+        text.check(key, *line)?;
+        text.check(value, *line)?;
+    }
+    Ok(documents)
 }
 
 /// The properties of each document. JSON is YAML, too.
@@ -133,7 +142,7 @@ pub(super) fn of_yaml(text: &str) -> Result<Vec<Vec<Property>>, SyntaxError> {
             "" if value.is_empty() => {}
             "" => return Err("it is no `key: value`, with a blank after the colon".to_owned()),
             // Such a line would end up beside its parent key instead of below it.
-            _ if key.contains(text::is_invisible) => {
+            _ if key.contains(is_invisible) => {
                 return Err("a key has a blank or an invisible character".to_owned());
             }
             _ => documents[document].push(Property { key: key.to_owned(), value, line }),

@@ -11,8 +11,8 @@ pub enum Use {
 
 use Use::{Honoured, Ignored};
 
-use super::layers::{canonical, is_same_key, letters};
 use crate::compat::Version;
+use tandem_text::spelling::{canonical, is_same_key, letters};
 
 const CONFIG: &str = "not needed by Tandem's configuration service";
 const CONSENSUS: &str = "not needed by Tandem's Raft implementation";

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 
 use indexmap::IndexMap;
 use regex::Regex;
+use tandem_text::spelling::canonical;
 
 use super::{keys, ldap};
 
@@ -248,16 +249,6 @@ fn switch(text: &str) -> Option<bool> {
     }
 }
 
-/// The canonical spelling of a key. Spring ignores case, dashes and underscores, so `contextPath` is `context-path`, and
-/// `db.url[0]` is `db.url.0`.
-pub(super) fn canonical(key: &str) -> String {
-    letters(key).collect()
-}
-
-pub(super) fn letters(key: &str) -> impl Iterator<Item = char> {
-    key.chars().filter(|c| !matches!(c, '-' | '_' | ']')).map(|c| if c == '[' { '.' } else { c.to_ascii_lowercase() })
-}
-
 /// The environment variables that Spring checks for a property, in its order.
 pub fn environment_names(key: &str) -> Vec<String> {
     let dotless = key.replace('.', "_");
@@ -265,11 +256,6 @@ pub fn environment_names(key: &str) -> Vec<String> {
     let mut names = vec![key.to_owned(), dotless.clone(), plain.clone(), dotless.to_uppercase(), plain.to_uppercase()];
     names.dedup();
     names
-}
-
-/// Whether two spellings mean the same key, for example `contextPath` and `context-path`.
-pub fn is_same_key(one: &str, other: &str) -> bool {
-    letters(one).eq(letters(other))
 }
 
 /// Index of the `}` that ends the placeholder whose content starts here.

@@ -4,9 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
+use tandem_text::spelling::is_same_key;
 use url::Url;
 
-use super::layers::{Layers, SettingsError, is_same_key};
+use super::layers::{Layers, SettingsError};
 use crate::key_files::KeyFile;
 
 /// The beginning of the official keys.

@@ -7,7 +7,7 @@
 //! 4. flags
 //!
 //! # Layout
-//! - `files`, [`text`], [`properties`]: which files count, their encodings and their syntax
+//! - `files`: which files count
 //! - [`sources`], [`layers`]: values from several sources, placeholders, origins
 //! - [`keys`], [`environment`], [`flags`]: the tables of what is honoured and what is accepted without effect
 //! - `read`: values become [`Settings`], or a sentence that says what is wrong
@@ -39,14 +39,12 @@ pub mod layers;
 pub mod ldap;
 pub mod locks;
 mod notes;
-pub mod properties;
 pub mod push;
 mod read;
 pub mod safeguards;
 mod self_ip;
 pub mod sources;
 pub mod storage;
-pub mod text;
 pub mod tls;
 pub mod trusted;
 

@@ -41,7 +41,6 @@ fn saved(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("joined files", text.replace('\n', "\n\u{feff}").into()),
         ("UTF-16LE", utf16(&format!("\u{feff}{windows}"), u16::to_le_bytes)),
         ("UTF-16BE", utf16(&marked, u16::to_be_bytes)),
-        ("UTF-16LE without a mark", utf16(text, u16::to_le_bytes)),
         ("GBK", encoding_rs::GBK.encode(text).0.into()),
         ("Latin-1", encoding_rs::WINDOWS_1252.encode(text).0.into()),
     ]
@@ -141,10 +140,12 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
     let on = "nacos.core.auth.enabled=true\n";
     for (name, bytes, said) in [
         (PROPERTIES, [b"a=1\n".to_vec(), utf16(on)].concat(), "line 2: it has NUL bytes"),
-        (PROPERTIES, [utf16("\u{feff}a=1\n"), on.into()].concat(), "line 1: it has NUL bytes"),
-        (PROPERTIES, [utf16("\u{feff}a=1\n"), format!("{on}\n").into()].concat(), "line 1: it has NUL bytes"),
+        (PROPERTIES, [utf16("\u{feff}a=1\n"), on.into()].concat(), "line 2: it is not UTF-8"),
         (PROPERTIES, b"\xff\xfe\0\0a\0\0\0".to_vec(), "line 1: it has NUL bytes"),
         (PROPERTIES, b"\ndb.password=\xc3\xdc\xc2\xeb".to_vec(), "line 2: it is not UTF-8"),
+        (PROPERTIES, b"\ndb.password=p\xe4ss".to_vec(), "line 2: it is not UTF-8: save the file as UTF-8"),
+        (PROPERTIES, utf16(on), "line 1: it has NUL bytes, as UTF-16 without a byte order mark"),
+        ("conf/application.yml", b"a: 1 # \xe4\ndb.password: 'p #\xe4'".to_vec(), "line 2: it is not UTF-8"),
         (PROPERTIES, "db.password＝hidden".into(), "line 1 has a character that is not ASCII"),
         ("conf/application.yml", on.into(), "line 1: it is no `key: value`"),
         ("conf/application.yml", "nacos:\n\tcore: 1".into(), "line 2"),
@@ -153,6 +154,13 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
         let error = Home::with_bytes(&[(name, bytes)]).load(&[], ALONE).unwrap_err().0;
         assert!(error.contains(name) && error.contains(said) && !error.contains("hidden"), "{said}: {error}");
     }
+}
+
+#[test]
+fn ascii_that_is_appended_to_utf_16_is_named_as_an_unknown_key() {
+    let bytes = b"\xff\xfe#\0\n\0server.port=8849".to_vec();
+    let notes = Home::with_bytes(&[(PROPERTIES, bytes)]).load(&[], ALONE).unwrap().notes;
+    assert!(matches!(notes[..], [Note::Unknown(_, Origin::File(_, 2))]), "{notes:?}");
 }
 
 #[test]
@@ -196,7 +204,7 @@ fn a_url_is_never_dropped() {
     for (file, variables, flags, expected, is_implied) in [
         (format!("{url}spring.datasource.platform=mysql").into_bytes(), "", ALONE, "MySQL u@a:3306/n ", false),
         (format!("{url}spring.sql.init.platform=mysql").into(), "", ALONE, "MySQL u@a:3306/n ", true),
-        ([url.as_bytes(), b"db.password=p\xe4ss"].concat(), "", cluster, "MySQL u@a:3306/n päss", true),
+        (format!("{url}db.password=päss").into(), "", cluster, "MySQL u@a:3306/n päss", true),
         (url.into(), "", ALONE, "unclear", false),
         (url.replace("mysql", "postgresql").into(), "", cluster, "PostgreSQL u@a:5432/n ", true),
         (Vec::new(), two, cluster, "MySQL u@a:3306/n p u@a:3306/n p", true),

@@ -30,7 +30,10 @@ Later sources win:
 `tandem-server check` prints the result, with the source of each value. `tandem-server --help-settings` lists the keys and variables.
 
 Keys are those of Nacos 1.4 to 3.3, in every spelling that Spring accepts: case, `-` and `_` do not matter, and `db.url[0]` is
-`db.url.0`. Files may be UTF-8, UTF-16 or Latin-1, with any line ends, and have at most 4 MiB.
+`db.url.0`.
+
+Every text file, also `cluster.conf`, is UTF-8, or UTF-16 with a byte order mark. It may have any line ends, and at most 4 MiB. Bytes of
+another encoding, such as GBK or Latin-1, are harmless in a comment. In a key or value they are refused with file and line: save the file as UTF-8.
 
 - An invalid value prevents the start, with an error that names the key and its source.
 - So does an unknown key about storage, authentication or TLS. The log names every other key that has no effect.

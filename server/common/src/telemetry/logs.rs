@@ -15,7 +15,6 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry, fmt, reload};
 
-use super::log_targets::with_current_names;
 use crate::settings::{LogSettings, Note};
 
 /// Changes the levels of the log, once it has started.
@@ -87,7 +86,7 @@ pub fn start(settings: &LogSettings) {
         false if io::stdout().is_terminal() => fmt::layer().fmt_fields(PrintableFields).boxed(),
         false => fmt::layer().with_ansi(false).fmt_fields(PrintableFields).boxed(),
     };
-    let (levels, handle) = reload::Layer::new(with_current_names(&levels));
+    let (levels, handle) = reload::Layer::new(levels);
     if tracing_subscriber::registry().with(layer.with_filter(levels)).try_init().is_ok() {
         LEVELS.get_or_init(|| handle);
         std::panic::set_hook(Box::new(|panic| tracing::error!("panic: {panic}")));

@@ -37,9 +37,8 @@ const SYNC_LAG: &str = "tandem_sync_lag_seconds";
 const SYNC_FAILURES: &str = "tandem_sync_failures_total";
 const SYNC_BYTES: &str = "tandem_sync_bytes_total";
 const SYNC_INSTANCES: &str = "tandem_sync_instances_total";
-/// Two counters, each under both of its released names.
-const WRITES_FORWARDED: [&str; 2] = ["tandem_writes_forwarded_total", "tandem_beats_handed_on_total"];
-const WRITE_BATCHES: [&str; 2] = ["tandem_write_batches_total", "tandem_beat_batches_total"];
+const WRITES_FORWARDED: &str = "tandem_writes_forwarded_total";
+const WRITE_BATCHES: &str = "tandem_write_batches_total";
 const PUSHES: &str = "tandem_pushes_total";
 const PUSH_BYTES: &str = "tandem_push_bytes_total";
 const PUSH_MERGED: &str = "tandem_push_merged_changes_total";
@@ -139,10 +138,11 @@ fn describe() {
     describe_counter!(SYNC_FAILURES, "Messages with changes that a peer did not acknowledge");
     describe_counter!(SYNC_BYTES, "Bytes of changes and lists that a peer acknowledged");
     describe_counter!(SYNC_INSTANCES, "Instances in the changes and lists that a peer acknowledged");
-    for (writes, batches) in WRITES_FORWARDED.into_iter().zip(WRITE_BATCHES) {
-        describe_counter!(writes, "Writes and heartbeats forwarded to the owner in batches, between Tandem nodes");
-        describe_counter!(batches, "Batches of forwarded writes and heartbeats");
-    }
+    describe_counter!(
+        WRITES_FORWARDED,
+        "Writes and heartbeats forwarded to the owner in batches, between Tandem nodes"
+    );
+    describe_counter!(WRITE_BATCHES, "Batches of forwarded writes and heartbeats");
     describe_counter!(PUSHES, "Lists that were sent to subscribers");
     describe_counter!(PUSH_BYTES, "Bytes of the lists that were sent to subscribers");
     describe_counter!(PUSH_MERGED, "Changes of a service that were pushed together with an earlier one");
@@ -299,10 +299,8 @@ pub fn writes_forwarded(peer: &str, writes: usize) {
     if HANDLE.get().is_none() {
         return;
     }
-    for (of_writes, of_batches) in WRITES_FORWARDED.into_iter().zip(WRITE_BATCHES) {
-        counter!(of_writes, "peer" => peer.to_owned()).increment(writes as u64);
-        counter!(of_batches, "peer" => peer.to_owned()).increment(1);
-    }
+    counter!(WRITES_FORWARDED, "peer" => peer.to_owned()).increment(writes as u64);
+    counter!(WRITE_BATCHES, "peer" => peer.to_owned()).increment(1);
 }
 
 /// Counts a message that a peer did not acknowledge.

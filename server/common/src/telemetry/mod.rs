@@ -7,7 +7,6 @@
 //! - `process`: figures of the process
 
 pub mod audit;
-mod log_targets;
 pub mod logs;
 pub mod metrics;
 mod process;

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use tandem_common::limits::ARCHIVE_ENTRIES_MAX;
-use tandem_common::settings::text;
 use tandem_common::{java, yaml};
+use tandem_text::Text;
 
 use super::Imported;
 use crate::file_type;
@@ -73,10 +73,10 @@ impl Layout {
 
     /// Parses the entry.
     pub(super) fn read(self, bytes: &[u8]) -> Result<Meta, String> {
-        let text = text::decode(bytes).map_err(|error| error.to_string())?;
+        let text = Text::decode(bytes).map_err(|error| error.to_string())?;
         let count = match self {
-            Layout::V1 => text.lines().filter(|line| !line.trim().is_empty()).count(),
-            Layout::V2 => text.matches("dataId:").count(),
+            Layout::V1 => text.as_str().lines().filter(|line| !line.trim().is_empty()).count(),
+            Layout::V2 => text.as_str().matches("dataId:").count(),
         };
         match self {
             _ if count > ARCHIVE_ENTRIES_MAX => Err(super::too_large()),
@@ -86,18 +86,20 @@ impl Layout {
     }
 }
 
-fn applications(text: &str) -> Result<HashMap<String, String>, String> {
-    let lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
+fn applications(text: &Text) -> Result<HashMap<String, String>, String> {
+    let lines = text.as_str().lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
     let pair = |(line, number): (&str, usize)| match line.split_once('=') {
         Some((key, app)) if !app.is_empty() => Ok((key.trim().to_owned(), app.to_owned())),
         _ => Err(format!("line {number}: it is no GROUP.DATA~ID.app=NAME")),
     };
+    lines.clone().try_for_each(|(line, number)| text.check(line, number)).map_err(|error| error.to_string())?;
     lines.map(pair).collect()
 }
 
-fn items(text: &str) -> Result<HashMap<String, Imported>, String> {
+fn items(text: &Text) -> Result<HashMap<String, Imported>, String> {
     let mut items: Vec<(usize, Imported)> = Vec::new();
-    let read = yaml::flatten(text, &mut |scalar| {
+    let read = yaml::flatten(text.as_str(), &mut |scalar| {
+        text.check(scalar.value.unwrap_or_default(), scalar.line).map_err(|error| error.what)?;
         let place = scalar.key.strip_prefix("metadata[").and_then(|rest| rest.split_once("]."));
         let place = place.and_then(|(index, field)| Some((index.parse::<usize>().ok()?, field)));
         let (index, field) = place.ok_or("it is no field of an item below `metadata:`")?;

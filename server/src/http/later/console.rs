@@ -1,10 +1,14 @@
 //! `/v3/console`, the API of the official console from 3.0 on (compat/spec/http-v2-v3.md §9). Most of its endpoints are those of
 //! `/v3/admin` under another path, with the same permissions.
 
+use std::io;
+use std::time::Duration;
+
 use tandem_common::settings::auth::OperatorSide;
 use tandem_common::settings::exceptions::Allowance;
-use tandem_common::settings::text;
+use tandem_common::telemetry::logs::Seldom;
 use tandem_database::page::Page;
+use tandem_text::Text;
 
 use super::call::Call;
 use super::envelope::{Failure, NOT_FOUND, Outcome, SERVER_ERROR, bare, enveloped, ok};
@@ -152,8 +156,17 @@ pub(super) const GUIDE_FILE: &str = "console-guide.conf";
 
 /// The text in a file of the folder `conf`.
 pub(super) fn notice(node: &Node, file: &str) -> Option<String> {
-    let bytes = tandem_common::tasks::wait(|| text::read(&node.settings.home.join("conf").join(file))).ok()?;
-    Some(tandem_common::limits::truncated(&text::decode(&bytes).ok()?, NOTICE_BYTES_MAX).to_owned())
+    static COMPLAINT: Seldom = Seldom::every(Duration::from_secs(60));
+    let path = node.settings.home.join("conf").join(file);
+    match tandem_common::tasks::wait(|| io::Result::Ok(Text::read(&path)?.into_string()?)) {
+        Ok(text) => Some(tandem_common::limits::truncated(&text, NOTICE_BYTES_MAX).to_owned()),
+        Err(error) => {
+            if error.kind() != io::ErrorKind::NotFound && COMPLAINT.is_due() {
+                tracing::warn!("{} cannot be read: {error}", path.display());
+            }
+            None
+        }
+    }
 }
 
 async fn announcement(call: Call<'_>) -> Outcome {

@@ -1,6 +1,8 @@
 //! The syntax of a Java `.properties` file, as `java.util.Properties` and Spring read it: comments, `=`/`:`/blank
 //! separators, continuation lines and escapes.
 
+use crate::SyntaxError;
+
 /// One assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Property {
@@ -10,16 +12,6 @@ pub struct Property {
     pub value: String,
     /// The line on which the assignment starts, from 1.
     pub line: usize,
-}
-
-/// A syntax error.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: {what}")]
-pub struct SyntaxError {
-    /// Line, from 1.
-    pub line: usize,
-    /// The error.
-    pub what: String,
 }
 
 /// Parses all assignments, in order. If a key is repeated, the last value counts.
