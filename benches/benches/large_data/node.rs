@@ -1,6 +1,5 @@
 //! Nodes as processes on loopback, and a client that keeps its connection.
 
-use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -8,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use procfs::process::Process;
 
 const PATIENCE: Duration = Duration::from_secs(300);
 
@@ -31,32 +31,32 @@ impl Drop for Node {
     }
 }
 
-impl Node {
-    /// The first number after `name` in a file that the kernel has about the process.
-    fn counter(&self, file: &str, name: &str) -> Result<u64> {
-        let text = fs::read_to_string(format!("/proc/{}/{file}", self.process.id()))?;
-        let number = text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok());
-        number.with_context(|| format!("{file} has no {name}"))
-    }
+/// What the kernel knows about a child.
+fn in_proc(child: &Child) -> Result<Process> {
+    Ok(Process::new(child.id().cast_signed())?)
+}
 
+fn peak_mib(child: &Child) -> Result<u64> {
+    Ok(in_proc(child)?.status()?.vmhwm.context("the process has ended")? >> 10)
+}
+
+impl Node {
     pub(crate) fn resident_mib(&self) -> Result<u64> {
-        Ok(self.counter("status", "VmRSS:")? >> 10)
+        Ok(in_proc(&self.process)?.status()?.vmrss.context("the process has ended")? >> 10)
     }
 
     pub(crate) fn peak_mib(&self) -> Result<u64> {
-        Ok(self.counter("status", "VmHWM:")? >> 10)
+        peak_mib(&self.process)
     }
 
     /// Bytes that it has passed to calls of `write`.
     pub(crate) fn written_bytes(&self) -> Result<u64> {
-        self.counter("io", "wchar:")
+        Ok(in_proc(&self.process)?.io()?.wchar)
     }
 
     pub(crate) fn cpu_time(&self) -> Result<Duration> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process.id()))?;
-        // User and system time, in hundredths of a second.
-        let ticks = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
-        Ok(Duration::from_millis(10 * ticks.map(str::parse::<u64>).sum::<Result<u64, _>>()?))
+        let stat = in_proc(&self.process)?.stat()?;
+        Ok(Duration::from_millis((stat.utime + stat.stime) * 1000 / procfs::ticks_per_second()))
     }
 }
 
@@ -69,15 +69,14 @@ pub(crate) struct Cost {
 impl Cost {
     /// Runs a command, which must succeed.
     pub(crate) fn of(command: &mut Command) -> Result<Cost> {
-        let (begun, mut process, mut peak_kib) = (Instant::now(), command.spawn()?, 0);
+        let begun = Instant::now();
+        let mut process = command.spawn()?;
+        let mut peak = 0;
         loop {
-            let status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
-            let peak =
-                status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
-            peak_kib = peak.unwrap_or(peak_kib);
+            peak = peak_mib(&process).unwrap_or(peak);
             if let Some(status) = process.try_wait()? {
                 ensure!(status.success(), "{command:?} failed");
-                return Ok(Cost { time: begun.elapsed(), peak_mib: peak_kib >> 10 });
+                return Ok(Cost { time: begun.elapsed(), peak_mib: peak });
             }
             std::thread::sleep(Duration::from_millis(5));
         }

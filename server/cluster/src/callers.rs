@@ -16,13 +16,14 @@
 //! member.
 
 use std::collections::{HashMap, HashSet};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::RwLock;
+use procfs::net::RouteEntry;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::{MEMBER, is_published};
@@ -211,7 +212,7 @@ impl Callers {
         }));
         let found: HashMap<String, Option<Vec<IpAddr>>> = found.await.into_iter().collect();
         // This file is in memory, so reading it takes less time than leaving it to another thread.
-        let gateway = std::fs::read_to_string("/proc/net/route").ok().and_then(|routes| gateway(&routes));
+        let gateway = procfs::net::route().ok().and_then(|routes| gateway(&routes));
         *self.gateway.write() = gateway;
         let members = self.members.all();
         let mut resolved = self.resolved.write();
@@ -260,14 +261,10 @@ fn literal(host: &str) -> Option<IpAddr> {
     bare.parse().ok().map(|address: IpAddr| address.to_canonical())
 }
 
-/// The gateway of the default route in the kernel's table. The entry has destination 0, and the gateway as a number in
-/// the byte order of the host.
-fn gateway(routes: &str) -> Option<IpAddr> {
-    let gateway = routes.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>().as_slice() {
-        [_, "00000000", gateway, ..] => u32::from_str_radix(gateway, 16).ok().filter(|gateway| *gateway != 0),
-        _ => None,
-    });
-    gateway.map(|gateway| Ipv4Addr::from(gateway.to_ne_bytes()).into())
+/// The gateway of the default route in the kernel's table.
+fn gateway(routes: &[RouteEntry]) -> Option<IpAddr> {
+    let default = routes.iter().find(|route| route.destination.is_unspecified() && !route.gateway.is_unspecified());
+    default.map(|route| route.gateway.into())
 }
 
 /// Compares in constant time, so that a secret cannot be guessed byte by byte.
@@ -411,11 +408,20 @@ mod tests {
 
     #[test]
     fn the_gateway_is_that_of_the_default_route() {
-        let number = u32::from_ne_bytes([172, 17, 0, 1]);
-        let routes = format!(
-            "Iface\tDestination\tGateway \tFlags\neth0\t000011AC\t00000000\t0001\neth0\t00000000\t{number:08X}\t0003\n"
-        );
-        assert_eq!(gateway(&routes), Some(ip("172.17.0.1")));
-        assert_eq!(gateway("Iface\tDestination\tGateway\neth0\t00000000\t00000000\t0001\n"), None);
+        let route = |destination: &str, gateway: &str| RouteEntry {
+            iface: "eth0".to_owned(),
+            destination: destination.parse().unwrap(),
+            gateway: gateway.parse().unwrap(),
+            flags: 1,
+            refcnt: 0,
+            in_use: 0,
+            metrics: 0,
+            mask: 0.into(),
+            mtu: 0,
+            window: 0,
+            irtt: 0,
+        };
+        assert_eq!(gateway(&[route("172.17.0.0", "0.0.0.0"), route("0.0.0.0", "172.17.0.1")]), Some(ip("172.17.0.1")));
+        assert_eq!(gateway(&[route("0.0.0.0", "0.0.0.0")]), None);
     }
 }

@@ -322,8 +322,8 @@ mod tests {
 
     /// Processor time of this thread. Unlike wall time, it does not depend on the load of the machine.
     fn processor_time() -> Duration {
-        let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
-        Duration::from_nanos(text.split(' ').next().unwrap().parse().unwrap())
+        let thread = procfs::process::Process::myself().unwrap().task_from_tid(rustix::thread::gettid().as_raw_pid());
+        Duration::from_nanos(thread.unwrap().schedstat().unwrap().sum_exec_runtime)
     }
 
     /// Each of these took minutes or hours when a name, value or boundary was compared with all others, or when the

@@ -36,9 +36,8 @@ fn listing(name: &str, content: &[u8], count: u64, size: Option<u32>) -> Vec<u8>
 
 /// Lets a node take the limits on top of what its start took.
 fn limit(node: &Node) {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.pid().as_raw_nonzero())).unwrap();
-    let ticks: u64 =
-        stat.rsplit_once(')').unwrap().1.split_whitespace().skip(11).take(2).flat_map(str::parse::<u64>).sum();
+    let stat = procfs::process::Process::new(node.pid().as_raw_pid()).unwrap().stat().unwrap();
+    let ticks = stat.utime + stat.stime;
     for (resource, most) in [(Resource::Data, MEMORY_BYTES), (Resource::Cpu, ticks.div_ceil(100) + PROCESSOR_S)] {
         prlimit(Some(node.pid()), resource, Rlimit { current: Some(most), maximum: None }).unwrap();
     }

@@ -4,9 +4,10 @@
 //! - [`audit`]: who did what, in files of their own
 //! - [`logs`]: structured log on standard output
 //! - [`metrics`]: figures for Prometheus
-//! - `process`: figures of the process
+//! - [`host`], `process`: figures of the host and of the process
 
 pub mod audit;
+pub mod host;
 pub mod logs;
 pub mod metrics;
 mod process;
