@@ -21,13 +21,13 @@ use std::sync::Arc;
 
 use tandem_auth::User;
 use tandem_auth::resource::{self, Action};
+use tandem_common::clock::format_utc;
 use tandem_common::compat::Parameter;
 use tandem_config::Configs;
 use tandem_config::store::write::Source;
 use tandem_naming::model::{Instance, ServiceId};
 use tandem_naming::read::service_info::InfoQuery;
 use tandem_naming_service::{NamingService, rules};
-use time::OffsetDateTime;
 
 use self::error::{INVALID, Result};
 pub use self::names::{Listing, NameIndex};
@@ -95,6 +95,5 @@ fn check_room(versions: usize) -> Result<()> {
 
 /// The time of a change, as versions are dated.
 fn date_of(source: &Source) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(source.now_ms / 1000).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    format!("{}T{:02}:{:02}:{:02}Z", time.date(), time.hour(), time.minute(), time.second())
+    format_utc(source.now_ms, "%FT%TZ")
 }

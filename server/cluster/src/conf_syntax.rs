@@ -4,9 +4,8 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use futures::future::join_all;
+use jiff::civil::DateTime;
 use tandem_text::{SyntaxError, Text, is_invisible};
-use time::OffsetDateTime;
-use time::macros::format_description;
 
 /// Port of an entry without a port, also on nodes with another port.
 pub const DEFAULT_PORT: u16 = 8848;
@@ -173,9 +172,8 @@ async fn resolves(entry: &Entry) -> bool {
 }
 
 /// The text that official nodes write back: the time as a comment, then the sorted addresses.
-pub fn render(addresses: &[String], now: OffsetDateTime) -> String {
-    let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:9]");
-    let mut text = format!("#{}\n", now.format(format).unwrap_or_default());
+pub fn render(addresses: &[String], now: DateTime) -> String {
+    let mut text = format!("#{now:.9}\n");
     for address in addresses {
         text.push_str(address);
         text.push('\n');
@@ -254,7 +252,7 @@ mod tests {
 
     #[test]
     fn written_back_like_the_official_node() {
-        let at = time::macros::datetime!(2026-11-21 01:29:32.054178952 UTC);
+        let at = jiff::civil::datetime(2026, 11, 21, 1, 29, 32, 54_178_952);
         let text = render(&["127.0.0.1:9201".to_owned(), "127.0.0.1:9202".to_owned()], at);
         assert_eq!(text, "#2026-11-21T01:29:32.054178952\n127.0.0.1:9201\n127.0.0.1:9202\n");
     }

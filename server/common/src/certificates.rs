@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use rustls_pki_types::CertificateDer;
-use time::OffsetDateTime;
 
-use crate::clock::now_ms;
+use crate::clock::{format_utc, now_ms};
 
 /// From this time before an expiry on, a node warns, seconds.
 const WARNING_S: i64 = 30 * 86_400;
@@ -55,14 +54,9 @@ pub fn warnings() -> Vec<String> {
     let (now_s, mut all) = (now_ms() / 1000, expiries());
     all.sort_by_key(|it| it.at_s);
     let sentence = |Expiry { setting, subject, at_s }| {
-        let at = OffsetDateTime::from_unix_timestamp(at_s).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+        let at = format_utc(at_s * 1000, "%F at %R UTC");
         let verb = if at_s < now_s { "has expired" } else { "expires" };
-        format!(
-            "the certificate {subject:?} of {setting} {verb} on {} at {:02}:{:02} UTC",
-            at.date(),
-            at.hour(),
-            at.minute()
-        )
+        format!("the certificate {subject:?} of {setting} {verb} on {at}")
     };
     all.into_iter().take_while(|it| it.at_s - now_s < WARNING_S).map(sentence).collect()
 }

@@ -9,6 +9,11 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use jiff::Timestamp;
+
+/// How HTTP writes a time, as a format of `strftime`.
+pub const HTTP_DATE: &str = "%a, %d %b %Y %T GMT";
+
 /// Time between two comparisons with the system clock.
 const LOOK: Duration = Duration::from_secs(1);
 /// Smaller differences are adopted at once, because clocks are adjusted all the time.
@@ -40,6 +45,11 @@ pub fn now_ms() -> i64 {
 pub fn next_ms() -> i64 {
     let now = now_ms();
     if LAST.fetch_max(now, Ordering::Relaxed) < now { now } else { LAST.fetch_add(1, Ordering::Relaxed) + 1 }
+}
+
+/// A time in ms since the epoch, in UTC and in a format of `strftime`. A time after the year 9999 shows as the epoch.
+pub fn format_utc(ms: i64, format: &str) -> String {
+    Timestamp::from_millisecond(ms).unwrap_or_default().strftime(format).to_string()
 }
 
 /// Waits until the clock shows the next whole number of periods. Periodic work that waits this way wakes an idle node once
@@ -108,6 +118,13 @@ fn machine_ms() -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn times_are_formatted_in_utc() {
+        assert_eq!(format_utc(1_767_323_045_060, HTTP_DATE), "Fri, 02 Jan 2026 03:04:05 GMT");
+        assert_eq!(format_utc(1_767_323_045_060, "%FT%T%.3f"), "2026-01-02T03:04:05.060");
+        assert_eq!(format_utc(i64::MAX, "%F %T"), "1970-01-01 00:00:00");
+    }
 
     #[test]
     fn adjustments_are_followed_and_jumps_only_when_they_stay() {

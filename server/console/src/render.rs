@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{ValueKind, merge_maps};
 use minijinja::{AutoEscape, Environment, Error, Value};
-use time::OffsetDateTime;
+use tandem_common::clock::format_utc;
 
 use crate::visit::encode;
 
@@ -50,8 +50,7 @@ fn properties(schema: Value) -> Value {
 
 /// A time in ms since the epoch, as the element `time` takes it.
 fn utc(ms: i64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(ms.div_euclid(1000)).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    format!("{} {:02}:{:02}:{:02}Z", time.date(), time.hour(), time.minute(), time.second())
+    format_utc(ms, "%F %TZ")
 }
 
 /// The first `most` characters of a text, and an ellipsis if there are more.

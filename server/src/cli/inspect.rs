@@ -5,10 +5,9 @@ use std::process::ExitCode;
 
 use anyhow::ensure;
 use clap::Args;
+use tandem_common::clock::format_utc;
 use tandem_persistent::backup;
 use tandem_persistent::backup::file::Header;
-use time::OffsetDateTime;
-use time::macros::format_description;
 
 use super::progress::reading;
 use super::{Environment, Place, stored};
@@ -61,15 +60,13 @@ fn folder(path: &Path) -> anyhow::Result<Vec<String>> {
 
 /// The lines that say where a backup comes from.
 pub(super) fn of_header(path: &Path, header: &Header) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(header.created_ms / 1000).ok();
-    let time = time.and_then(|it| it.format(format_description!("[year]-[month]-[day] [hour]:[minute]:[second]")).ok());
     let caveat = header.caveat.iter().map(|it| format!("It may lack the latest changes: {}.\n", it.escape_debug()));
     format!(
         "{}: backup of {} ({} storage), made {} UTC, format {}\n{}",
         path.display(),
         header.source.escape_debug(),
         header.storage.escape_debug(),
-        time.unwrap_or_default(),
+        format_utc(header.created_ms, "%F %T"),
         header.format,
         caveat.collect::<String>()
     )

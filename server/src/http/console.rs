@@ -259,7 +259,7 @@ impl Host for Serving<'_> {
     fn send_backup<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, ()> {
         Box::pin(async move {
             let mut response = backup::backup(self.node, &self.by(user)).await?;
-            let name = format!("attachment;filename=tandem-{}.backup", time::OffsetDateTime::now_utc().date());
+            let name = format!("attachment;filename=tandem-{}.backup", jiff::Timestamp::now().strftime("%F"));
             response.headers.push(("Content-Disposition", name));
             *self.download.lock() = Some(response);
             Ok(())

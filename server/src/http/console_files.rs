@@ -1,20 +1,15 @@
 //! The official console in a browser: its files at their official paths (compat/spec/config-auth-console.md §6).
 
-use std::time::SystemTime;
-
 use http::Method;
-use time::macros::format_description;
-use time::{OffsetDateTime, PrimitiveDateTime};
+use jiff::Timestamp;
+use jiff::fmt::rfc2822::DateTimeParser;
+use tandem_common::clock::HTTP_DATE;
 
 use super::error_page;
 use super::request::Request;
 use super::response::Response;
 use super::routes::Router;
 use crate::node::Node;
-
-/// How HTTP writes a time.
-const TIME: &[time::format_description::BorrowedFormatItem<'_>] =
-    format_description!("[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT");
 
 /// The file that a request asks for; `None` when the operator names no console, or for any other path.
 pub(super) async fn find(node: &Node, router: &Router, request: &Request) -> Option<Response> {
@@ -27,8 +22,9 @@ pub(super) async fn find(node: &Node, router: &Router, request: &Request) -> Opt
             return Some(error_page::empty(500));
         }
     };
-    let headers = vec![("last-modified", written(file.modified))];
-    if read(request.header("if-modified-since")).is_some_and(|known| seconds(file.modified) <= known) {
+    let modified = Timestamp::try_from(file.modified).unwrap_or_default();
+    let headers = vec![("last-modified", modified.strftime(HTTP_DATE).to_string())];
+    if read(request.header("if-modified-since")).is_some_and(|known| modified.as_second() <= known.as_second()) {
         return Some(Response { headers, ..error_page::empty(304) });
     }
     // Official nodes add the charset to every type.
@@ -36,16 +32,8 @@ pub(super) async fn find(node: &Node, router: &Router, request: &Request) -> Opt
     Some(Response { status: 200, content_type, headers, body: file.content.into(), ..Response::default() })
 }
 
-fn seconds(time: SystemTime) -> i64 {
-    OffsetDateTime::from(time).unix_timestamp()
-}
-
-fn written(time: SystemTime) -> String {
-    OffsetDateTime::from(time).format(TIME).unwrap_or_default()
-}
-
-fn read(text: &str) -> Option<i64> {
-    PrimitiveDateTime::parse(text, TIME).ok().map(|time| time.assume_utc().unix_timestamp())
+fn read(text: &str) -> Option<Timestamp> {
+    DateTimeParser::new().relaxed_weekday(true).parse_timestamp(text).ok()
 }
 
 /// The type of a file by the end of its name.
@@ -74,9 +62,10 @@ mod tests {
 
     #[test]
     fn times_are_written_as_they_are_read() {
-        let time = SystemTime::UNIX_EPOCH + std::time::Duration::from_millis(1_795_222_306_500);
-        assert_eq!(written(time), "Sat, 21 Nov 2026 00:51:46 GMT");
-        assert_eq!(read(&written(time)), Some(seconds(time)));
+        let time = Timestamp::from_millisecond(1_795_222_306_500).unwrap();
+        let written = time.strftime(HTTP_DATE).to_string();
+        assert_eq!(written, "Sat, 21 Nov 2026 00:51:46 GMT");
+        assert_eq!(read(&written).map(Timestamp::as_second), Some(time.as_second()));
         assert_eq!(read(""), None);
     }
 }

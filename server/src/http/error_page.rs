@@ -1,8 +1,7 @@
 //! Errors that Tomcat and Spring Boot answer outside any controller (compat/spec/naming-api.md §1).
 
+use jiff::Timestamp;
 use serde::Serialize;
-use time::OffsetDateTime;
-use time::macros::format_description;
 
 use super::content_type::Accept;
 use super::response::{ApiError, JSON, Response};
@@ -60,10 +59,7 @@ pub fn without_error() -> Response {
 }
 
 fn object(status: u16, error: &str, message: &str, path: Option<&str>, sent_status: u16) -> Response {
-    let now = OffsetDateTime::now_utc();
-    let timestamp = now
-        .format(format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]+0000"))
-        .unwrap_or_default();
+    let timestamp = Timestamp::now().strftime("%FT%T%.3f+0000").to_string();
     let body = serde_json::to_vec(&ErrorObject { timestamp, status, error, message, path }).unwrap_or_default();
     Response {
         status: sent_status,
@@ -76,12 +72,7 @@ fn object(status: u16, error: &str, message: &str, path: Option<&str>, sent_stat
 
 fn whitelabel(status: u16, message: &str) -> Response {
     let reason = reason(status);
-    let now = OffsetDateTime::now_utc();
-    let created = now
-        .format(format_description!(
-            "[weekday repr:short] [month repr:short] [day] [hour]:[minute]:[second] UTC [year]"
-        ))
-        .unwrap_or_default();
+    let created = Timestamp::now().strftime("%a %b %d %T UTC %Y");
     let message = message.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;");
     let body = format!(
         "<html><body><h1>Whitelabel Error Page</h1><p>This application has no explicit mapping for /error, so you \

@@ -21,7 +21,6 @@ use parking_lot::Mutex;
 use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Note, Settings};
 use tandem_common::tasks::Tasks;
-use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
@@ -218,7 +217,7 @@ impl Target {
         let written = tokio::task::spawn_blocking(move || {
             let _writing = writing.lock();
             let addresses: Vec<_> = members.all().into_iter().map(|member| member.address).collect();
-            let now = OffsetDateTime::now_local().unwrap_or_else(|_| OffsetDateTime::now_utc());
+            let now = jiff::Zoned::now().datetime();
             if let Err(error) = write(&path, &conf_syntax::render(&addresses, now)) {
                 warn!(path = %path.display(), %error, "cannot write the member list back");
             }

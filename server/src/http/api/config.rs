@@ -6,6 +6,7 @@ use std::sync::Arc;
 use http::Method;
 use tandem_auth::resource;
 use tandem_common::clock::now_ms;
+use tandem_common::clock::{HTTP_DATE, format_utc};
 use tandem_common::java;
 use tandem_config::archive::Layout;
 use tandem_config::file_type;
@@ -15,8 +16,6 @@ use tandem_config::publish::Publication;
 use tandem_config::releases::Reader;
 use tandem_config::store::write::{Formal, Source, Special};
 use tandem_config::{Configs, Served, validate};
-use time::OffsetDateTime;
-use time::macros::format_description;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{config_list, config_transfer};
@@ -191,7 +190,7 @@ fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Respo
     headers.push(("Content-MD5", release.md5.to_string()));
     headers.extend(release.data_key.as_ref().map(|key| ("Encrypted-Data-Key", key.replace(['\r', '\n'], ""))));
     headers.extend(NOT_CACHED.map(|(name, value)| (name, value.to_owned())));
-    headers.push(("Last-Modified", http_date(release.modified_ms)));
+    headers.push(("Last-Modified", format_utc(release.modified_ms, HTTP_DATE)));
     Response {
         status: 200,
         content_type,
@@ -202,14 +201,6 @@ fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Respo
         later: None,
         download: None,
     }
-}
-
-/// A time as headers have it.
-fn http_date(ms: i64) -> String {
-    let format =
-        format_description!("[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT");
-    let time = OffsetDateTime::from_unix_timestamp(ms.div_euclid(1000)).ok();
-    time.and_then(|time| time.format(format).ok()).unwrap_or_default()
 }
 
 impl Node {

@@ -18,8 +18,6 @@ use tandem_config::store::write::Formal;
 use tandem_config::transfer::Policy;
 use tandem_config::validate;
 use tempfile::SpooledData;
-use time::OffsetDateTime;
-use time::macros::format_description;
 
 use super::config::{plain_tenant, source};
 use super::config_upload;
@@ -165,8 +163,7 @@ pub(in crate::http) async fn archive(
             (Vec::new(), Some(Box::new(download)))
         }
     };
-    let format = format_description!("[year][month][day][hour][minute][second]");
-    let time = OffsetDateTime::now_utc().format(format).unwrap_or_default();
+    let time = jiff::Timestamp::now().strftime("%Y%m%d%H%M%S");
     let name = format!("attachment;filename=nacos_config_export_{time}.zip");
     Ok(Response {
         status: 200,

@@ -4,8 +4,7 @@ use std::cell::RefCell;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use http::{Method, Version};
-use time::OffsetDateTime;
-use time::macros::format_description;
+use tandem_common::clock::{HTTP_DATE, format_utc};
 
 use super::head::Head;
 use crate::http::error_page::TOMCAT_HTML;
@@ -144,10 +143,7 @@ fn date(text: &mut Vec<u8>) {
     LAST.with_borrow_mut(|(second, line)| {
         if *second != present {
             *second = present;
-            let format = format_description!(
-                "Date: [weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
-            );
-            *line = OffsetDateTime::from(now).format(format).unwrap_or_default();
+            *line = format!("Date: {}", format_utc(present.cast_signed() * 1000, HTTP_DATE));
         }
         text.extend_from_slice(line.as_bytes());
     });

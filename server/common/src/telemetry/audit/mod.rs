@@ -14,11 +14,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures::future::Either;
+use jiff::{RoundMode, Timestamp, TimestampRound, Unit};
 use parking_lot::Mutex;
 use serde::Serialize;
 use smol_str::SmolStr;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use self::files::{Files, Trail};
 use crate::limits::truncated;
@@ -169,8 +168,9 @@ fn record(trail: Trail, action: &str, subject: &dyn Display, outcome: &str, reas
     let _ = CALLER.try_with(|caller| {
         let Some(files) = &caller.log.0 else { return };
         let (user, subject, reason) = (caller.user.lock(), subject.to_string(), reason.map(ToString::to_string));
+        let to_milliseconds = TimestampRound::new().smallest(Unit::Millisecond).mode(RoundMode::Trunc);
         let record = Record {
-            time: OffsetDateTime::now_utc().truncate_to_millisecond().format(&Rfc3339).unwrap_or_default(),
+            time: Timestamp::now().round(to_milliseconds).unwrap_or_default().to_string(),
             user: user.as_deref(),
             caller,
             action,
