@@ -21,15 +21,6 @@
 
 pub use tandem_client as client;
 
-// The paths of earlier releases.
-pub use self::cluster::{guard, nemesis, network, recorder};
-pub use self::compare::{expect, profile};
-pub use self::doctor::selftest;
-#[doc(hidden)]
-pub use self::released::*;
-pub use self::results::{host, stats};
-pub use self::workload::replicas as agreement;
-
 #[macro_use]
 mod named;
 
@@ -42,12 +33,10 @@ pub mod conformance;
 pub mod doctor;
 pub mod experiment;
 pub mod history;
-#[doc(hidden)]
-mod released;
 pub mod report;
 pub mod results;
 pub mod scenario;
 pub mod spelling;
 mod text_file;
 mod verify;
-mod workload;
+pub mod workload;

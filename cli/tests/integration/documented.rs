@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{enter_workspace, rejection, words};
+use crate::{enter_workspace, rejection};
 
 /// Every Markdown page with its text.
 fn pages() -> Vec<(PathBuf, String)> {
@@ -51,14 +51,12 @@ fn commands_are_found_in_blocks_and_in_sentences() {
 }
 
 #[test]
-fn every_documented_command_is_accepted_in_todays_form() {
+fn every_documented_command_is_accepted() {
     let (mut count, mut wrong) = (0, Vec::new());
     for (path, text) in pages() {
         for line in commands(&text).into_iter().filter(|it| !is_name(it)) {
             count += 1;
-            let is_outdated = line.starts_with("tandem ") && !tandem::cli::is_current(words(&line));
-            let why = rejection(&line).or_else(|| is_outdated.then(|| "the form of an earlier release".to_owned()));
-            wrong.extend(why.map(|why| format!("{}: {line}: {why}", path.display())));
+            wrong.extend(rejection(&line).map(|why| format!("{}: {line}: {why}", path.display())));
         }
     }
     assert!(count > 50, "only {count} commands were found");

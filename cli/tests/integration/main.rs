@@ -1,9 +1,8 @@
-//! Command lines that are written down must be accepted: those of the documentation, and those of released versions.
+//! The command lines of the documentation must be accepted.
 
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
 mod documented;
-mod released;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -37,9 +36,9 @@ fn wrong_command_lines_are_rejected() {
     enter_workspace();
     for line in [
         "tandem bench latency --sample 3",
-        "tandem sync --target 3xtandm",
+        "tandem bench latency 3xtandm",
         "tandem fault no-such-scenario",
-        "tandem recover --services 0",
+        "tandem fault pause --set load.services=0",
         "tandem-server --standalone",
     ] {
         assert!(rejection(line).is_some(), "{line}");

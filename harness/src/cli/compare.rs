@@ -53,7 +53,7 @@ fn profile_names() -> PossibleValuesParser {
 }
 
 impl CompareArgs {
-    /// The profile. Command lines and expectations of earlier releases rely on the targets and figures of `quick`.
+    /// The profile. `compat/expectations.toml` is about the targets and figures of `quick`.
     fn profile(&self) -> Profile {
         let MeasureArgs { targets, run } = &self.measure;
         let is_grpc = matches!(run.protocol, None | Some(ProtocolName::Grpc));
@@ -77,7 +77,7 @@ impl CompareArgs {
         }
     }
 
-    /// The version of the API cases: that of the real Nacos whose speed is measured. Expectations of earlier releases are
+    /// The version of the API cases: that of the real Nacos whose speed is measured. `compat/expectations.toml` is
     /// about 1.4.1.
     fn version(&self, profile: &Profile, targets: &[TargetSpec]) -> &'static str {
         let kinds = || targets.iter().flat_map(TargetSpec::node_kinds);
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn released_command_lines_keep_their_targets() {
+    fn expectations_and_http_get_the_targets_of_nacos_1() {
         let all = format!("quick: {} as 1.4.1", QUICK_TARGETS.join(" "));
         assert_eq!([plan("--expect f"), plan("--profile quick")], [all.as_str(); 2]);
         assert_eq!(plan("--protocol v1"), "quick: 3xtandem 3xnacos@1.4.1 2xnacos+tandem as 1.4.1");

@@ -153,8 +153,8 @@ pub(super) enum Output {
     Brief,
     /// Every figure.
     Full,
-    /// JSON that this function makes of the results, and nothing else.
-    Json(fn(&Results) -> serde_json::Result<String>),
+    /// The results as JSON, and nothing else.
+    Json,
 }
 
 /// Reads the files that the flags name, and begins to listen for signals.
@@ -190,7 +190,7 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let require_all = is_reference_required();
     let plan = Plan { id, targets, out, profile, scenarios, seed: args.seed, require_all, one_by_one: false };
     let parts = Parts { options, compat };
-    let output = if args.json { Output::Json(serde_json::to_string_pretty) } else { Output::Full };
+    let output = if args.json { Output::Json } else { Output::Full };
     Ok(Begun { plan, parts, stop, progress, output, version: VERSION, expectations })
 }
 
@@ -257,7 +257,7 @@ impl Begun {
 
     /// Prints a text, unless standard output is for JSON.
     pub(super) fn say(&self, text: impl FnOnce() -> String) {
-        if !matches!(self.output, Output::Json(_)) {
+        if !matches!(self.output, Output::Json) {
             say!("{}", text());
         }
     }
@@ -276,7 +276,7 @@ impl Begun {
     pub(super) fn end(self, results: &Results, ending: Ending, held: bool) -> Result<ExitCode> {
         self.progress.clear();
         match self.output {
-            Output::Json(of) => println!("{}", of(results)?),
+            Output::Json => println!("{}", serde_json::to_string_pretty(results)?),
             Output::Brief => println!("\n{}", report::brief(results, &self.plan.out)),
             Output::Full => println!("{}\nresults and report: {}", summary(results), self.plan.out.display()),
         }

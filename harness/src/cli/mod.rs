@@ -20,7 +20,6 @@ mod measure;
 mod random;
 mod record;
 mod rehearse;
-mod released;
 mod repeat;
 mod report;
 mod time;
@@ -79,7 +78,7 @@ enum Command {
     Up(up::Up),
     /// Compare Tandem with Nacos 2.3.2, or any targets with each other, and write a report
     Compare(compare::CompareArgs),
-    /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, expiry, agreement or config
+    /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, expiry, agreement, config or fleet
     #[command(subcommand)]
     Bench(bench::Bench),
     /// Compare every recorded API request with real Nacos, byte for byte
@@ -120,11 +119,7 @@ pub fn main() -> ExitCode {
     end_with_the_reader();
     let (words, users) = secrets::take_out(std::env::args_os());
     access_args::URL_USERS.get_or_init(|| users);
-    let line = released::translate(words);
-    if let Some(hint) = &line.hint {
-        eprintln!("tandem: note: {hint}");
-    }
-    let cli: Cli = tandem_cli::parse_or_exit(line.words);
+    let cli: Cli = tandem_cli::parse_or_exit(words);
     if matches!(cli.command, Command::Guard) {
         return exit_code(guard::watch().map(|()| ExitCode::SUCCESS));
     }
@@ -148,16 +143,11 @@ pub fn main() -> ExitCode {
 /// # Errors
 /// When the program would reject the command line.
 pub fn validate(line: impl IntoIterator<Item = OsString>) -> anyhow::Result<()> {
-    match tandem_cli::parse::<Cli>(released::translate(secrets::take_out(line).0).words) {
+    match tandem_cli::parse::<Cli>(secrets::take_out(line).0) {
         Ok(Parsed::Run(Cli { command: Command::Fault(args) })) => args.chosen().map(drop),
         Err(error) if error.use_stderr() => Err(anyhow::Error::msg(tandem_cli::sentence(&error))),
         _ => Ok(()),
     }
-}
-
-/// Whether a command line has today's form, and not that of an earlier release.
-pub fn is_current(line: impl IntoIterator<Item = OsString>) -> bool {
-    released::translate(line).hint.is_none()
 }
 
 /// Ends the process quietly when nobody reads its output any more, as in `tandem fault --list | head`. The standard
@@ -213,5 +203,15 @@ mod tests {
     #[test]
     fn every_command_can_be_parsed() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_names_every_measurement() {
+        let program = Cli::command();
+        let bench = program.find_subcommand("bench").unwrap();
+        let about = bench.get_about().unwrap().to_string();
+        for measurement in bench.get_subcommands() {
+            assert!(about.contains(measurement.get_name()), "{}", measurement.get_name());
+        }
     }
 }

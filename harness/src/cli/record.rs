@@ -26,7 +26,7 @@ pub(super) struct RecordArgs {
     #[arg(long, value_name = "SEQUENCE", default_value = ALL_SEQUENCES[0], value_parser = ALL_SEQUENCES)]
     sequence: String,
     /// Ids of the cases whose responses are replaced; all cases are sent, since they build on each other
-    #[arg(long = "case", value_name = "ID", value_delimiter = ',', alias = "only")]
+    #[arg(long = "case", value_name = "ID", value_delimiter = ',')]
     cases: Vec<String>,
     /// Version the recordings are filed under [default: that of the target if it is 2.x or later, else 1.4.1]
     #[arg(long = "as", value_name = "VERSION")]

@@ -2,10 +2,9 @@
 
 use std::ffi::OsString;
 
-use super::released;
 use crate::cluster::secrets;
 
-/// A command line in today's form, without `--out`: a repetition must not overwrite the results.
+/// A command line without `--out`: a repetition must not overwrite the results.
 #[derive(Debug, Clone)]
 pub(super) struct Repeat(Vec<OsString>);
 
@@ -17,7 +16,7 @@ impl Repeat {
 
     fn of(arguments: impl Iterator<Item = OsString>) -> Self {
         let words = std::iter::once("tandem".into()).chain(arguments);
-        Self(released::translate(words).words).without_option("--out")
+        Self(words.collect()).without_option("--out")
     }
 
     /// Removes a flag with its value.

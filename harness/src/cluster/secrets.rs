@@ -97,7 +97,7 @@ mod tests {
             [("pw", "pw"), ("p%40w", "p@w"), ("p@w", "p@w"), ("a+b,c/d:e#f?", "a+b,c/d:e#f?"), ("", "")]
         {
             for start in
-                ["http://", "https://", "url:http://", "--target=url:http://", "HTTP://", "htp://", "2xurl:http://"]
+                ["http://", "https://", "url:http://", "--flag=url:http://", "HTTP://", "htp://", "2xurl:http://"]
             {
                 let (line, users) = take_out(words(&format!("bench {start}me:{written}@a:1/x,http://me:{written}@b")));
                 assert_eq!(line, words(&format!("bench {start}a:1/x,http://b")));

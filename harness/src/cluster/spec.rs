@@ -92,7 +92,7 @@ pub enum SpecError {
     #[error("{0:?} names no usable version after the @; write for example nacos@1.4.1")]
     Version(String),
     /// Something else than a commit id after `tandem@`.
-    #[error("{0:?} is no commit id of 7 to 40 hexadecimal digits; write for example tandem@1f58d26")]
+    #[error("{0:?} is no commit id of 7 to 40 hexadecimal digits; write for example tandem@fcccfc17")]
     Commit(String),
     /// `docker:` without an image, or one with characters that no image reference has.
     #[error("{0:?} names no usable image; write for example docker:nacos/nacos-server:1.4.1")]

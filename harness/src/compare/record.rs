@@ -20,9 +20,6 @@ use crate::results::host::{self, LoadWatch};
 use crate::results::{Conformance, MachineLoad, Outcome, Results, Run, SCHEMA, Skipped, Target};
 use crate::scenario::JudgedRun;
 
-#[doc(hidden)]
-pub use crate::released::in_record::*;
-
 /// Everything a run has found so far.
 #[derive(Debug)]
 pub struct Record {

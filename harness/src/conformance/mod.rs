@@ -59,6 +59,3 @@ pub mod session;
 mod taken;
 mod verdict;
 pub mod visit;
-
-#[doc(hidden)]
-pub use crate::released::in_conformance::*;

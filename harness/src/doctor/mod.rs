@@ -19,9 +19,6 @@ use crate::cluster::{docker, java, nacos};
 use crate::conformance::clients::sdk::Sdk;
 use crate::conformance::clients::toolchain;
 
-#[doc(hidden)]
-pub use crate::released::in_doctor::*;
-
 /// Environment variable: with `1`, a missing reference is an error and not a skip.
 pub const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_REFERENCE";
 

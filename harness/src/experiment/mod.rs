@@ -58,9 +58,6 @@ pub(crate) use crate::workload::{KEEP, loopback};
 use about::About;
 use fixture::Fixture;
 
-#[doc(hidden)]
-pub use crate::released::in_experiment::*;
-
 /// Minimum number of samples of a series per round, however slow the machine. Official nodes take seconds for each
 /// sample, and a round without a sample says nothing about its target.
 const SAMPLES_MIN: usize = 3;

@@ -23,9 +23,6 @@ use crate::workload::replicas::content::{NodeContent, ServiceKey};
 use crate::workload::replicas::differ::between;
 use crate::workload::replicas::read::ReadError;
 
-#[doc(hidden)]
-pub use crate::released::in_persistent::*;
-
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
     name: "load-persistent",

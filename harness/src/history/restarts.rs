@@ -1,4 +1,4 @@
-//! Reads the histories that the released command `recover` wrote. They count in milliseconds, keep only the last
+//! Reads the histories that `tandem recover` of the first release wrote. They count in milliseconds, keep only the last
 //! attempt of an operation, and have a phase for each restart.
 
 use serde::Deserialize;

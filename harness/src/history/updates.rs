@@ -1,5 +1,5 @@
 //! The history of scripted instances: their updates, their health, and the ports that servers check. These events are a type
-//! of their own, because [`super::Event`] is released and cannot gain variants.
+//! of their own.
 
 use std::path::Path;
 

@@ -12,7 +12,7 @@ use super::Outcome;
 pub struct Measurement {
     /// The target as written on the command line.
     pub target: String,
-    /// One of the experiment names in `ARCHITECTURE.md`.
+    /// The name of the experiment, such as `sync-latency` or `push-latency`.
     pub experiment: String,
     /// What distinguishes this row from others of the experiment, e.g. `{"direction":"nacos→tandem"}`.
     #[serde(default)]

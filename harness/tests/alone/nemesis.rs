@@ -7,9 +7,9 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use tandem::client::{ClientError, Instance, NacosClient};
+use tandem::cluster::nemesis::{Action, Clocks, apply, capability, find_library, proof, proof_within};
+use tandem::cluster::network::{self, ClientSide, Endpoint, Rule};
 use tandem::cluster::{Cluster, LaunchOptions, Network, launch};
-use tandem::nemesis::{Action, Clocks, apply, capability, find_library, proof, proof_within};
-use tandem::network::{self, ClientSide, Endpoint, Rule};
 use tandem_test_support::wait::eventually_ok;
 use tandem_test_support::{Need, skip};
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use tandem::agreement::content::NodeContent;
-use tandem::agreement::differ::{Place, between};
-use tandem::agreement::members;
-use tandem::agreement::read::{Scope, Source};
 use tandem::client::call::Instance;
 use tandem::cluster::{Cluster, LaunchOptions, TargetSpec, launch};
+use tandem::workload::replicas::content::NodeContent;
+use tandem::workload::replicas::differ::{Place, between};
+use tandem::workload::replicas::members;
+use tandem::workload::replicas::read::{Scope, Source};
 
 use crate::{bench, options};
 

@@ -25,16 +25,13 @@ fn layer(module: &str) -> Option<usize> {
 /// The imports of a file that point upwards, given its path below `src`.
 fn upward(path: &str, text: &str) -> Vec<String> {
     let module = path.split('/').next().unwrap().trim_end_matches(".rs");
-    if ["lib", "main", "released"].contains(&module) || path.contains("tests") {
+    if ["lib", "main"].contains(&module) || path.contains("tests") {
         return Vec::new();
     }
     let Some(own) = layer(module) else { return vec![format!("{module} has no place in LAYERS")] };
     // Tests are at the end of a file and may import everything.
     let code = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
-    // A module may re-export its paths of earlier releases.
-    let lines = code
-        .lines()
-        .filter(|line| !["//", "pub use crate::released::"].iter().any(|it| line.trim_start().starts_with(it)));
+    let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
     let named = lines.flat_map(|line| line.split("crate::").skip(1));
     // `crate::a::b` names one module, `crate::{a::b, c}` two.
     let lists = named.map(|it| match it.strip_prefix('{') {

@@ -1,6 +1,4 @@
-//! Files of released versions still open, and their commands still run. `compat/released` has their files.
-
-mod paths;
+//! Files of released versions still open. `compat/released` has them.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -8,8 +6,6 @@ use std::process::{Command, Output};
 
 use flate2::read::GzDecoder;
 use tempfile::TempDir;
-
-use crate::results_in;
 
 fn tandem(folder: &Path, line: &str) -> (Output, String, String) {
     let done = Command::new(env!("CARGO_BIN_EXE_tandem")).args(line.split(' ')).current_dir(folder).output().unwrap();
@@ -68,7 +64,7 @@ fn a_loss_in_a_history_of_recover_is_found() {
     };
     let changed: String = std::fs::read_to_string(&file).unwrap().lines().map(forgetful).collect();
     std::fs::write(&file, changed).unwrap();
-    let (done, said, _) = tandem(folder.path(), "recover --history 26ea54e-recover.jsonl");
+    let (done, said, _) = tandem(folder.path(), "judge 26ea54e-recover.jsonl");
     assert!(done.status.code() == Some(1) && said.contains("no-lost-instance: fail"), "{said}");
 }
 
@@ -78,27 +74,4 @@ fn released_scenarios_are_read() {
     let (done, said, complained) = tandem(folder.path(), &format!("fault --list {}", names.join(" ")));
     assert!(done.status.success(), "{complained}");
     assert_eq!(said.lines().filter(|it| it.contains(" (about ")).count(), names.len());
-}
-
-#[test]
-fn agree_prints_and_writes_only_its_verdicts_after_one_hint() {
-    let folder = tempfile::tempdir().unwrap();
-    let (done, said, complained) = tandem(folder.path(), "agree --target 3xtandem --ops 0 --json --out .");
-    assert!(done.status.success(), "{said}{complained}");
-    let verdicts: serde_json::Value = serde_json::from_str(&said).unwrap();
-    assert_eq!((&verdicts[0]["target"], &verdicts[0]["outcome"]), (&"3xtandem".into(), &"pass".into()));
-    assert_eq!(std::fs::read_to_string(folder.path().join("agreement.json")).unwrap(), said.trim_end());
-    assert_eq!(complained.lines().filter(|it| it.contains("is now")).count(), 1, "{complained}");
-}
-
-#[test]
-fn persist_kills_a_node_as_often_as_told() {
-    let times = "--set times.before=1 --set times.after=1 --set times.final=1";
-    let folder = tempfile::tempdir().unwrap();
-    let (done, said, complained) =
-        tandem(folder.path(), &format!("persist kills --kills 3 --target tandem {times} --out ."));
-    assert!(done.status.success(), "{said}{complained}");
-    assert_eq!(results_in(folder.path()).faults.len(), 1);
-    let history = std::fs::read_to_string(folder.path().join("history/kills-under-writes-tandem.jsonl")).unwrap();
-    assert_eq!(history.matches(r#""kind":"kill""#).count(), 3);
 }

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use tandem::client::Protocol;
-use tandem::selftest::{self, Trial};
+use tandem::doctor::selftest::{self, Trial};
 
 use crate::options;
 

@@ -9,7 +9,7 @@ use tandem::cluster::kubernetes::{Kubernetes, WORKER_SUBCOMMAND, Workers};
 use tandem::cluster::{Cluster, LaunchOptions, launch};
 use tandem::experiment::load::open_loop::{OpenLoopDone, Slice};
 use tandem::experiment::load::workers::drive;
-use tandem::stats::Round;
+use tandem::results::stats::Round;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::Command;

@@ -3,10 +3,10 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::Args;
 
-use crate::cli::measure::{self, MeasureArgs, Output};
+use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
 use crate::compare::profile::{Planned, Profile};
 use crate::experiment::agreement::AgreementPlan;
@@ -42,9 +42,6 @@ pub(in crate::cli) struct AgreementArgs {
     #[arg(long, value_name = "TIME", default_value = "11s", num_args = 0..=1, default_missing_value = "24h")]
     #[arg(value_parser = duration)]
     watch: Duration,
-    /// The output of the released command `agree`: `agreement.json` in the folder, and only the verdicts with --json
-    #[arg(long, hide = true)]
-    verdicts_only: bool,
     #[command(flatten)]
     measure: MeasureArgs,
 }
@@ -65,22 +62,8 @@ pub(super) async fn run(args: AgreementArgs) -> Result<ExitCode> {
     let limit = Duration::from_secs(u64::from(args.ops / args.rate)) + args.watch + SET_UP;
     let planned = if is_grpc { Planned::new(OverGrpc(plan), limit) } else { Planned::new(plan, limit) };
     let (targets, profile) = (args.measure.targets.len(), Profile::alone("agreement", planned));
-    let mut begun = measure::prepare(args.measure, profile).await?;
-    if args.verdicts_only && matches!(begun.output, Output::Json(_)) {
-        begun.output = Output::Json(verdicts);
-    }
-    let (file, mut written) = (begun.plan.out.join("agreement.json"), Ok(()));
     let held = |results: &Results| {
-        if args.verdicts_only {
-            written = verdicts(results).map_err(Into::into).and_then(|text| std::fs::write(&file, text));
-        }
         results.agreements.len() == targets && results.agreements.iter().all(|it| it.outcome == Outcome::Pass)
     };
-    let code = begun.run(held).await?;
-    written.with_context(|| format!("cannot write {}", file.display()))?;
-    Ok(code)
-}
-
-fn verdicts(results: &Results) -> serde_json::Result<String> {
-    serde_json::to_string_pretty(&results.agreements)
+    measure::prepare(args.measure, profile).await?.run(held).await
 }

@@ -68,7 +68,7 @@ pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
     let profile = Profile { one_at_a_time: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };
     let mut begun = measure::prepare(MeasureArgs { targets: args.targets, run: args.run }, profile).await?;
     begun.parts.options.with_mariadb |= with_mariadb;
-    let (stop, is_json) = (begun.stop.clone(), matches!(begun.output, Output::Json(_)));
+    let (stop, is_json) = (begun.stop.clone(), matches!(begun.output, Output::Json));
     let code = begun.run(|results| tell(results.targets.iter().flat_map(|it| broken(results, it)).collect())).await?;
     if count == 0 || stop.is_cancelled() {
         return Ok(code);

@@ -5,9 +5,6 @@ use std::fmt;
 
 use clap::ValueEnum;
 
-#[doc(hidden)]
-pub use crate::released::in_sdk::*;
-
 named! {
     /// An official client.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, ValueEnum)]

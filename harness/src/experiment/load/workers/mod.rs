@@ -33,7 +33,6 @@ use crate::cluster::Node;
 use crate::experiment::Session;
 use message::{GO, LINE_BYTES_MAX, Order, Report};
 
-#[doc(hidden)]
 pub use fleet::FleetWorkers;
 pub use serve::serve;
 
