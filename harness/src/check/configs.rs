@@ -49,7 +49,7 @@ pub(super) fn configs<'a>(history: &HistoryIndex<'a>) -> BTreeMap<u32, Config<'a
         let Event::ConfigRead(read) = event else { continue };
         let Some(config) = configs.get_mut(&read.config) else { continue };
         config.reads.push((line, read));
-        if calm.is_some_and(|calm| read.sent >= calm) && read.node < history.nodes.len() {
+        if calm.is_some_and(|calm| read.sent >= calm) && !read.is_listener {
             config.last.insert(read.node, (line, read));
         }
     }
@@ -74,8 +74,10 @@ pub(super) fn content_name(content: Option<&str>) -> String {
 /// `node 2 (tandem) reads nothing at 30.112 s (line 4021)`.
 pub(super) fn reads(history: &HistoryIndex<'_>, (line, read): (Line, &ConfigRead)) -> String {
     let (content, at) = (content_name(read.content.as_deref()), when(read.done, line));
-    match read.node.checked_sub(history.nodes.len()) {
-        Some(node) => format!("the listener at {} has {content} at {at}", history.node_name_at(node, read.sent)),
-        None => format!("{} reads {content} at {at}", history.node_name_at(read.node, read.sent)),
+    let node = history.node_name_at(read.node, read.sent);
+    if read.is_listener {
+        format!("the listener at {node} has {content} at {at}")
+    } else {
+        format!("{node} reads {content} at {at}")
     }
 }

@@ -9,7 +9,7 @@ use super::finding::{Evidence, seconds};
 use super::lifetimes::{self, Lifetime};
 use super::looks::{self, Looks, Seen};
 use crate::cluster::spec::TargetSpec;
-use crate::history::{Action, Ended, Event, Fault, Header, LOCK, OpKind, Outcome, Phase, SNAPSHOT_LOADED_BY, Us};
+use crate::history::{Action, Ended, Event, Fault, Header, LOCK, OpKind, Outcome, Phase, Us};
 
 /// Line of the history file, from 1.
 pub(super) type Line = usize;
@@ -27,6 +27,8 @@ pub(super) struct Spell<'a> {
     pub(super) seated: Option<(Us, &'a str)>,
     /// When each official node that the fault has restarted loaded the clients of another member.
     pub(super) loaded: HashMap<usize, Us>,
+    /// The checks of the rehearsal that failed after this replacement: time, line and words.
+    pub(super) failed_checks: Vec<(Us, Line, &'a str)>,
 }
 
 impl Spell<'_> {
@@ -223,23 +225,29 @@ fn spells(events: &[Event]) -> Vec<Spell<'_>> {
     for (position, event) in events.iter().enumerate() {
         let line = position + 1;
         match event {
-            Event::Fault(fault) => {
-                spells.push(Spell { fault, healed: None, proofs: Vec::new(), seated: None, loaded: HashMap::new() });
+            Event::Fault(fault) => spells.push(Spell {
+                fault,
+                healed: None,
+                proofs: Vec::new(),
+                seated: None,
+                loaded: HashMap::new(),
+                failed_checks: Vec::new(),
+            }),
+            Event::Healed { at, fault } if let Some(spell) = numbered(&mut spells, *fault) => {
+                spell.healed = Some((*at, line));
             }
-            Event::Healed { at, fault } => {
-                let of_it = spells.iter_mut().filter(|it| it.fault.fault == *fault);
-                of_it.for_each(|it| it.healed = Some((*at, line)));
+            Event::Proof { fault, bit, .. } if let Some(spell) = numbered(&mut spells, *fault) => {
+                spell.proofs.push((*bit, line));
             }
-            Event::Proof { at, fault, bit, what } => {
-                for spell in spells.iter_mut().filter(|it| it.fault.fault == *fault) {
-                    if let Some(node) = what.strip_prefix(SNAPSHOT_LOADED_BY).and_then(|it| it.parse().ok()) {
-                        spell.loaded.insert(node, *at);
-                        continue;
-                    }
-                    spell.proofs.push((*bit, line));
-                    let kinds = what.strip_prefix("now ").filter(|_| *bit && spell.fault.kind == "become");
-                    spell.seated = spell.seated.or(kinds.and_then(|it| Some((*at, it.split(',').next()?))));
-                }
+            Event::NodeReplaced { at, fault, by } if let Some(spell) = numbered(&mut spells, *fault) => {
+                spell.proofs.push((true, line));
+                spell.seated.get_or_insert((*at, by));
+            }
+            Event::SnapshotLoaded { at, fault, node } if let Some(spell) = numbered(&mut spells, *fault) => {
+                spell.loaded.insert(*node, *at);
+            }
+            Event::CheckFailed { at, fault, what } if let Some(spell) = numbered(&mut spells, *fault) => {
+                spell.failed_checks.push((*at, line, what));
             }
             _ => {}
         }
@@ -248,11 +256,21 @@ fn spells(events: &[Event]) -> Vec<Spell<'_>> {
     spells
 }
 
+fn numbered<'a, 'b>(spells: &'b mut [Spell<'a>], number: usize) -> Option<&'b mut Spell<'a>> {
+    spells.iter_mut().find(|spell| spell.fault.fault == number)
+}
+
 /// When an event ended.
 pub(super) fn latest(event: &Event) -> Us {
     match event {
         Event::Run(_) => 0,
-        Event::Phase { at, .. } | Event::Healed { at, .. } | Event::Proof { at, .. } | Event::GaveUp { at, .. } => *at,
+        Event::Phase { at, .. }
+        | Event::Healed { at, .. }
+        | Event::Proof { at, .. }
+        | Event::NodeReplaced { at, .. }
+        | Event::SnapshotLoaded { at, .. }
+        | Event::CheckFailed { at, .. }
+        | Event::GaveUp { at, .. } => *at,
         Event::Fault(it) => it.at,
         Event::Op(it) => it.done,
         Event::Look(it) => it.done,
@@ -274,6 +292,9 @@ fn describe(event: &Event) -> String {
         Event::Proof { fault, bit, what, .. } => {
             format!("fault {fault} had {} effect: {what}", if *bit { "an" } else { "no" })
         }
+        Event::NodeReplaced { fault, by, .. } => format!("fault {fault} had an effect: {by} has taken the seat"),
+        Event::SnapshotLoaded { node, .. } => format!("node {node} has loaded the clients of another member"),
+        Event::CheckFailed { what, .. } => format!("a check failed: {what}"),
         Event::Op(op) => {
             let what = match op.kind {
                 OpKind::Register => "register",
@@ -333,7 +354,8 @@ fn describe(event: &Event) -> String {
         Event::ConfigRead(it) => {
             let (config, node, sent) = (it.config, it.node, seconds(it.sent));
             let content = content_name(it.content.as_deref());
-            format!("read of configuration {config} at node {node}, sent at {sent}: {content}")
+            let reader = if it.is_listener { "listener" } else { "read" };
+            format!("{reader} of configuration {config} at node {node}, sent at {sent}: {content}")
         }
         Event::Change(it) => {
             let made = if it.is_made { "acknowledged" } else { "not acknowledged" };

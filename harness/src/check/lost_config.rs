@@ -36,7 +36,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         });
         let wrong: Vec<_> = wrong.collect();
         let Some(&(publish, read)) = wrong.first() else { continue };
-        let is_official = |node: usize, at| !history.was_tandem(node % history.nodes.len().max(1), at);
+        let is_official = |node: usize, at| !history.was_tandem(node, at);
         let is_of_official = config.publishes.iter().all(|(_, it)| is_official(it.node, it.sent))
             && wrong.iter().any(|(_, (_, it))| is_official(it.node, it.sent));
         finding.of_tandem += u64::from(!is_of_official);
@@ -61,7 +61,7 @@ fn is_right(config: &Config<'_>, publish: &Publish, read: &ConfigRead) -> bool {
 
 /// Whether the node must know of the publish by the time of the read.
 fn is_due(history: &HistoryIndex<'_>, config: &Config<'_>, publish: &Publish, read: &ConfigRead) -> bool {
-    let mut nodes = config.publishes.iter().map(|it| it.1.node).chain([read.node % history.nodes.len().max(1)]);
+    let mut nodes = config.publishes.iter().map(|it| it.1.node).chain([read.node]);
     let is_affected = |node: usize| {
         let mut faults = history.faults.iter().filter(|it| it.involves(node) && it.fault.kind != "snapshot");
         faults.any(|it| it.fault.at <= read.done && it.until().saturating_add(RETRIES) >= publish.sent)

@@ -10,8 +10,7 @@
 //! | starts | the HTTP clients that it owns expire, because it takes no heartbeats yet | [`RENEWAL`] after it answers |
 //! | hangs | the same | [`RENEWAL`] after a look that it has left unanswered for [`HANG`] |
 //!
-//! For *agreement*, a check of the rehearsal that has failed is a violation. The history has it as a further proof of the
-//! replacement, without effect.
+//! For *agreement*, a check of the rehearsal that has failed is a violation.
 
 use std::collections::BTreeSet;
 
@@ -36,10 +35,9 @@ fn replacements<'a, 'b>(history: &'b HistoryIndex<'a>) -> impl Iterator<Item = &
 
 /// Reports the checks of the rehearsal that have failed.
 pub(super) fn failed_checks(history: &HistoryIndex<'_>, finding: &mut Finding) {
-    for &(_, line) in replacements(history).flat_map(|it| &it.proofs).filter(|it| !it.0) {
-        let Some(Event::Proof { at, what, .. }) = history.event(line) else { continue };
+    for &(at, line, what) in replacements(history).flat_map(|spell| &spell.failed_checks) {
         finding.of_tandem += 1;
-        finding.violated(history, || (format!("{what}, at {}", when(*at, line)), vec![line]));
+        finding.violated(history, || (format!("{what}, at {}", when(at, line)), vec![line]));
     }
 }
 

@@ -135,7 +135,7 @@ async fn rehearse(
     let judged = played?;
     let failure = judged.events.iter().find_map(|event| match event {
         Event::GaveUp { reason, .. } => Some(reason),
-        Event::Proof { bit: false, what, .. } => Some(what),
+        Event::Proof { bit: false, what, .. } | Event::CheckFailed { what, .. } => Some(what),
         _ => None,
     });
     let changes = [

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Event, restarts};
+use super::{Event, prose, restarts};
 
 /// Maximum number of events that are kept. A run of ten minutes has half a million.
 pub(super) const EVENTS_MAX: usize = 5_000_000;
@@ -50,5 +50,5 @@ pub fn read<E: DeserializeOwned>(path: &Path) -> Result<Vec<E>> {
 /// # Errors
 /// As [`read`].
 pub fn load(path: &Path) -> Result<Vec<Event>> {
-    read(path).or_else(|error| read(path).map(restarts::events).map_err(|_| error))
+    read(path).map(prose::converted).or_else(|error| read(path).map(restarts::events).map_err(|_| error))
 }

@@ -7,6 +7,7 @@
 
 pub(crate) mod addresses;
 mod file;
+mod prose;
 mod recorder;
 mod restarts;
 pub(crate) mod spans;
@@ -19,9 +20,6 @@ pub(crate) use recorder::Recorder;
 
 /// Microseconds since the beginning of the run.
 pub type Us = u64;
-
-/// Begins the proof that a starting official node has loaded the clients of another member. The number of the node follows.
-pub(crate) const SNAPSHOT_LOADED_BY: &str = "a snapshot of the clients is loaded by node ";
 
 /// A line of the history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -54,6 +52,33 @@ pub enum Event {
         /// Whether the fault had an effect.
         bit: bool,
         /// The evidence in words, with a count.
+        what: String,
+    },
+    /// Another server has taken the seats of the nodes of a `become` fault. This proves its effect.
+    NodeReplaced {
+        /// Time at which the server was started.
+        at: Us,
+        /// Number of the fault.
+        fault: usize,
+        /// Kind of the server, as in [`Header::nodes`].
+        by: String,
+    },
+    /// An official node of 2.x or 3.x that starts after a fault has loaded the clients of another member.
+    SnapshotLoaded {
+        /// Time at which its log said so.
+        at: Us,
+        /// Number of the fault.
+        fault: usize,
+        /// Position of the node.
+        node: usize,
+    },
+    /// A check of the rehearsal has failed.
+    CheckFailed {
+        /// Time of the check.
+        at: Us,
+        /// Number of the fault that is the latest replacement.
+        fault: usize,
+        /// The failure in words.
         what: String,
     },
     /// An operation of a simulated client on ephemeral data, failover included.
@@ -331,8 +356,11 @@ pub struct Publish {
 pub struct ConfigRead {
     /// Number of the configuration.
     pub config: u32,
-    /// Node that received the request. The number of nodes plus `n` stands for the listener at node `n`.
+    /// Node that received the request.
     pub node: usize,
+    /// Whether this is the content that the listener at that node has, and not the node's response.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_listener: bool,
     /// Time at which the request was sent.
     pub sent: Us,
     /// Time of the answer.

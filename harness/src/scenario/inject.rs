@@ -11,7 +11,7 @@ use super::rehearsal::Rehearsal;
 use super::run::Context;
 use crate::cluster::nemesis::{self, Action as Deed, Applied};
 use crate::cluster::network::{Endpoint, Rule};
-use crate::cluster::{Capability, Cluster};
+use crate::cluster::{Capability, Cluster, NodeKind};
 
 /// How long to wait for the effect of a one-time fault.
 const EFFECT_LIMIT: Duration = Duration::from_secs(12);
@@ -23,8 +23,8 @@ pub(super) struct Begun {
     pub(super) what: String,
     /// When it began, if no deed tells that.
     pub(super) since: Option<Instant>,
-    /// When another server took the seat.
-    pub(super) seated: Option<Instant>,
+    /// When another server took the seat, and its kind.
+    pub(super) seated: Option<(Instant, NodeKind)>,
     /// The applied deeds, in order.
     pub(super) done: Vec<Applied>,
     /// The deeds that end the fault; empty for one-time faults.
@@ -74,11 +74,11 @@ pub(super) async fn replace(
             rehearsal.before(cluster, node, fault).await?;
         }
         begun.since.get_or_insert_with(Instant::now);
-        begun.seated = Some(cluster.hand_over(node, successor, context.options).await?.into());
+        let started = cluster.hand_over(node, successor, context.options).await?;
+        begun.seated = Some((started.into(), cluster.node(node)?.kind));
         rehearsal.iter().for_each(|it| it.seated(cluster, node));
     }
-    let now: Vec<_> = nodes.iter().filter_map(|it| Some(cluster.nodes.get(*it)?.kind.name())).collect();
-    (begun.restarted, begun.proof) = (nodes.to_vec(), Some((true, format!("now {}", now.join(", ")))));
+    begun.restarted = nodes.to_vec();
     Ok(begun)
 }
 

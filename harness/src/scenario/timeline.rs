@@ -18,7 +18,7 @@ use super::run::Context;
 use super::snapshot_watch::SnapshotWatch;
 use crate::cluster::nemesis::{Action as Deed, Applied};
 use crate::cluster::{Cluster, HangWatch};
-use crate::history::{Event, Fault, Recorder, SNAPSHOT_LOADED_BY, Us};
+use crate::history::{Event, Fault, Recorder, Us};
 use crate::workload::Observer;
 
 /// Precision of the end of faults.
@@ -181,8 +181,11 @@ impl<'a> Timeline<'a> {
         self.context.progress.line(&format!("{}: {}", self.cluster.target, begun.what));
         self.recorder.add(Event::Fault(Fault { at, fault: number, kind: action.to_string(), nodes, what: begun.what }));
         if let Some((bit, what)) = begun.proof {
-            let at = self.recorder.at(begun.seated.unwrap_or_else(Instant::now));
-            self.recorder.add(Event::Proof { at, fault: number, bit, what });
+            self.recorder.add(Event::Proof { at: self.recorder.now(), fault: number, bit, what });
+        }
+        if let Some((started, kind)) = begun.seated {
+            let by = kind.name().to_owned();
+            self.recorder.add(Event::NodeReplaced { at: self.recorder.at(started), fault: number, by });
         }
         let state = if !begun.undo.is_empty() {
             State::Holds { done: begun.done, undo: begun.undo }
@@ -291,8 +294,7 @@ impl<'a> Timeline<'a> {
         for it in &mut self.active {
             let State::Answering { nodes, began, hung, snapshots, .. } = &mut it.state else { continue };
             for node in snapshots.loaded() {
-                let what = format!("{SNAPSHOT_LOADED_BY}{node}");
-                self.recorder.add(Event::Proof { at: self.recorder.now(), fault: it.number, bit: true, what });
+                self.recorder.add(Event::SnapshotLoaded { at: self.recorder.now(), fault: it.number, node });
             }
             self.cluster.demand_running(nodes).await?;
             if hung.is_due(began.elapsed()) {

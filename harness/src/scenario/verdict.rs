@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result};
 use super::beside::comparable_count;
 use super::file::Shape;
 use crate::check::{Check, Finding, Judgement, Verdict, judge};
+use crate::cluster::NodeKind;
 use crate::cluster::spec::{Kind, TargetSpec};
 use crate::history::Event;
 use crate::results::{Fault, Outcome, TimelineSample};
@@ -38,7 +39,8 @@ impl JudgedRun {
     /// # Errors
     /// When the history has no header.
     pub fn of(shape: Shape, events: Vec<Event>) -> Result<Self> {
-        let seats_tandem = |it: &Event| matches!(it, Event::Proof { what, .. } if what.starts_with("now tandem"));
+        let seats_tandem =
+            |event: &Event| matches!(event, Event::NodeReplaced { by, .. } if by == NodeKind::Tandem.name());
         let shape = if shape == Shape::Nacos && events.iter().any(seats_tandem) { Shape::Mixed } else { shape };
         let judgement = judge(&events).context("the history has no beginning")?;
         Ok(Self { judgement, shape, events, issues: Vec::new(), beside: None, official_violations: BTreeMap::new() })

@@ -127,7 +127,7 @@ impl Configs {
     pub(super) async fn read(&self, (node, client): &Server, config: u32) -> Option<ConfigRead> {
         let sent = self.recorder.now();
         let content = content(client, &self.data_id(config)).await.ok()?;
-        Some(ConfigRead { config, node: *node, sent, done: self.recorder.now(), content })
+        Some(ConfigRead { config, node: *node, is_listener: false, sent, done: self.recorder.now(), content })
     }
 
     pub(super) fn data_id(&self, config: u32) -> String {

@@ -79,14 +79,15 @@ impl Configs {
     async fn record_when_known(&self, config: u32, right: Option<&str>, heard: &[Heard]) {
         let deadline = Instant::now() + Duration::from_micros(NOTICE_LIMIT);
         let at = async |(server, heard): (&Server, &Heard)| {
-            for node in [server.0, self.servers.len() + server.0] {
+            for is_listener in [false, true] {
                 loop {
                     let (is_late, now) = (Instant::now() > deadline, self.recorder.now());
-                    let read = match node == server.0 {
-                        true => self.read(server, config).await,
-                        false => heard.lock().clone().map(|content| ConfigRead {
+                    let read = match is_listener {
+                        false => self.read(server, config).await,
+                        true => heard.lock().clone().map(|content| ConfigRead {
                             config,
-                            node,
+                            node: server.0,
+                            is_listener,
                             sent: now,
                             done: now,
                             content,

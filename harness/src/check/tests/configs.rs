@@ -14,7 +14,14 @@ fn publish(config: u32, outcome: Outcome) -> Event {
 }
 
 fn read(config: u32, node: usize, at: Us, content: Option<&str>) -> Event {
-    Event::ConfigRead(ConfigRead { config, node, sent: at * S, done: at * S, content: content.map(str::to_owned) })
+    Event::ConfigRead(ConfigRead {
+        config,
+        node,
+        is_listener: false,
+        sent: at * S,
+        done: at * S,
+        content: content.map(str::to_owned),
+    })
 }
 
 /// Configuration 0 is acknowledged and kept. Configuration 1 has this outcome, and these last reads from node 0 on.

@@ -5,7 +5,7 @@ use super::judged;
 use super::tale::{Fate, S, Tale, op};
 use crate::cluster::ring::responsible;
 use crate::history::addresses::client_address;
-use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, SNAPSHOT_LOADED_BY, Us};
+use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, Us};
 use crate::scenario::{JudgedRun, Shape, share_violations};
 
 const ADDRESSES: [&str; 3] = ["10.0.0.1:8848", "10.0.0.2:8848", "10.0.0.3:8848"];
@@ -88,7 +88,7 @@ fn restart(third: &str, is_logged: bool, backs: &[(u32, Us, &[usize])]) -> Judge
         tale.fates[*instance as usize] = Fate::LeavesAt(*left);
         tale.lies.extend(nodes.iter().map(|node| (*node, *instance, 37, 60, true)));
     }
-    let loaded = Event::Proof { at: 30 * S, fault: 0, bit: true, what: format!("{SNAPSHOT_LOADED_BY}1") };
+    let loaded = Event::SnapshotLoaded { at: 30 * S, fault: 0, node: 1 };
     tale.others.extend(is_logged.then_some(loaded));
     let mut events = tale.events();
     for event in &mut events {
@@ -171,7 +171,7 @@ fn an_old_content_is_excused_only_if_no_tandem_node_has_written_or_alone_serves_
         }
         tale.others.extend((0..3).map(|node| {
             let content = Some(if node == reader { "v50" } else { "v51" }.to_owned());
-            Event::ConfigRead(ConfigRead { config: 0, node, sent: 75 * S, done: 75 * S, content })
+            Event::ConfigRead(ConfigRead { config: 0, node, is_listener: false, sent: 75 * S, done: 75 * S, content })
         }));
         tale
     };
@@ -196,7 +196,7 @@ fn replicas_that_differ_have_no_origin_and_so_no_excuse() {
 /// again at 23 s.
 fn replaced(old: &str, new: &str, lies: &[Lie]) -> Tale {
     let mut tale = Tale { fault: "become", proof: None, ..tale(old, Check::NoLostInstance, lies) };
-    tale.others.push(Event::Proof { at: 22 * S, fault: 0, bit: true, what: format!("now {new}") });
+    tale.others.push(Event::NodeReplaced { at: 22 * S, fault: 0, by: new.to_owned() });
     tale.others.push(Event::Op(Op { due: 21 * S, ..op(OpKind::Register, 5, 23 * S) }));
     tale
 }
@@ -244,7 +244,7 @@ fn a_run_counts_once_a_tandem_node_takes_a_seat() {
         let mut tale = replaced("nacos", new, &[]);
         tale.header.checks = vec![Check::Agreement.name().to_owned()];
         let what = "node 1 serves the offline instance".to_owned();
-        tale.others.extend(is_check_failed.then_some(Event::Proof { at: 50 * S, fault: 0, bit: false, what }));
+        tale.others.extend(is_check_failed.then_some(Event::CheckFailed { at: 50 * S, fault: 0, what }));
         let judged = JudgedRun::of(Shape::Nacos, tale.events()).unwrap();
         (judged.is_shown_only(), judged.verdict())
     };

@@ -114,10 +114,10 @@ pub struct Step {
     pub rate: Option<u32>,
     /// For `clock`: the size of the jump in seconds, forward or backward.
     pub by: Option<f64>,
-    /// For `become`: the new kind of server, written as in targets: `tandem`, `nacos@1.4.1`. For `partition`, where files
-    /// call it `port`: the only port whose calls are lost.
-    #[serde(alias = "port")]
+    /// For `become`: the new kind of server, written as in targets: `tandem`, `nacos@1.4.1`.
     pub kind: Option<String>,
+    /// For `partition`: the only port whose calls are lost.
+    pub port: Option<String>,
     /// For `random`: the possible actions.
     #[serde(default)]
     pub of: Vec<Action>,
@@ -152,6 +152,7 @@ impl Step {
             rate: None,
             by: None,
             kind: None,
+            port: None,
             of: Vec::new(),
             every: None,
             times: None,
@@ -160,7 +161,7 @@ impl Step {
 
     /// The name of the port that a partition is limited to, and its distance from the HTTP port.
     pub(in crate::scenario) fn port(&self) -> Option<(&'static str, i16)> {
-        PORTS.into_iter().find(|(name, _)| self.action == Action::Partition && self.kind.as_deref() == Some(name))
+        PORTS.into_iter().find(|(name, _)| self.port.as_deref() == Some(name))
     }
 
     /// Whether the action affects links, so that `from` matters.
@@ -199,9 +200,10 @@ impl Step {
         ensure!(percent > 0.0 && percent <= 100.0, "`percent` is above 0 and at most 100");
         ensure!(self.rate != Some(0), "`rate` is at least 1 kB/s");
         ensure!(self.by.is_none_or(|by| by.is_finite() && by.abs() <= 1e9), "`by` is no jump of a clock");
-        if let Some(port) = self.kind.as_ref().filter(|_| self.action == A::Partition) {
+        if let Some(port) = &self.port {
             ensure!(self.port().is_some(), "there is no port {port:?}; `port` is \"http\", \"raft\" or \"members\"");
-        } else if let Some(kind) = &self.kind {
+        }
+        if let Some(kind) = &self.kind {
             let kind: Kind = kind.parse()?;
             ensure!(matches!(kind, Kind::Tandem | Kind::Nacos(_)), "no {kind} can take a seat; tandem and nacos can");
         }
@@ -238,8 +240,8 @@ impl Step {
             ),
             ("rate", self.rate.is_some(), action == A::SlowLink, action == A::SlowLink),
             ("by", self.by.is_some(), action == A::Clock, action == A::Clock),
-            ("kind` or `port", self.kind.is_some(), matches!(action, A::Become | A::Partition), false),
-            ("kind", self.kind.is_some(), true, action == A::Become),
+            ("port", self.port.is_some(), action == A::Partition, false),
+            ("kind", self.kind.is_some(), action == A::Become, action == A::Become),
             ("of", !self.of.is_empty(), action == A::Random, action == A::Random),
             ("every", self.every.is_some(), action == A::Random, action == A::Random),
         ];

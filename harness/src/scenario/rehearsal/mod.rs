@@ -157,7 +157,7 @@ impl Rehearsal {
 
     fn failed(&self, what: String) {
         let fault = self.replacement.load(Ordering::Relaxed);
-        self.recorder.add(Event::Proof { at: self.recorder.now(), fault, bit: false, what });
+        self.recorder.add(Event::CheckFailed { at: self.recorder.now(), fault, what });
     }
 }
 
