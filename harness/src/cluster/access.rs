@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::mariadb::URL_PARAMETERS;
 use super::options::LaunchOptions;
 use crate::client::tls::Tls;
 use crate::client::{Access, Api, Credentials, Protocol};
@@ -109,7 +108,7 @@ impl LaunchOptions {
     /// Prepares for an operator's users, whose passwords are unknown, and for the parameters of the operator's JDBC URL.
     pub(crate) fn copy_cluster(&mut self, url_parameters: &str, needs_login: bool) {
         (self.access.administrator, self.access.authenticates) = (Some(OWN_ADMINISTRATOR), needs_login);
-        self.properties.insert(URL_PARAMETERS.to_owned(), url_parameters.to_owned());
+        self.url_parameters = url_parameters.to_owned();
         // The checks of a scenario read by `/v1`.
         self.properties.retain(|key, _| !key.starts_with("nacos.core.api.compatibility."));
     }

@@ -14,7 +14,7 @@ use super::kubernetes::{Namespace, Pod};
 use super::local::Process;
 use super::mariadb::MariaDb;
 use super::nacos::{self, Nacos};
-use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice, WITH_CONSOLE};
+use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::{CONSOLE_OFFSET, Ports};
 use super::process::{self, CommandLine};
 use super::reference::{Artifact, CacheState, DEFAULT_VERSION};
@@ -49,7 +49,7 @@ pub(super) enum Launcher {
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
 /// [`LaunchOptions::keep_logs`] names a folder.
 pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
-    let has_setup = options.setup()?.is_some();
+    let has_setup = options.setup.is_some();
     if let Some(urls) = spec.urls() {
         ensure!(!has_setup, "{spec} runs already, so it cannot be set up");
         let mut cluster = remote::join(spec, urls, options).await?;
@@ -502,10 +502,10 @@ impl Launcher {
             Self::Rnacos(rnacos) => rnacos.command(seat, options)?,
             Self::Image { image, .. } => bail!("{image} is no program of this machine"),
         };
-        if let Some(setup) = options.setup()? {
+        if let Some(setup) = &options.setup {
             // A Tandem node must learn the zone of 2.x and 3.x members. Beside 1.4, its operator gives it theirs.
             let zone =
-                if matches!(self, Self::Nacos(_)) || !cluster.is_nacos_2() { setup.jvm_zone } else { "UTC".to_owned() };
+                if matches!(self, Self::Nacos(_)) || !cluster.is_nacos_2() { setup.jvm_zone.as_str() } else { "UTC" };
             command.variables.push(("TZ".into(), zone.into()));
         }
         if let Network::Own { clocks: Clocks::Settable, .. } = &options.network {
@@ -547,7 +547,7 @@ impl Launcher {
             // Only the launcher of the Maven artifacts starts the console by its port.
             _ => options.nacos_home.is_some(),
         };
-        options.properties.contains_key(WITH_CONSOLE) && self.is_of_nacos_3(seat, options) && !lacks_port
+        options.with_console && self.is_of_nacos_3(seat, options) && !lacks_port
     }
 
     /// A node before its start.
@@ -566,7 +566,7 @@ impl Launcher {
             let key = if options.properties.contains_key(nacos2::MEMBER_OF) { nacos2::MEMBER_OF } else { COMPAT };
             launch = format!("{launch}, with {key}={version}");
         }
-        if let Some(setup) = options.setup()?.filter(|_| !matches!(self, Self::Image { .. })) {
+        if let Some(setup) = options.setup.as_ref().filter(|_| !matches!(self, Self::Image { .. })) {
             launch = format!("{launch}, set-up {setup}");
         }
         Ok(Node {

@@ -19,9 +19,6 @@ use crate::cluster::guard::Guard;
 /// The property that chooses the database of a node.
 pub const PLATFORM: &str = "spring.datasource.platform";
 
-/// The property of [`LaunchOptions`] with further parameters of the JDBC URL. They replace the usual ones of the same name.
-pub(super) const URL_PARAMETERS: &str = "harness.url-parameters";
-
 /// Time in which the server must accept connections.
 const START_LIMIT: Duration = Duration::from_secs(60);
 
@@ -61,7 +58,7 @@ impl MariaDb {
     /// When it is not installed or does not start.
     pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
         let database = Self::start_with(String::new(), None, options).await?;
-        let schema = options.setup()?.and_then(|setup| setup.schema);
+        let schema = options.setup.clone().and_then(|setup| setup.schema);
         if options.access.authenticates && schema.is_some_and(|version| version.starts_with("3.")) {
             // These tables come without a user.
             options.properties.entry("tandem.auth.password".to_owned()).or_insert_with(|| FIRST_USER.to_owned());
@@ -78,7 +75,7 @@ impl MariaDb {
         host: Option<Ipv4Addr>,
         options: &mut LaunchOptions,
     ) -> Result<Self> {
-        let setup = options.setup()?.unwrap_or_default();
+        let setup = options.setup.clone().unwrap_or_default();
         let schema = match &setup.schema {
             Some(version) => setup::migrated(&schema_of(version, options).await?, &schema),
             None => setup::statements(&schema).to_owned(),
@@ -86,8 +83,8 @@ impl MariaDb {
         let (at_start, chosen, host) = (options.clone(), setup.clone(), host.unwrap_or(Ipv4Addr::LOCALHOST));
         let database = tokio::task::spawn_blocking(move || Self::start(&schema, &chosen, host, &at_start)).await??;
         Box::pin(dump::load(database.address, setup.database, options)).await?;
-        let properties = database.properties(&setup, options.properties.get(URL_PARAMETERS).map_or("", String::as_str));
-        options.properties.extend(properties.chain([(setup::PROPERTY.to_owned(), setup.to_string())]));
+        options.properties.extend(database.properties(&setup, &options.url_parameters));
+        options.setup = Some(setup);
         Ok(database)
     }
 

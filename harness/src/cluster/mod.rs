@@ -124,8 +124,8 @@ pub struct Cluster {
     access: Arc<Access>,
     /// The database of the nodes, which ends after them.
     database: Option<mariadb::MariaDb>,
-    /// The properties of all nodes, if Tandem nodes can be members of this cluster of Nacos 2.x or 3.x.
-    shared: Option<std::collections::BTreeMap<String, String>>,
+    /// What all nodes share, if Tandem nodes can be members of this cluster of Nacos 2.x or 3.x.
+    shared: Option<nacos2::Shared>,
     /// The stopped nodes that have given their seat to another one.
     retired: Vec<swap::Retired>,
     /// What the checks before replacements have said.

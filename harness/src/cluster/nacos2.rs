@@ -1,6 +1,7 @@
 //! Clusters of Nacos 2.x or 3.x that Tandem nodes may join. Their members share a database with the official tables, an
 //! identity, and the version (`compat/spec/members-2.md`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -9,6 +10,7 @@ use super::launch::{Launcher, find_launchers};
 use super::mariadb::{MariaDb, PLATFORM};
 use super::network::Endpoint;
 use super::options::COMPAT;
+use super::setup::Setup;
 use super::spec::Kind;
 use super::{Cluster, LaunchOptions, Node, NodeKind, TargetSpec};
 
@@ -30,6 +32,13 @@ pub(super) fn is_meant(spec: &TargetSpec, options: &LaunchOptions) -> bool {
 /// The version of Nacos that a cluster of only Tandem nodes came from, if a property names one.
 fn former_version<'a>(spec: &TargetSpec, options: &'a LaunchOptions) -> Option<&'a String> {
     options.properties.get(MEMBER_OF).filter(|it| spec.is_all_tandem() && spec.node_count() > 1 && !it.is_empty())
+}
+
+/// The options that all members have in common.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Shared {
+    properties: BTreeMap<String, String>,
+    setup: Option<Setup>,
 }
 
 /// Starts the database, unless the options name one, and gives the cluster the properties of all its nodes.
@@ -62,7 +71,7 @@ pub(super) async fn share(
         let host = cluster.fabric.as_ref().map(|fabric| fabric.address(Endpoint::Clients));
         cluster.database = Some(MariaDb::start_with(nacos.schema()?, host, &mut shared).await?);
     }
-    cluster.shared = Some(shared.properties);
+    cluster.shared = Some(Shared { properties: shared.properties, setup: shared.setup });
     Ok(())
 }
 
@@ -80,7 +89,7 @@ impl Cluster {
 
     /// Whether the cluster is known to offer no locks. One that came from Nacos 2.x has none before `finish`.
     pub(crate) fn lacks_locks(&self) -> bool {
-        let came_from = self.shared.as_ref().and_then(|shared| shared.get(MEMBER_OF));
+        let came_from = self.shared.as_ref().and_then(|shared| shared.properties.get(MEMBER_OF));
         came_from.is_some_and(|version| version.starts_with("2.")) || self.nodes.iter().any(Node::lacks_locks)
     }
 
@@ -92,15 +101,15 @@ impl Cluster {
     /// The kind of a further node. In such a cluster, real Nacos without a version is of the cluster's version.
     pub(super) fn with_version(&self, kind: &Kind) -> Kind {
         match (kind, &self.shared) {
-            (Kind::Nacos(None), Some(shared)) => Kind::Nacos(shared.get(COMPAT).cloned()),
+            (Kind::Nacos(None), Some(shared)) => Kind::Nacos(shared.properties.get(COMPAT).cloned()),
             _ => kind.clone(),
         }
     }
 
     /// The options of a node, with what all members share.
     pub(super) fn with_shared(&self, options: &LaunchOptions) -> LaunchOptions {
-        let mut properties = self.shared.clone().unwrap_or_default();
+        let Shared { mut properties, setup } = self.shared.clone().unwrap_or_default();
         properties.extend(options.properties.clone());
-        LaunchOptions { properties, ..options.clone() }
+        LaunchOptions { properties, setup: options.setup.clone().or(setup), ..options.clone() }
     }
 }

@@ -10,10 +10,11 @@ use crate::cluster::nemesis::Clocks;
 use crate::cluster::network::ClientSide;
 
 use super::access::{AccessOptions, OPERATORS_LOG_IN};
+use super::dump::Dump;
 use super::kubernetes::Kubernetes;
 use super::mariadb::PLATFORM;
 use super::progress::{Progress, Silent};
-use super::setup;
+use super::setup::Setup;
 use super::spec::TargetSpec;
 
 /// Default time limit for a start. The slowest observed start took 110 s, on a machine with load 40
@@ -25,12 +26,6 @@ pub(crate) const PUSH_DELAY: &str = "nacos.naming.push.pushTaskDelay";
 
 /// The property with the version of Nacos that a Tandem node stands in for. Real Nacos ignores it.
 pub(crate) const COMPAT: &str = "tandem.compat";
-
-/// The beginning of the properties that no node gets.
-const OF_THE_HARNESS: &str = "harness.";
-
-/// The property with which processes of Nacos 3, and those that stand in for it, open the port of their console.
-pub(crate) const WITH_CONSOLE: &str = "harness.console";
 
 /// The delays of real Nacos, in ms, that a tuned target sets to 0: replication in 1.x, replication and push from 2.0 on.
 /// Its task queues are still polled every 100 ms.
@@ -133,6 +128,14 @@ pub struct LaunchOptions {
     pub guard_program: Option<PathBuf>,
     /// Whether each cluster keeps its configurations in a MariaDB of its own.
     pub with_mariadb: bool,
+    /// The set-up of that database, if one was asked for or the harness has started a database.
+    pub setup: Option<Setup>,
+    /// The dump with which that database begins.
+    pub dump: Option<Dump>,
+    /// Further parameters of its JDBC URL. They replace the usual ones of the same name.
+    pub url_parameters: String,
+    /// Whether processes of Nacos 3, and those that stand in for it, open the port of their console.
+    pub with_console: bool,
     /// Protocol, namespace and credentials of the clients.
     pub access: AccessOptions,
     /// The Kubernetes cluster in which nodes run; by default they run on this machine.
@@ -159,6 +162,10 @@ impl Default for LaunchOptions {
             network: Network::default(),
             guard_program: None,
             with_mariadb: false,
+            setup: None,
+            dump: None,
+            url_parameters: String::new(),
+            with_console: false,
             access: AccessOptions::default(),
             kubernetes: None,
         }
@@ -169,8 +176,7 @@ impl LaunchOptions {
     /// These options with what the suffixes of a target and the set-up say. Properties that are set stay.
     pub(super) fn for_target(&self, target: &TargetSpec) -> Self {
         let mut options = self.clone();
-        options.with_mariadb |=
-            self.properties.contains_key(setup::PROPERTY) && !self.properties.contains_key(PLATFORM);
+        options.with_mariadb |= self.setup.is_some() && !self.properties.contains_key(PLATFORM);
         options.access.protocol = target.protocol.unwrap_or(self.access.protocol);
         for delay in DELAYS.into_iter().filter(|_| target.is_tuned) {
             options.properties.entry(delay.to_owned()).or_insert_with(|| "0".to_owned());
@@ -204,8 +210,7 @@ impl LaunchOptions {
 
     /// The additional properties of a node. Later ones take precedence.
     pub(crate) fn properties_of(&self, node: usize) -> impl Iterator<Item = (&String, &String)> {
-        let of_all = self.properties.iter().filter(|(key, _)| !key.starts_with(OF_THE_HARNESS));
-        of_all.chain(self.node_properties.get(&node).into_iter().flatten())
+        self.properties.iter().chain(self.node_properties.get(&node).into_iter().flatten())
     }
 }
 
@@ -227,6 +232,8 @@ impl std::fmt::Debug for LaunchOptions {
             .field("record", &self.record)
             .field("network", &self.network)
             .field("guard_program", &self.guard_program)
+            .field("setup", &self.setup)
+            .field("dump", &self.dump)
             .field("kubernetes", &self.kubernetes)
             .finish_non_exhaustive()
     }

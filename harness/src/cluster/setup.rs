@@ -12,9 +12,6 @@ use super::reference::Artifact;
 use super::spec::is_first_generation;
 use crate::spelling;
 
-/// The property of [`LaunchOptions`] that holds the set-up. No node gets it.
-pub(super) const PROPERTY: &str = "harness.setup";
-
 /// The time zone of the official image.
 const IMAGE_ZONE: &str = "Asia/Shanghai";
 
@@ -36,7 +33,7 @@ named! {
 
 /// A set-up, as `--setup` writes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Setup {
+pub struct Setup {
     /// Time zone of official nodes. Tandem nodes have UTC, like their image.
     pub(super) jvm_zone: String,
     /// Offset of the database server from UTC, such as `+08:00`.
@@ -126,13 +123,8 @@ impl LaunchOptions {
             !self.properties.contains_key(PLATFORM),
             "--setup starts a database, so leave out the property {PLATFORM}"
         );
-        self.properties.insert(PROPERTY.to_owned(), setup.to_string());
+        self.setup = Some(setup.clone());
         Ok(())
-    }
-
-    /// The set-up, if one was asked for or the harness has started a database.
-    pub(super) fn setup(&self) -> Result<Option<Setup>> {
-        self.properties.get(PROPERTY).map(|it| it.parse()).transpose()
     }
 }
 

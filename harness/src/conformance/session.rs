@@ -15,7 +15,7 @@ use super::logins::{self, AUTH};
 use super::recording::Recordings;
 use super::runner;
 use crate::cluster::nacos::is_naming_only;
-use crate::cluster::options::{PUSH_DELAY, WITH_CONSOLE};
+use crate::cluster::options::PUSH_DELAY;
 use crate::cluster::spec::{Kind, is_first_generation};
 use crate::cluster::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch};
 use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
@@ -247,7 +247,7 @@ pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &L
     }
     let is_about_console = |key: &String| key.starts_with("nacos.console.") || key == "nacos.deployment.type";
     if sequence == "v3" && !given.properties.keys().any(is_about_console) {
-        options.properties.insert(WITH_CONSOLE.to_owned(), true.to_string());
+        options.with_console = true;
     }
     if sequence == GRPC {
         // Official servers speak TLS on this port once they have a certificate.

@@ -7,7 +7,7 @@ mod statements;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -22,10 +22,6 @@ use super::setup::DatabaseServer;
 use crate::client::text::excerpt;
 use crate::text_file;
 
-/// The properties of [`LaunchOptions`] with the file, and with the database in it.
-const FILE: &str = "harness.dump.file";
-const DATABASE: &str = "harness.dump.database";
-
 const TABLES: &str = "config_info config_info_aggr config_info_beta config_info_gray config_info_tag config_tags_relation \
     group_capacity his_config_info tenant_capacity tenant_info users roles permissions";
 /// The beginning of a statement about a table or a database, up to its name.
@@ -34,6 +30,14 @@ const BEGINNING: &str = r"(?ix-u)^(
     DELETE\s+FROM | TRUNCATE(?:\s+TABLE)? | CREATE\s+(?:UNIQUE\s+)?INDEX\s+\S+\s+ON
     )\b\s*(?:(`[^`]+`|[\w$]+)\s*\.\s*)?(`[^`]+`|[\w$-]+)";
 const STATEMENT_LIMIT: Duration = Duration::from_secs(600);
+
+/// A dump that was checked.
+#[derive(Debug, Clone)]
+pub struct Dump {
+    file: PathBuf,
+    /// The database of Nacos in it; empty if it names none.
+    database: String,
+}
 
 /// A statement about a table of Nacos.
 struct Change {
@@ -105,8 +109,7 @@ impl LaunchOptions {
                 "the statement in line {line} is not UTF-8: dump with --default-character-set=utf8mb4, and save it as UTF-8"
             );
         }
-        let file = path.canonicalize()?.into_os_string().into_string().ok().context("its path is not UTF-8")?;
-        self.properties.extend([(FILE.to_owned(), file), (DATABASE.to_owned(), database.clone())]);
+        self.dump = Some(Dump { file: path.canonicalize()?, database: database.clone() });
         Ok(())
     }
 }
@@ -118,9 +121,9 @@ pub(super) async fn load(address: SocketAddr, server: DatabaseServer, options: &
         OptsBuilder::default().ip_or_hostname(address.ip().to_string()).tcp_port(address.port()).prefer_socket(false);
     let mut connection = Conn::new(login.user(Some("tandem")).pass(Some("tandem")).db_name(Some("nacos"))).await?;
     connection.query_drop("SET NAMES utf8mb4, foreign_key_checks = 0, sql_mode = 'NO_AUTO_VALUE_ON_ZERO'").await?;
-    if let (Some(file), Some(database)) = (options.properties.get(FILE), options.properties.get(DATABASE)) {
-        options.progress.status(&format!("loading {file}"));
-        fill(&mut connection, Path::new(file), database, server).await.with_context(|| format!("--dump {file}"))?;
+    if let Some(Dump { file, database }) = &options.dump {
+        options.progress.status(&format!("loading {}", file.display()));
+        fill(&mut connection, file, database, server).await.with_context(|| format!("--dump {}", file.display()))?;
     }
     let added = format!(
         "REPLACE INTO users (username, password, enabled) VALUES ('{user}', '{hash}', TRUE); \

@@ -44,12 +44,10 @@ async fn so_does_that_of_nacos_3() {
 /// Both servers get authentication, and a MariaDB with the tables of this version.
 fn later_options(version: &str) -> LaunchOptions {
     let mut options = crate::options();
-    options.properties.extend(properties(&[
-        ("harness.console", "true"),
-        ("harness.setup", &format!("schema={version}")),
-        // The instance gets no heartbeats.
-        ("nacos.naming.client.expired.time", "3600000"),
-    ]));
+    options.with_console = true;
+    options.setup = Some(format!("schema={version}").parse().unwrap());
+    // The instance gets no heartbeats.
+    options.properties.extend(properties(&[("nacos.naming.client.expired.time", "3600000")]));
     options.authenticate();
     options
 }
