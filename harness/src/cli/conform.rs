@@ -203,7 +203,7 @@ async fn judge(args: Conform, withheld: runner::Withheld) -> Result<ExitCode> {
     };
     let record = record();
     let mut verdicts = tokio::select! {
-        done = session.run_without(withheld) => done?,
+        done = session.run(withheld) => done?,
         signal = interrupted() => bail!("{signal}: stopped before the verdicts were in"),
     };
     if is_filtered {

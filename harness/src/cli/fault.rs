@@ -83,7 +83,7 @@ impl FaultArgs {
             files.splice(..0, known);
         }
         let mut scenarios: Vec<Scenario> =
-            files.iter().map(|file| Scenario::read_with(file, &self.settings)).collect::<Result<_>>()?;
+            files.iter().map(|file| Scenario::read(file, &self.settings)).collect::<Result<_>>()?;
         if let Some(duration) = self.duration {
             let elastic = scenarios.iter().any(Scenario::is_elastic);
             ensure!(elastic, "--duration is for scenarios with a random phase; none of these has one");

@@ -246,11 +246,11 @@ impl Begun {
         // Builds and downloads do not count against the time budget of the run.
         let reference = self.plan.profile.conformance.map(|_| self.version);
         tokio::select! {
-            () = self.parts.obtain_with(&self.plan.targets, reference) => {}
+            () = self.parts.obtain(&self.plan.targets, reference) => {}
             () = self.stop.cancelled() => {}
         }
         let (results, ending) =
-            compare::run_as(self.version, &self.plan, &self.parts, &self.stop, self.progress.as_ref()).await?;
+            compare::run(self.version, &self.plan, &self.parts, &self.stop, self.progress.as_ref()).await?;
         let held = held(&results);
         self.end(&results, ending, held)
     }

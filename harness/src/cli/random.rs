@@ -125,7 +125,7 @@ pub(super) async fn keep(file: &Path, compat: &Path, version: &str, launch: &Lau
 
 /// A single server, as conformance cases have it.
 async fn start(kind: &Kind, options: &LaunchOptions) -> Result<Cluster> {
-    session::start(kind, Topology::Standalone, &session::launch_options(SEQUENCES[0], options)).await
+    session::start(kind, Topology::Standalone, &session::options_of_sequence(SEQUENCES[0], options)).await
 }
 
 fn print(random: &Random, out: Option<&Path>) {

@@ -14,7 +14,7 @@ use crate::cluster::spec::Kind;
 use crate::cluster::{TargetSpec, interrupted, launch};
 use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
 use crate::conformance::record::{Recording, record};
-use crate::conformance::session::{VERSION, launch_options_as};
+use crate::conformance::session::{VERSION, launch_options};
 
 /// Record what a real server answers to every case.
 #[derive(Debug, Args)]
@@ -58,7 +58,7 @@ pub(super) async fn run(args: RecordArgs) -> Result<ExitCode> {
     );
     let out = args.compat.join("recordings").join(version);
     let recording = Recording { sequence: &args.sequence, only: &args.cases, version, folder: &out };
-    let options = launch_options_as(&args.sequence, version, &args.compat, &args.launch.options())?;
+    let options = launch_options(&args.sequence, version, &args.compat, &args.launch.options())?;
     let work = async {
         let cluster = launch(&args.target, &options).await?;
         let answers = record(&cluster, &cases, &recording).await;

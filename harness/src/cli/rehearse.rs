@@ -84,7 +84,7 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
         "this command is for Nacos 2.x and 3.x; for 1.4, see docs/operate-a-cluster.md"
     );
     let (options, Settings { left_out, first_changes, .. }) = args.options()?;
-    let scenario = Scenario::read_with(&compat::folder(None)?.join(SCENARIO), &args.settings)?;
+    let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?;
     check_versions(&target, &options).await?;
     network::check()
         .map_err(|why| anyhow!("the nodes need a network of their own, so that they reach none of yours: {why}"))?;

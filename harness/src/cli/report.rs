@@ -76,7 +76,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     }
     let (mut regressed, mut unjudged) = (false, false);
     for Run { dir, results, comparison } in runs {
-        let rendered = report::render_with(&results, comparison.as_ref(), &dir)?;
+        let rendered = report::render(&results, comparison.as_ref(), &dir)?;
         if let Some(comparison) = &comparison {
             println!("{}", comparison.markdown().trim_end());
             regressed |= comparison.regressed();

@@ -174,12 +174,12 @@ fn tls_files(seat: &Seat, options: &LaunchOptions) -> anyhow::Result<Vec<(String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conformance::session::launch_options_as;
+    use crate::conformance::session::launch_options;
 
     #[test]
     fn a_container_gets_the_certificate_of_the_grpc_cases() {
         let compat = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat");
-        let mut options = launch_options_as("grpc", "2.3.2", &compat, &LaunchOptions::default()).unwrap();
+        let mut options = launch_options("grpc", "2.3.2", &compat, &LaunchOptions::default()).unwrap();
         let in_the_image = "file:/only/in/the/image.pem".to_owned();
         options.properties.insert("nacos.remote.server.rpc.tls.trustCollectionCertFile".into(), in_the_image);
         let files = tls_files(&Seat::default(), &options).unwrap();

@@ -39,7 +39,7 @@ impl Java {
     /// Asks `$JAVA_HOME/bin/java`, else the `java` on the path.
     pub(crate) fn find() -> anyhow::Result<Self> {
         let program = tool("java");
-        let said = ask(&program, "-version").with_context(|| format!("no Java runtime (`java`) found; {ADVICE}"))?;
+        let said = ask(&program, &["-version"]).with_context(|| format!("no Java runtime (`java`) found; {ADVICE}"))?;
         let Some((version, major)) = parse_version(&said) else {
             bail!("{} does not say its version in a way that is understood", program.display());
         };
@@ -66,13 +66,8 @@ pub(crate) fn tool(name: &str) -> PathBuf {
 /// Longest wait for a tool that is asked for its version.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs a tool with one flag and returns all it prints, when it ends well and in time.
-pub(crate) fn ask(program: &Path, flag: &str) -> anyhow::Result<String> {
-    ask_with(program, &[flag])
-}
-
-/// The same with several arguments.
-pub(crate) fn ask_with(program: &Path, args: &[&str]) -> anyhow::Result<String> {
+/// Runs a tool and returns all it prints, when it ends well and in time.
+pub(crate) fn ask(program: &Path, args: &[&str]) -> anyhow::Result<String> {
     let shown = args.join(" ");
     let mut child = Command::new(program)
         .args(args)

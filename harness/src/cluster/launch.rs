@@ -210,7 +210,7 @@ pub(crate) async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> O
     }
     let is_absent = |it: &&Artifact| matches!(it.cache_state(), Ok(CacheState::Absent));
     let needs_maven = options.nacos_home.is_none() && artifacts.iter().any(is_absent);
-    let has_tools = java::Java::find().is_ok() && (!needs_maven || java::ask("mvn".as_ref(), "-version").is_ok());
+    let has_tools = java::Java::find().is_ok() && (!needs_maven || java::ask("mvn".as_ref(), &["-version"]).is_ok());
     let may_use_image = options.nacos_home.is_none() && options.reference != ReferenceChoice::Maven;
     let can_start = has_tools || may_use_image && docker::Engine::connect().await.is_ok();
     (!can_start).then(|| format!("Real Nacos cannot start here: {}.", java::ADVICE))

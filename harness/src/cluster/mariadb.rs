@@ -179,7 +179,7 @@ async fn schema_of(version: &str, options: &LaunchOptions) -> Result<String> {
 fn mysqld() -> Result<PathBuf> {
     let named = std::env::var_os(MYSQLD_VARIABLE).map(PathBuf::from);
     let found = named.or_else(|| program("mysqld").ok());
-    let is_mysql = |it: &PathBuf| java::ask(it, "--version").is_ok_and(|said| !said.contains("MariaDB"));
+    let is_mysql = |it: &PathBuf| java::ask(it, &["--version"]).is_ok_and(|said| !said.contains("MariaDB"));
     found
         .filter(is_mysql)
         .with_context(|| format!("there is no MySQL on this machine; set {MYSQLD_VARIABLE} to its mysqld"))

@@ -34,7 +34,7 @@ impl Rnacos {
         let version = version.unwrap_or(VERSION).to_owned();
         let root = cache_dir()?.join(NAME).join(&version);
         let program = root.join("bin").join(NAME);
-        if ask(&program, "--version").is_err() {
+        if ask(&program, &["--version"]).is_err() {
             progress.status(&format!("installing {NAME} {version}"));
             let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
             command

@@ -82,7 +82,7 @@ impl Tandem {
         if !program.is_file() {
             bail!("{} is no file, so there is no {PROGRAM} to start", program.display());
         }
-        let version = ask(&program, "--version")
+        let version = ask(&program, &["--version"])
             .ok()
             .and_then(|said| said.split_whitespace().nth(1).map(str::to_owned))
             .unwrap_or_else(|| "unknown".to_owned());

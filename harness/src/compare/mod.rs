@@ -34,7 +34,6 @@ use crate::client::NacosClient;
 use crate::cluster::guest::sweep_runs;
 use crate::cluster::{Cluster, Progress, TargetSpec};
 use crate::compare::profile::{Planned, Profile};
-use crate::conformance::session::VERSION;
 use crate::experiment::expiry::{Seen, verdicts};
 use crate::experiment::fixture::Fixture;
 use crate::experiment::{Session, bulk, census, is_mixed, memory, startup};
@@ -75,22 +74,12 @@ pub enum Ending {
     Interrupted,
 }
 
-/// Runs the plan. Cancelling `stop` ends it in good order.
+/// Runs the plan, with the API cases of this version of Nacos. Cancelling `stop` ends it in good order.
 ///
 /// # Errors
 /// When no target could be started, when one could not and all are required, when a server forbids a request, or when
 /// the results cannot be written.
-pub async fn run(
-    plan: &Plan,
-    parts: &Parts,
-    stop: &CancellationToken,
-    progress: &dyn Progress,
-) -> Result<(Results, Ending)> {
-    run_as(VERSION, plan, parts, stop, progress).await
-}
-
-/// [`run`] with the API cases of this version of Nacos.
-pub(crate) async fn run_as(
+pub(crate) async fn run(
     version: &str,
     plan: &Plan,
     parts: &Parts,
@@ -268,7 +257,7 @@ impl Runner<'_> {
         }
         self.progress
             .line(&format!("compatibility: the same requests at Nacos {version} and every other kind of node"));
-        let work = tokio::time::timeout(limit, self.parts.conformance_as(&self.plan.targets, version));
+        let work = tokio::time::timeout(limit, self.parts.conformance(&self.plan.targets, version));
         let outcome = tokio::select! {
             outcome = work => outcome,
             () = self.stop.cancelled() => return Ok(()),

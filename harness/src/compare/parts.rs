@@ -7,7 +7,8 @@ use anyhow::Result;
 use crate::cluster::spec::Kind;
 use crate::cluster::{Cluster, LaunchOptions, NodeKind, TargetSpec, launch, missing_tools, obtain};
 use crate::conformance::case::{Topology, sequences_of};
-use crate::conformance::session::{Outcome, Session, VERSION, subject_kinds};
+use crate::conformance::runner::Withheld;
+use crate::conformance::session::{Outcome, Session, subject_kinds};
 
 /// How the targets of a run are started, and the folder with the API cases.
 #[derive(Clone)]
@@ -19,14 +20,9 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Builds and fetches everything that the targets are started from, and Nacos 1.4.1 for the API cases.
-    pub async fn obtain(&self, targets: &[TargetSpec], conformance: bool) {
-        self.obtain_with(targets, conformance.then_some(VERSION)).await;
-    }
-
     /// Builds and fetches everything that the targets are started from, and this version of Nacos. Downloads run beside
     /// the builds. A missing JDK is named before either.
-    pub(crate) async fn obtain_with(&self, targets: &[TargetSpec], version: Option<&str>) {
+    pub(crate) async fn obtain(&self, targets: &[TargetSpec], version: Option<&str>) {
         let reference = version.map(|it| Kind::Nacos(Some(it.to_owned())));
         let mut kinds: Vec<&Kind> = targets.iter().flat_map(TargetSpec::node_kinds).chain(&reference).collect();
         kinds.dedup();
@@ -75,17 +71,12 @@ impl Parts {
         cluster.shutdown().await
     }
 
-    /// Asks one standalone node of each kind among the targets, with real Nacos as the reference. Where real Nacos
+    /// Asks one standalone node of each kind among the targets, with this version of Nacos as the reference. Where real Nacos
     /// cannot be started, its recordings are the reference.
     ///
     /// # Errors
     /// When the cases cannot be read.
-    pub async fn conformance(&self, targets: &[TargetSpec]) -> Result<Outcome> {
-        self.conformance_as(targets, VERSION).await
-    }
-
-    /// [`Self::conformance`] beside any recorded version.
-    pub(super) async fn conformance_as(&self, targets: &[TargetSpec], version: &str) -> Result<Outcome> {
+    pub(super) async fn conformance(&self, targets: &[TargetSpec], version: &str) -> Result<Outcome> {
         let session = Session {
             subjects: subject_kinds(targets),
             live_reference: true,
@@ -96,6 +87,6 @@ impl Parts {
             compat: self.compat.clone(),
             launch: LaunchOptions { with_mariadb: false, ..self.options.clone() },
         };
-        session.run().await
+        session.run(Withheld::new()).await
     }
 }

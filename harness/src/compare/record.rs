@@ -181,7 +181,7 @@ impl Record {
     pub fn report(&self, out: &Path) -> Result<Results> {
         let results = self.results();
         report::write_results(&results, out)?;
-        report::render(&results, out)?;
+        report::render(&results, None, out)?;
         Ok(results)
     }
 

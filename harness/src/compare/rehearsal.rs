@@ -51,7 +51,7 @@ pub(crate) async fn play(cluster: &mut Cluster, scenario: &Scenario, context: Co
         std::future::pending().await
     };
     let (events, _) = tokio::select! {
-        played = scenario::run_with_costs(cluster, scenario, context, attendants) => played?,
+        played = scenario::run(cluster, scenario, context, attendants) => played?,
         never = inspect => never,
     };
     JudgedRun::of(Shape::Mixed, events)

@@ -272,7 +272,7 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
     let run = async {
         let programs =
             if scenario::is_rehearsal(cluster, scenario) { applications(context.options).await? } else { Vec::new() };
-        scenario::run_with_costs(cluster, scenario, context, Attendants { programs, inspections: None }).await
+        scenario::run(cluster, scenario, context, Attendants { programs, inspections: None }).await
     };
     let outcome = run.await;
     match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(shape, events)?, costs))) {

@@ -132,7 +132,7 @@ impl<'a> Player<'a> {
         let usual = if self.in_vain < self.pace.budget && !hopeless { self.pace.deadline } else { self.pace.hurried };
         let deadline = case.deadline.map_or(usual, Duration::from_secs_f64);
         loop {
-            let answer = match exchange_by(case, self.place, &self.access, &self.pace.limits).await {
+            let answer = match exchange(case, self.place, &self.access, &self.pace.limits).await {
                 Ok(answer) => answer,
                 Err(error) => return Err(self.failed(case, &error.to_string())),
             };
@@ -162,16 +162,12 @@ impl<'a> Player<'a> {
 ///
 /// # Errors
 /// When there is no answer.
-pub async fn exchange(case: &Case, place: &Place, limits: &Limits) -> Result<Answer, WireError> {
-    exchange_by(case, place, &Access::default(), limits).await
-}
-
-async fn exchange_by(case: &Case, place: &Place, access: &Access, limits: &Limits) -> Result<Answer, WireError> {
+pub async fn exchange(case: &Case, place: &Place, access: &Access, limits: &Limits) -> Result<Answer, WireError> {
     let mut answer = if case.raw.is_empty() {
         let address = if case.is_of_console() { &console_of(place.asked()) } else { place.asked() };
         wire::exchange_by(address, access, request(case, place), limits).await.map(Answer::from)?
     } else {
-        raw::converse_by(place, access, &case.raw).await?
+        raw::converse(place, access, &case.raw).await?
     };
     if !case.finds.is_empty() {
         answer.body = found(&case.finds, &answer.body);

@@ -68,16 +68,11 @@ pub enum Step {
     Tls,
 }
 
-/// Runs the steps at a server.
+/// Runs the steps at a server, with the TLS of an access and with its token in every request.
 ///
 /// # Errors
 /// When the server refuses a connection. Later failures on a connection are part of the answer.
-pub async fn converse(place: &Place, steps: &[Step]) -> Result<Answer, WireError> {
-    converse_by(place, &Access::default(), steps).await
-}
-
-/// As [`converse`], with the TLS of an access, and with its token in every request.
-pub(super) async fn converse_by(place: &Place, access: &Access, steps: &[Step]) -> Result<Answer, WireError> {
+pub(super) async fn converse(place: &Place, access: &Access, steps: &[Step]) -> Result<Answer, WireError> {
     let limits = Limits::default();
     let mut talk = Talk {
         place,
@@ -428,7 +423,7 @@ mod tests {
         let (place, mut heard) = server(requests).await;
         let case: toml::Table = toml::from_str(&format!("steps = {steps}")).expect("steps");
         let steps: Vec<Step> = case["steps"].clone().try_into().expect("steps");
-        let answer = converse(&place, &steps).await.expect("a connection");
+        let answer = converse(&place, &Access::default(), &steps).await.expect("a connection");
         (answer.status, answer.body, heard.recv().await.expect("a connection"))
     }
 

@@ -81,22 +81,11 @@ impl fmt::Debug for Options {
     }
 }
 
-/// Runs the cases on a fresh target; see [`run_all`].
-pub async fn run(
-    cases: &CaseSet,
-    subject: &Cluster,
-    reference: Option<&Cluster>,
-    recordings: &Recordings,
-    options: &Options,
-) -> Vec<CaseResult> {
-    run_all(cases, &[subject], reference, recordings, options).await
-}
-
 /// Runs the cases on fresh targets and, if given, on a fresh reference with the same number of members.
 ///
 /// Every result names its target. Results of the reference say whether it still answers as recorded. Without a
 /// reference, the recordings are the expectation. A target that does not answer gets `error`, never `fail`.
-pub async fn run_all(
+pub async fn run(
     cases: &CaseSet,
     subjects: &[&Cluster],
     reference: Option<&Cluster>,

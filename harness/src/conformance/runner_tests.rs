@@ -13,7 +13,7 @@ use super::difference::Differences;
 use super::kept::Kept;
 use super::play::Pace;
 use super::recording::{CASES_FILE, Recordings, WITH_FILE};
-use super::runner::{Options, conformance, run, run_all};
+use super::runner::{Options, conformance, run};
 use crate::cluster::{Cluster, Node, NodeKind, remote_node};
 use crate::results::{CaseResult, Level, Outcome};
 
@@ -76,7 +76,7 @@ async fn a_subject_is_compared_with_the_live_reference() {
         )
         .await;
     let (reference, subject) = (cluster("nacos", &[&one]), cluster("mine", &[&two]));
-    let results = run(&cases(), &subject, Some(&reference), &Recordings::default(), &options()).await;
+    let results = run(&cases(), &[&subject], Some(&reference), &Recordings::default(), &options()).await;
     // `t` is volatile in A1 only, but the answer to the POST of A3 contains it as well.
     assert_eq!(
         outcomes(&results, "mine"),
@@ -102,7 +102,7 @@ async fn reads_are_repeated_and_writes_are_not() {
     })
     .await;
     let (reference, subject) = (cluster("nacos", &[&one]), cluster("mine", &[&two]));
-    let results = run(&cases(), &subject, Some(&reference), &Recordings::default(), &options()).await;
+    let results = run(&cases(), &[&subject], Some(&reference), &Recordings::default(), &options()).await;
     assert_eq!(
         outcomes(&results, "mine"),
         [("A1".to_owned(), Outcome::Pass), ("A2".to_owned(), Outcome::Pass), ("A3".to_owned(), Outcome::Fail)]
@@ -121,7 +121,7 @@ async fn silence_is_an_error_and_what_is_kept_must_be_as_said() {
     let reference = cluster("nacos", &[&one]);
     let (gone, other) = (cluster("gone", &["127.0.0.1:1"]), cluster_of(NodeKind::Tandem, "other", &[&two]));
     let pair = cluster("pair", &["127.0.0.1:1", "127.0.0.1:2"]);
-    let results = run_all(&cases(), &[&gone, &other, &pair], Some(&reference), &Recordings::default(), &options).await;
+    let results = run(&cases(), &[&gone, &other, &pair], Some(&reference), &Recordings::default(), &options).await;
     assert!(outcomes(&results, "gone").iter().all(|(_, outcome)| *outcome == Outcome::Error));
     let of = |results: &[CaseResult], target: &str, id: &str| {
         results.iter().find(|r| r.target == target && r.id == id).expect("a verdict").clone()
@@ -137,13 +137,13 @@ async fn silence_is_an_error_and_what_is_kept_must_be_as_said() {
         ("x", Outcome::Kept, "D1: on purpose (body byte"),
         ("y", Outcome::Fail, "differs otherwise than said: body byte 0: `y` ≠ `x` – said is D1: on purpose"),
     ] {
-        let results = run(&said(body), &other, Some(&reference), &Recordings::default(), &options).await;
+        let results = run(&said(body), &[&other], Some(&reference), &Recordings::default(), &options).await;
         let kept = of(&results, "other", "A2");
         assert!(kept.outcome == outcome && kept.reason.starts_with(reason), "{:?} {}", kept.outcome, kept.reason);
         assert_eq!((kept.difference.as_deref(), of(&results, "nacos", "A2").outcome), (Some("D1"), Outcome::Skip));
     }
     let same = cluster_of(NodeKind::Tandem, "same", &[&one]);
-    let results_of_same = run(&said("x"), &same, Some(&reference), &Recordings::default(), &options).await;
+    let results_of_same = run(&said("x"), &[&same], Some(&reference), &Recordings::default(), &options).await;
     let gone = of(&results_of_same, "same", "A2");
     assert!(
         gone.outcome == Outcome::Fail && gone.reason.ends_with("is out of date: D1: on purpose"),
@@ -151,7 +151,7 @@ async fn silence_is_an_error_and_what_is_kept_must_be_as_said() {
         gone.reason
     );
     let foreign = cluster("foreign", &[&two]);
-    let foreign = run_all(&said("x"), &[&foreign], Some(&reference), &Recordings::default(), &options).await;
+    let foreign = run(&said("x"), &[&foreign], Some(&reference), &Recordings::default(), &options).await;
     let named = of(&foreign, "foreign", "A2");
     assert!(named.outcome == Outcome::Fail && named.difference.is_none(), "what Tandem keeps excuses nobody else");
     // There are no recordings for two members. Only cases that are judged in a cluster appear in the result.
@@ -202,7 +202,7 @@ async fn a_member_may_be_late_where_the_case_says_so_and_a_tandem_member_may_not
         (NodeKind::Nacos, &wrong, Outcome::Fail),
     ] {
         let target = cluster_of(kind, "three", &[address.as_str(); 3]);
-        let results = run(&cases, &target, None, &recordings, &options()).await;
+        let results = run(&cases, &[&target], None, &recordings, &options()).await;
         assert_eq!(outcomes(&results, "three")[1], ("A2@cluster".to_owned(), outcome), "{kind:?}");
     }
     // A late reference is not used as the expectation. Its recording is.
@@ -210,7 +210,7 @@ async fn a_member_may_be_late_where_the_case_says_so_and_a_tandem_member_may_not
         cluster_of(NodeKind::Nacos, "nacos", &[late.as_str(); 3]),
         cluster_of(NodeKind::Tandem, "mine", &[prompt.as_str(); 3]),
     );
-    let results = run(&cases, &subject, Some(&reference), &recordings, &options()).await;
+    let results = run(&cases, &[&subject], Some(&reference), &recordings, &options()).await;
     assert_eq!(outcomes(&results, "mine")[1].1, Outcome::Pass, "{results:?}");
     assert_eq!(outcomes(&results, "nacos")[1].1, Outcome::Pass, "{results:?}");
 }
@@ -227,7 +227,7 @@ async fn a_recorded_answer_counts_when_the_reference_gives_another_one() {
     ] {
         let (address, _server) = server(answers).await;
         let subject = cluster_of(NodeKind::Tandem, "mine", &[address.as_str()]);
-        let results = run(&cluster_cases(""), &subject, Some(&reference), &recordings, &options()).await;
+        let results = run(&cluster_cases(""), &[&subject], Some(&reference), &recordings, &options()).await;
         assert_eq!(outcomes(&results, "mine")[1], ("A2".to_owned(), outcome), "{results:?}");
         assert_eq!(outcomes(&results, "nacos")[1].1, Outcome::Fail, "the reference is held to its recording");
     }
@@ -245,7 +245,7 @@ async fn an_answer_is_judged_by_the_closer_one_of_the_reference_and_its_recordin
     ] {
         let (address, _server) = server(answers).await;
         let subject = cluster_of(NodeKind::Tandem, "mine", &[address.as_str()]);
-        let results = run(&cluster_cases(""), &subject, Some(&reference), &recordings, &options()).await;
+        let results = run(&cluster_cases(""), &[&subject], Some(&reference), &recordings, &options()).await;
         let result = results.iter().find(|it| it.target == "mine" && it.id == "A2").expect("A2");
         assert_eq!((result.outcome, result.is_alike(Level::Meaning)), (Outcome::Fail, is_equivalent), "{result:?}");
         assert_eq!(result.expected.as_ref().map(|it| it.body.as_str()), Some(expected));
@@ -260,7 +260,7 @@ async fn real_nacos_may_show_a_write_more_than_two_seconds_late() {
     let (address, _server) =
         server(|_, _| if FIRST_READ.elapsed() < Duration::from_millis(2300) { "old" } else { "new" }.to_owned()).await;
     let nacos = cluster_of(NodeKind::Nacos, "nacos", &[address.as_str()]);
-    let results = run(&cluster_cases(""), &nacos, None, &recordings, &Options::default()).await;
+    let results = run(&cluster_cases(""), &[&nacos], None, &recordings, &Options::default()).await;
     assert_eq!(outcomes(&results, "nacos")[0], ("A1".to_owned(), Outcome::Pass), "{results:?}");
 }
 
@@ -277,7 +277,7 @@ async fn the_answer_of_one_server_counts_only_where_the_case_says_so() {
             _ => server(|count, _| if count == 0 { "old".to_owned() } else { "bad".to_owned() }).await,
         };
         let target = cluster_of(NodeKind::Tandem, "three", &[address.as_str(); 3]);
-        let results = run(&cluster_cases(rule), &target, None, &recordings, &options()).await;
+        let results = run(&cluster_cases(rule), &[&target], None, &recordings, &options()).await;
         assert_eq!(outcomes(&results, "three")[1].1, outcome, "{rule} {then}");
     }
 }
@@ -290,7 +290,7 @@ async fn what_stops_a_cluster_is_asked_only_when_that_is_allowed() {
     let cases = cluster_cases("cluster = {}\ntags = [\"destroys-cluster\"]");
     for (destructive, outcome) in [(false, Outcome::Skip), (true, Outcome::Pass)] {
         let options = Options { destructive, ..options() };
-        let results = run(&cases, &target, None, &recordings, &options).await;
+        let results = run(&cases, &[&target], None, &recordings, &options).await;
         assert_eq!(outcomes(&results, "three")[1].1, outcome);
     }
 }

@@ -70,19 +70,11 @@ pub struct Outcome {
 }
 
 impl Session {
-    /// Runs the session.
-    ///
-    /// # Errors
-    /// When cases or recordings cannot be read. A server that cannot start is skipped, with the reason.
-    pub async fn run(&self) -> Result<Outcome> {
-        self.run_without(runner::Withheld::new()).await
-    }
-
     /// Runs the session, and skips the withheld cases.
     ///
     /// # Errors
-    /// As for [`Self::run`].
-    pub async fn run_without(&self, withheld: runner::Withheld) -> Result<Outcome> {
+    /// When cases or recordings cannot be read. A server that cannot start is skipped, with the reason.
+    pub async fn run(&self, withheld: runner::Withheld) -> Result<Outcome> {
         let sequences =
             self.sequences.iter().map(|name| Ok((*name, CaseSet::load_as(&self.compat, name, &self.version)?)));
         let sequences = sequences.collect::<Result<Vec<_>>>()?;
@@ -140,7 +132,7 @@ impl Session {
         judged: &runner::Options,
     ) -> Result<Gathered> {
         let mut all = Gathered::default();
-        let mut options = launch_options_as(name, &self.version, &self.compat, &self.launch)?;
+        let mut options = launch_options(name, &self.version, &self.compat, &self.launch)?;
         if self.subjects.iter().any(|it| matches!(it, Kind::Nacos(_)) && !it.is_nacos_1()) {
             without_push_delay(name, &mut options);
         }
@@ -181,7 +173,7 @@ impl Session {
             judged.withheld.entry(cluster.target.clone()).or_default().extend(of_console);
         }
         let asked: Vec<&Cluster> = subjects.iter().collect();
-        all.results.extend(runner::run_all(cases, &asked, reference.as_ref(), recordings, &judged).await);
+        all.results.extend(runner::run(cases, &asked, reference.as_ref(), recordings, &judged).await);
         all.reference = reference.as_ref().map(|it| it.target.clone());
         for cluster in subjects.into_iter().chain(reference) {
             cluster.shutdown().await?;
@@ -214,8 +206,8 @@ impl Session {
     }
 }
 
-/// Launch options for the servers of a sequence.
-pub fn launch_options(sequence: &str, given: &LaunchOptions) -> LaunchOptions {
+/// Launch options for the servers of a sequence, whatever their version.
+pub(crate) fn options_of_sequence(sequence: &str, given: &LaunchOptions) -> LaunchOptions {
     let mut options = LaunchOptions { single_mode: Mode::Standalone, quick_java: true, ..given.clone() };
     if sequence == FIELD {
         // Operators with monitoring expose `/actuator/prometheus`, as a comment in the official template suggests.
@@ -228,12 +220,12 @@ pub fn launch_options(sequence: &str, given: &LaunchOptions) -> LaunchOptions {
     options
 }
 
-/// [`launch_options`] for servers that are compared with this version. `compat` has the certificate for gRPC.
+/// Launch options for the servers of a sequence that are compared with this version. `compat` has the certificate for gRPC.
 ///
 /// # Errors
 /// When the certificate is missing.
-pub fn launch_options_as(sequence: &str, version: &str, compat: &Path, given: &LaunchOptions) -> Result<LaunchOptions> {
-    let mut options = launch_options(sequence, given);
+pub fn launch_options(sequence: &str, version: &str, compat: &Path, given: &LaunchOptions) -> Result<LaunchOptions> {
+    let mut options = options_of_sequence(sequence, given);
     if sequence == AUTH && !is_first_generation(version) {
         options.properties.extend(logins::later_properties());
         options.authenticate();

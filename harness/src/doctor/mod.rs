@@ -258,7 +258,7 @@ fn is_ok(row: &Row) -> bool {
 }
 
 fn check_tool(name: &'static str, program: &str, flag: &str, purpose: &str) -> Row {
-    match java::ask(Path::new(program), flag) {
+    match java::ask(Path::new(program), &[flag]) {
         Ok(said) => ok(name, plain(said.lines().next().unwrap_or_default())),
         Err(_) => missing(name, format!("`{program}` does not run; it {purpose}")),
     }
@@ -281,7 +281,7 @@ fn check_jdk() -> Row {
         Ok(runtime) => runtime,
         Err(error) => return missing("JDK", format!("{error:#}")),
     };
-    match java::ask(&java::tool("javac"), "-version") {
+    match java::ask(&java::tool("javac"), &["-version"]) {
         Ok(said) => ok("JDK", format!("java {}, {}", runtime.version, said.trim())),
         Err(_) => ok("JDK", format!("java {} without javac, which nacos@1.3.0 and 3.1.0 need", runtime.version)),
     }

@@ -25,7 +25,9 @@ pub(super) async fn run(
     let (tag, Session { cluster, seed, stop, progress, .. }) = (format!("{}-{name}", session.tag), session);
     let context = Context { tag, seed: *seed, options: &options, stop, progress: *progress };
     let mut uncontrolled = Cluster::of_running(&cluster.target, cluster.nodes.clone())?;
-    let events = scenario::run(&mut uncontrolled, &Scenario::parse(name, &text)?, context).await?;
+    let (events, _) =
+        scenario::run(&mut uncontrolled, &Scenario::parse(name, &text)?, context, scenario::Attendants::default())
+            .await?;
     session.keep(name, |path| history::write(path, &events))?;
     let judgement = judge(&events).context("the history has no beginning")?;
     Ok((events, judgement.fault("")))

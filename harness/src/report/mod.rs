@@ -93,19 +93,12 @@ pub struct Rendered {
     pub junit: PathBuf,
 }
 
-/// Writes `report.html`, `report.md` and `junit.xml` into `out`, which is created when missing.
+/// Writes `report.html`, `report.md` and `junit.xml` into `out`, which is created when missing. A comparison
+/// with a baseline gets a section.
 ///
 /// # Errors
 /// When a file cannot be written or a template does not render.
-pub fn render(results: &Results, out: &Path) -> anyhow::Result<Rendered> {
-    render_with(results, None, out)
-}
-
-/// Like [`render`], with a section that compares the run with a baseline.
-///
-/// # Errors
-/// Like [`render`].
-pub fn render_with(results: &Results, comparison: Option<&Comparison>, out: &Path) -> anyhow::Result<Rendered> {
+pub fn render(results: &Results, comparison: Option<&Comparison>, out: &Path) -> anyhow::Result<Rendered> {
     std::fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let rendered =
         Rendered { html: out.join("report.html"), markdown: out.join("report.md"), junit: out.join("junit.xml") };

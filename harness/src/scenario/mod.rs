@@ -23,6 +23,6 @@ pub use beside::compare_with_official;
 pub(crate) use beside::share_violations;
 pub use file::{Action, Scenario, Setting, Shape};
 pub(crate) use rehearsal::{Attendants, Inspection, Program, Settings};
-pub use run::{Context, run, shape_of};
-pub(crate) use run::{is_rehearsal, missing_locks, run_with_costs};
+pub use run::{Context, shape_of};
+pub(crate) use run::{is_rehearsal, missing_locks, run};
 pub use verdict::JudgedRun;

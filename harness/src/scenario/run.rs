@@ -65,16 +65,6 @@ pub fn shape_of(cluster: &Cluster) -> Shape {
     }
 }
 
-/// Runs `scenario` at `cluster` and returns the history, even if the run ended early. All faults are healed before the
-/// return.
-///
-/// # Errors
-/// When the run cannot begin, because the target is unsuitable or lacks a capability. The message is the reason for
-/// skipping the scenario.
-pub async fn run(cluster: &mut Cluster, scenario: &Scenario, context: Context<'_>) -> Result<Vec<Event>> {
-    Ok(run_with_costs(cluster, scenario, context, Attendants::default()).await?.0)
-}
-
 /// The reason why a scenario with locks is not for this cluster, if any.
 pub(crate) fn missing_locks(cluster: &Cluster, scenario: &Scenario) -> Option<&'static str> {
     (scenario.hold.has_locks() && cluster.lacks_locks())
@@ -86,8 +76,13 @@ pub(crate) fn is_rehearsal(cluster: &Cluster, scenario: &Scenario) -> bool {
     scenario.replaces() && cluster.is_nacos_2()
 }
 
-/// As [`run`], and also returns the costs of each node. Only a rehearsal has `attendants`.
-pub(crate) async fn run_with_costs(
+/// Runs `scenario` at `cluster` and returns the history and the costs of each node, even if the run ended early. All
+/// faults are healed before the return. Only a rehearsal has `attendants`.
+///
+/// # Errors
+/// When the run cannot begin, because the target is unsuitable or lacks a capability. The message is the reason for
+/// skipping the scenario.
+pub(crate) async fn run(
     cluster: &mut Cluster,
     scenario: &Scenario,
     context: Context<'_>,

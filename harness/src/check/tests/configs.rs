@@ -111,16 +111,26 @@ fn an_update_or_a_removal_is_ignored() {
 
 #[test]
 fn a_node_or_its_listener_learns_too_late() {
-    let late = |published, node, at| {
+    let stale = |published, node, is_listener, at: Us| {
         let mut tale = edited(published, "a=2", Outcome::Ok, Some("a=2"));
-        tale.others.push(read(0, node, at, THERE));
+        let content = THERE.map(str::to_owned);
+        tale.others.push(Event::ConfigRead(ConfigRead {
+            config: 0,
+            node,
+            is_listener,
+            sent: at * S,
+            done: at * S,
+            content,
+        }));
         tale
     };
+    let late = |published, node, at| stale(published, node, false, at);
+    let late_listener = |published, node, at| stale(published, node, true, at);
     fails(&late(32, 0, 42), &[Check::NoLostConfig], "node 0 (tandem) reads \"a=1\" at 42.000 s");
-    fails(&late(32, 4, 42), &[Check::NoLostConfig], "the listener at node 1 (tandem) has \"a=1\"");
+    fails(&late_listener(32, 1, 42), &[Check::NoLostConfig], "the listener at node 1 (tandem) has \"a=1\"");
     // Node 2 is cut off until 40 s.
     fails(&late(56, 2, 66), &[Check::NoLostConfig], "node 2 (tandem) reads");
-    for in_time in [late(32, 0, 41), late(32, 2, 42), late(54, 5, 64)] {
+    for in_time in [late(32, 0, 41), late(32, 2, 42), late_listener(54, 2, 64)] {
         assert_eq!(judged(&in_time).verdict, Verdict::Pass);
     }
 }

@@ -60,7 +60,7 @@ pub(super) async fn run(args: PersistentArgs) -> anyhow::Result<ExitCode> {
         if times > 0 {
             let steps = format!("step=[{{ {step}, times = {times} }}]").parse().map_err(anyhow::Error::msg)?;
             let file = begun.parts.compat.join(format!("cases/faults/{name}.toml"));
-            begun.plan.scenarios.push(Scenario::read_with(&file, &[steps])?);
+            begun.plan.scenarios.push(Scenario::read(&file, &[steps])?);
         }
     }
     let official: Vec<String> =

@@ -9,6 +9,7 @@ use crate::cluster::interrupted;
 use crate::cluster::spec::is_first_generation;
 use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES, Topology};
 use crate::conformance::runner;
+use crate::conformance::runner::Withheld;
 use crate::conformance::session::{Outcome as Verdicts, Session};
 use crate::doctor::is_reference_required;
 
@@ -49,7 +50,7 @@ pub(super) async fn run(args: &Conform) -> Result<ExitCode> {
             launch: args.options()?,
         };
         let judged = tokio::select! {
-            done = session.run() => done?,
+            done = session.run(Withheld::new()) => done?,
             signal = interrupted() => bail!("{signal}: stopped before the verdicts were in"),
         };
         let reference = judged.conformance.reference;

@@ -65,14 +65,14 @@ pub fn find(sdk: Sdk) -> Result<String, String> {
 }
 
 fn answer(tool: &Tool) -> Option<String> {
-    let said = java::ask_with(&tool.program, tool.ask).ok()?;
+    let said = java::ask(&tool.program, tool.ask).ok()?;
     Some(said.lines().next().unwrap_or_default().trim().to_owned())
 }
 
 /// Resolves the path of an interpreter. Version managers install shims that depend on the environment, and the programs
 /// run in a clean one.
 pub(super) fn interpreter(program: &str, ask: &[&str]) -> PathBuf {
-    let said = java::ask_with(Path::new(program), ask).unwrap_or_default();
+    let said = java::ask(Path::new(program), ask).unwrap_or_default();
     let path = PathBuf::from(said.lines().next().unwrap_or_default().trim());
     if path.is_absolute() && path.is_file() { path } else { PathBuf::from(program) }
 }

@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::known::{self, Seen};
 use super::operation::Operation;
+use crate::client::Access;
 use crate::client::wire::Limits;
 use crate::conformance::answer::Answer;
 use crate::conformance::case::Topology;
@@ -90,12 +91,15 @@ impl Pair {
     ) -> Shown {
         let case = operation.case("generated", tag);
         let rules = Rules::of(&case, Topology::Standalone);
+        let access = Access::default();
         let limits = Limits::default();
         let started = Instant::now();
         let mut pause = Duration::from_millis(4);
         loop {
-            let (expected, observed) =
-                tokio::join!(exchange(&case, &self.reference, &limits), exchange(&case, &self.subject, &limits));
+            let (expected, observed) = tokio::join!(
+                exchange(&case, &self.reference, &access, &limits),
+                exchange(&case, &self.subject, &access, &limits)
+            );
             let expected = match expected {
                 Ok(answer) => answer,
                 Err(error) => return Shown::Unknown(format!("the reference gave no answer: {error}")),

@@ -59,7 +59,7 @@ pub(super) async fn complaints(
     let at_once = if protocol == Protocol::Grpc { 1 } else { subjects.len() };
     let mut played = Vec::new();
     for subjects in subjects.chunks(at_once) {
-        played.extend(runner::run_all(&cases, &Vec::from_iter(subjects), None, &recordings, &options).await);
+        played.extend(runner::run(&cases, &Vec::from_iter(subjects), None, &recordings, &options).await);
     }
     let runs: Vec<Results> = subjects.iter().map(|it| results(it, &played, &recordings)).collect();
     let baseline = runs.first().context("no cases were played")?;

@@ -122,7 +122,7 @@ async fn of_run(
     let (mut cluster, _relays) = behind_relays(cluster, "3xtandem", protocol, bug, LATENCY).await?;
     let stop = CancellationToken::new();
     let context = Context { tag: format!("bug{number}"), seed: 1, options, stop: &stop, progress: &Silent };
-    let events = scenario::run(&mut cluster, &part.scenario()?, context).await?;
+    let (events, _) = scenario::run(&mut cluster, &part.scenario()?, context, scenario::Attendants::default()).await?;
     let judgement = judge(&events).context("the history has no beginning")?;
     let unready = judgement.unready.iter().map(|it| Complaint { by: None, says: it.clone() });
     let findings = judgement.findings.iter().filter(|it| part.is_for(it.check)).filter_map(|it| {

@@ -22,7 +22,7 @@ fn every_file_is_written_and_the_results_read_back() {
     let dir = std::env::var_os(SAMPLE_DIR).map_or_else(|| temporary.path().to_path_buf(), Into::into);
     let results = fixture::sample();
     super::write_results(&results, &dir).unwrap();
-    let rendered = super::render(&super::load(&dir).unwrap(), &dir).unwrap();
+    let rendered = super::render(&super::load(&dir).unwrap(), None, &dir).unwrap();
     for path in [rendered.html, rendered.markdown, rendered.junit] {
         assert!(std::fs::metadata(&path).unwrap().len() > 1000, "{} is empty", path.display());
     }

@@ -151,20 +151,12 @@ impl Default for Times {
 }
 
 impl Scenario {
-    /// Reads a scenario file.
+    /// Reads a scenario file, and changes the keys that the settings name.
     ///
     /// # Errors
     /// When the file is invalid. The error is one sentence with the file name. For an unknown word, it suggests the
     /// most similar known word.
-    pub fn read(path: &Path) -> Result<Self> {
-        Self::read_with(path, &[])
-    }
-
-    /// Reads a scenario file, and changes some of its keys.
-    ///
-    /// # Errors
-    /// As [`Self::read`], and when the changed scenario is invalid.
-    pub fn read_with(path: &Path, settings: &[Setting]) -> Result<Self> {
+    pub fn read(path: &Path, settings: &[Setting]) -> Result<Self> {
         let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
         let name = path.file_stem().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();
         let as_written = Self::parse(&name, &text).with_context(|| format!("{} is no scenario", path.display()))?;
@@ -204,7 +196,7 @@ impl Scenario {
     /// # Errors
     /// When the folder cannot be read, or a file is invalid.
     pub fn all(dir: &Path) -> Result<Vec<Self>> {
-        compat::toml_files(dir)?.iter().map(|it| Self::read(it)).collect()
+        compat::toml_files(dir)?.iter().map(|it| Self::read(it, &[])).collect()
     }
 
     /// Selects scenarios by name, in the order of `names`.

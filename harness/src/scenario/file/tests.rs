@@ -74,7 +74,7 @@ fn groups_share_the_clients_and_a_client_is_in_every_service() {
 
 #[test]
 fn an_upgrade_needs_a_node_of_a_former_commit() {
-    let scenario = Scenario::read(&folder().join("rolling-upgrade.toml")).expect("the scenario");
+    let scenario = Scenario::read(&folder().join("rolling-upgrade.toml"), &[]).expect("the scenario");
     assert_eq!(scenario.unsuitable(Shape::Tandem, 3, true), None);
     assert!(scenario.unsuitable(Shape::Tandem, 3, false).is_some_and(|it| it.contains("nothing to upgrade")));
 }

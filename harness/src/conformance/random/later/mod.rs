@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use self::calls::{Call, NAME};
 use super::pair::Pair;
 use super::session::{Options, stamp};
+use crate::client::Access;
 use crate::cluster::Cluster;
 use crate::conformance::answer::Answer;
 use crate::conformance::case::{Case, Topology};
@@ -161,7 +162,7 @@ fn without_runs(calls: &[Call]) -> Vec<Vec<Call>> {
 
 /// What a server says in a conversation. The last entry marks the end, so that a missing response is a difference.
 async fn responses(place: &Place, steps: &[Step]) -> Result<Vec<Answer>> {
-    let said = raw::counted_answers(&raw::converse(place, steps).await?.body);
+    let said = raw::counted_answers(&raw::converse(place, &Access::default(), steps).await?.body);
     // One server may repeat a response where the other one reorders it.
     let said = said.into_iter().flat_map(|(times, it)| vec![Answer::plain(it.status, it.body); times]);
     Ok(said.chain([Answer::plain(0, "[end]".to_owned())]).collect())
