@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
-use time::OffsetDateTime;
-use time::macros::format_description;
+use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
 use super::access_args::{AccessArgs, ProtocolName};
@@ -310,9 +309,7 @@ fn sentence(judged: &Judged) -> String {
 
 /// Unique name of a run that begins now.
 pub(super) fn run_id(profile: &str) -> String {
-    let format = format_description!("[year][month][day]-[hour][minute][second]");
-    let stamp = OffsetDateTime::now_utc().format(format).unwrap_or_default();
-    format!("{stamp}-{profile}")
+    format!("{}-{profile}", Timestamp::now().strftime("%Y%m%d-%H%M%S"))
 }
 
 /// The summary with its figures, and what was not measured.

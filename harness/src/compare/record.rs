@@ -4,9 +4,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::Result;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
-use time::macros::format_description;
+use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
 use super::Ending;
@@ -36,13 +34,11 @@ pub struct Record {
 impl Record {
     /// Begins the record of a run, and observes the load of the machine from now on.
     pub fn begin(id: &str, profile: &str, seed: u64) -> Self {
-        let now = OffsetDateTime::now_utc();
-        let format = format_description!("[year][month][day][hour][minute][second]");
-        // Formatting cannot fail for dates of this millennium.
-        let stamp = now.format(format).unwrap_or_else(|_| now.unix_timestamp().to_string());
+        let now = Timestamp::now();
+        let stamp = now.strftime("%Y%m%d%H%M%S").to_string();
         let run = Run {
             id: id.to_owned(),
-            started_at: now.format(&Rfc3339).unwrap_or_else(|_| stamp.clone()),
+            started_at: now.to_string(),
             profile: profile.to_owned(),
             seed,
             command: secrets::shown(std::env::args_os()),

@@ -89,8 +89,7 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
         }
     }
     ensure!(!lines.is_empty(), "none of these cases applies to {}", recording.version);
-    let when = time::OffsetDateTime::now_utc();
-    let when = when.format(&time::format_description::well_known::Rfc3339).context("cannot write the time")?;
+    let when = jiff::Timestamp::now().to_string();
     let with = RecordedWith {
         how: format!(
             "the cases in their order, at one fresh {} server; reads {} ms after the last write; bodies over \

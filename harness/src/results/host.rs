@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use procfs::{CpuInfo, Current as _, Meminfo};
+use procfs::{CpuInfo, CpuTime, Current as _, CurrentSI as _, KernelStats, LoadAverage, Meminfo};
 
 use crate::results::{Host, MachineLoad};
 
@@ -19,8 +19,7 @@ pub fn describe() -> Host {
         cpu: cpus.as_ref().and_then(|it| it.model_name(0)).unwrap_or("unknown").to_owned(),
         cores: std::thread::available_parallelism().map_or(0, usize::from),
         memory_bytes: Meminfo::current().map_or(0, |it| it.mem_total),
-        kernel: std::fs::read_to_string("/proc/sys/kernel/osrelease")
-            .map_or_else(|_| "unknown".to_owned(), |it| it.trim().to_owned()),
+        kernel: rustix::system::uname().release().to_string_lossy().into_owned(),
     }
 }
 
@@ -77,7 +76,7 @@ impl LoadWatch {
     }
 }
 
-/// Processor time of all processors since boot, in clock ticks, from the first line of `/proc/stat`.
+/// CPU time of all cores since boot, in clock ticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Ticks {
     total: u64,
@@ -87,15 +86,15 @@ struct Ticks {
 
 impl Ticks {
     fn read() -> Option<Self> {
-        Self::parse(&std::fs::read_to_string("/proc/stat").ok()?)
+        Some(Self::of(&KernelStats::current().ok()?.total))
     }
 
-    /// Fields: user nice system idle iowait irq softirq steal guest guest_nice; the guests are already in user.
-    fn parse(text: &str) -> Option<Self> {
-        let line = text.lines().find_map(|it| it.strip_prefix("cpu "))?;
-        let fields: Vec<u64> = line.split_whitespace().take(8).map(|it| it.parse().ok()).collect::<Option<_>>()?;
-        let [_, _, _, idle, iowait, _, _, steal] = fields.as_slice() else { return None };
-        Some(Self { total: fields.iter().sum(), idle: idle + iowait, steal: *steal })
+    /// The time of guests is part of `user` already.
+    fn of(time: &CpuTime) -> Self {
+        let idle = time.idle + time.iowait.unwrap_or(0);
+        let steal = time.steal.unwrap_or(0);
+        let busy = time.user + time.nice + time.system + time.irq.unwrap_or(0) + time.softirq.unwrap_or(0);
+        Self { total: busy + idle + steal, idle, steal }
     }
 
     /// Busy and stolen share of the time since `before`, 0 to 1; stolen time is not busy time.
@@ -113,15 +112,14 @@ impl Ticks {
 /// The number of all cores, and their idle or stolen seconds since boot. The kernel measures these, while it only samples
 /// busy time.
 pub(crate) fn unused_cpu_seconds() -> Option<(usize, f64)> {
-    let text = std::fs::read_to_string("/proc/stat").ok()?;
-    let ticks = Ticks::parse(&text)?;
-    let cores = text.lines().filter(|it| it.starts_with("cpu") && !it.starts_with("cpu ")).count();
-    Some((cores.max(1), (ticks.idle + ticks.steal) as f64 / TICKS_PER_SECOND))
+    let stats = KernelStats::current().ok()?;
+    let ticks = Ticks::of(&stats.total);
+    Some((stats.cpu_time.len().max(1), (ticks.idle + ticks.steal) as f64 / TICKS_PER_SECOND))
 }
 
 fn load_average() -> f64 {
-    let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    text.split_whitespace().next().and_then(|it| it.parse().ok()).unwrap_or(0.0)
+    // The kernel gives two decimals, which the conversion must not blur.
+    LoadAverage::current().map_or(0.0, |load| (f64::from(load.one) * 100.0).round() / 100.0)
 }
 
 /// The commit that this program was built from. When cargo runs it, `-dirty` marks a checkout with changed files.
@@ -142,26 +140,27 @@ fn commit_of(directory: &Path) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use procfs::FromReadSI as _;
+
     use super::*;
 
     #[test]
     fn shares_come_from_the_difference_of_two_readings() {
-        let before = Ticks::parse("cpu  100 0 100 700 100 0 0 0 0 0\ncpu0 1 1 1\n").unwrap();
-        let after = Ticks::parse("cpu  150 0 120 720 100 0 0 10 0 0\n").unwrap();
+        let ticks = |line: &str| {
+            let text = format!("cpu  {line}\nctxt 1\nbtime 1\nprocesses 1\n");
+            Ticks::of(&KernelStats::from_read(text.as_bytes(), procfs::current_system_info()).unwrap().total)
+        };
+        let before = ticks("100 0 100 700 100 0 0 0 0 0");
+        let after = ticks("150 0 120 720 100 0 0 10 30 0");
         assert_eq!(after.shares_since(before), (0.7, 0.1));
         assert_eq!(after.shares_since(after), (0.0, 0.0));
     }
 
     #[test]
-    fn an_unreadable_line_is_no_reading() {
-        assert_eq!(Ticks::parse("cpu  1 2 3\n"), None);
-        assert_eq!(Ticks::parse("intr 1 2 3\n"), None);
-    }
-
-    #[test]
     fn this_machine_can_be_described() {
         let host = describe();
-        assert!(host.cores > 0 && host.memory_bytes > 1 << 20 && host.kernel != "unknown");
+        assert!(host.cores > 0 && host.memory_bytes > 1 << 20 && !host.kernel.is_empty());
+        assert!(unused_cpu_seconds().unwrap().1 > 0.0);
         assert!(LoadWatch::begin().so_far().generator_kept_up);
     }
 }

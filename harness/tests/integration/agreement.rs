@@ -29,7 +29,7 @@ async fn plant(node: &str, service: &str, weight: f64) {
         "ip": "127.0.0.9", "port": 80, "weight": weight, "healthy": true, "enabled": true, "ephemeral": true,
         "clusterName": "DEFAULT", "serviceName": format!("DEFAULT_GROUP@@{service}"),
         "metadata": { "preserved.heart.beat.timeout": "600000", "preserved.ip.delete.timeout": "600000" },
-        "lastBeat": time::OffsetDateTime::now_utc().unix_timestamp() * 1000,
+        "lastBeat": jiff::Timestamp::now().as_millisecond(),
     }]}}});
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let url = format!("http://{node}/nacos/v1/ns/distro/datum");

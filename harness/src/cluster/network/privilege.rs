@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 
 use anyhow::Context;
 use nix::sched::{CloneFlags, unshare};
+use procfs::process::Process;
 use rustix::process::{getgid, getuid};
 
 use super::Endpoint;
@@ -62,8 +63,6 @@ fn try_to_enter() -> anyhow::Result<()> {
 }
 
 fn is_privileged() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("CapEff:")).unwrap_or_default();
-    let capabilities = u64::from_str_radix(line.trim(), 16).unwrap_or_default();
+    let capabilities = Process::myself().and_then(|process| process.status()).map_or(0, |status| status.capeff);
     [CAP_NET_ADMIN, CAP_SYS_ADMIN].iter().all(|bit| capabilities & (1 << bit) != 0)
 }
