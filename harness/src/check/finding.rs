@@ -145,6 +145,8 @@ pub struct Finding {
     pub count: u64,
     /// Number of violations that began at a Tandem node. Excuses for official nodes do not apply to these.
     pub of_tandem: u64,
+    /// The behaviour of Nacos 2.x or 3.x that has caused a violation, for each one whose cause the history proves.
+    pub official_causes: Vec<&'static str>,
     /// The first violations.
     pub violations: Vec<Violation>,
     /// Reasons why the check could not be judged.
@@ -164,6 +166,7 @@ impl Finding {
             verdict: Verdict::Pass,
             count: 0,
             of_tandem: 0,
+            official_causes: Vec::new(),
             violations: Vec::new(),
             unknown: Vec::new(),
             of_silence: 0,

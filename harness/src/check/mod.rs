@@ -39,7 +39,6 @@ mod zombie;
 
 pub use finding::{Check, Evidence, Figure, Finding, Verdict, Violation};
 pub(crate) use replacement::RENEWAL;
-pub(crate) use resurrection::MISSED_AT_START;
 pub use visibility::Visible;
 
 use history_index::HistoryIndex;

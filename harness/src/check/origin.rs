@@ -7,14 +7,31 @@
 //! An official node of 2.x or 3.x that starts again copies all clients long before it answers a look. It misses the
 //! removals that follow, and then sends the HTTP clients that it owns to all members. A removal from more than a settling time before
 //! the copy is not among them: the member that gave the copy had to know of it.
+//!
+//! A member that is cut off or paused misses removals too. After the heal, it sends the clients that it has kept
+//! (`compat/spec/members-2.md` §3). The looks tell which member that was:
+//!
+//! | has listed the instance ever since its removal | the origin is an official node |
+//! |---|---|
+//! | only official nodes | always |
+//! | official and Tandem nodes | if an official node owns its address |
+//! | only Tandem nodes | never |
+//! | no node, so a delayed message has brought it | if an official node had acknowledged it last |
 
 use super::history_index::{HistoryIndex, Spell};
+use super::replacement::RENEWAL;
 use crate::cluster::ring::responsible;
 use crate::history::Us;
 use crate::history::addresses::client_address;
 
 /// Faults after which a node sends no deletions for its clients.
 const REMOVALS: [&str; 4] = ["kill", "stop", "empty", "become"];
+
+/// Faults during which a running member misses removals.
+const SEPARATIONS: [&str; 2] = ["partition", "pause"];
+
+/// A heal is recorded up to this long after members can reach each other again.
+const HEAL_RECORDED: Us = 1_000_000;
 
 /// How long a member keeps the copy of a gRPC client without a verification (`compat/spec/members-2.md` §3). A restarted
 /// member counts from its start.
@@ -43,6 +60,46 @@ pub(super) fn is_missed_by_owner(history: &HistoryIndex<'_>, instance: u32, left
         let first = kill.loaded.get(&node).and_then(|loaded| looks.iter().find(|it| *loaded <= it.done));
         first.is_some_and(|it| left < it.done && it.present.binary_search(&local).is_ok())
     })
+}
+
+/// Whether an instance has left at `left` while members of 2.x or 3.x were separated, and is back at `back` after the heal. A
+/// restart in between rules that out, because a snapshot may have brought the instance.
+pub(super) fn is_back_after_separation(history: &HistoryIndex<'_>, left: Us, back: Us) -> bool {
+    let separated = |spell: &Spell<'_>| {
+        SEPARATIONS.contains(&spell.fault.kind.as_str())
+            && spell.fault.at <= left + history.settled
+            && left < spell.until().saturating_add(RENEWAL)
+            && spell.until() <= back + HEAL_RECORDED
+    };
+    let restarted = |spell: &Spell<'_>| {
+        REMOVALS.contains(&spell.fault.kind.as_str()) && spell.fault.at <= back && left < spell.until()
+    };
+    history.has_later_nacos && history.faults.iter().any(separated) && !history.faults.iter().any(restarted)
+}
+
+/// Whether an official node has sent such an instance after the heal.
+pub(super) fn is_sent_by_official(history: &HistoryIndex<'_>, instance: u32, left: Us, back: Us) -> bool {
+    let is_official = |node: usize| !history.was_tandem(node, back);
+    let keepers = (0..history.nodes.len()).filter(|node| has_kept(history, *node, instance, left, back));
+    let (official, tandem): (Vec<_>, Vec<_>) = keepers.partition(|node| is_official(*node));
+    match (official.as_slice(), tandem.as_slice()) {
+        ([_, ..], []) => true,
+        ([_, ..], [_, ..]) => owner(history, instance).is_some_and(is_official),
+        ([], [_, ..]) => false,
+        ([], []) => history.holders(instance, left).last().is_some_and(|(_, node)| is_official(*node)),
+    }
+}
+
+/// Whether a node has listed the instance in every look from `left` until `back`. Without such a look, as during a pause, the
+/// one before counts.
+fn has_kept(history: &HistoryIndex<'_>, node: usize, instance: u32, left: Us, back: Us) -> bool {
+    let service = (instance % history.services()) as usize;
+    let local = instance / history.services();
+    let Some(looks) = history.nodes.get(node).and_then(|looks| looks.services.get(service)) else { return false };
+    let end = looks.partition_point(|look| look.sent <= back);
+    let Some(last) = end.checked_sub(1) else { return false };
+    let first = looks.partition_point(|look| look.sent < left).min(last);
+    looks[first..end].iter().all(|look| look.present.binary_search(&local).is_ok())
 }
 
 /// The official owner of an instance, with each of its kills that can have made it miss a removal at `left`.

@@ -22,8 +22,8 @@
 //!   because official nodes may also learn of a removal from a checksum, one after the other.
 //!
 //! A Tandem node that took an official seat after the deregistration has inherited the instance, and counts as official unless it
-//! alone shows it. For the client of a node that was taken away from a cluster of 2.x or 3.x, and for one whose official
-//! owner is starting, [`origin`] decides.
+//! alone shows it. In a cluster of 2.x or 3.x, [`origin`] decides for the client of a node that was taken away, for one whose
+//! official owner is starting, and for one that has left during a partition or pause.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -37,7 +37,11 @@ use crate::history::{Phase, Us};
 
 /// Figure with a value for each instance that came back because its official owner missed the removal while it started: the
 /// time until it was back.
-pub(crate) const MISSED_AT_START: &str = "back from a starting official node";
+const BACK_FROM_START: &str = "back from a starting official node";
+
+/// The behaviours of Nacos 2.x and 3.x that bring an instance back.
+const MISSED_AT_START: &str = "an official node missed the removal while it started";
+const MISSED_WHILE_SEPARATED: &str = "an official node missed the removal during a partition or pause";
 
 /// A departed instance that a node still shows or shows again.
 struct Back {
@@ -74,10 +78,19 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     let mut missed = Vec::new();
     for (instance, back) in &backs {
+        let left = back.departed.at;
+        let has_returned = back.gone.is_some();
         if began_at_tandem(history, *instance, back) {
             finding.of_tandem += 1;
-        } else if back.gone.is_some() && origin::is_missed_by_owner(history, *instance, back.departed.at) {
-            missed.push(ms(back.sent - back.departed.at));
+        } else if has_returned && origin::is_missed_by_owner(history, *instance, left) {
+            finding.official_causes.push(MISSED_AT_START);
+            missed.push(ms(back.sent - left));
+        } else if has_returned && origin::is_back_after_separation(history, left, back.sent) {
+            if origin::is_sent_by_official(history, *instance, left, back.sent) {
+                finding.official_causes.push(MISSED_WHILE_SEPARATED);
+            } else {
+                finding.of_tandem += 1;
+            }
         }
         finding.violated(history, || {
             let left = when(back.departed.at, back.departed.line);
@@ -90,7 +103,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         });
     }
     if !missed.is_empty() {
-        finding.figures.push(Figure::new(MISSED_AT_START, "ms", missed));
+        finding.figures.push(Figure::new(BACK_FROM_START, "ms", missed));
     }
     Some(finding)
 }

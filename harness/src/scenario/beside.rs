@@ -1,7 +1,7 @@
 //! Compares a target with the official cluster of the same run: its violations, and how long instances were missing.
 
 use super::{JudgedRun, Shape};
-use crate::check::{Check, Figure, Finding, MISSED_AT_START, Verdict};
+use crate::check::{Check, Figure, Finding, Verdict};
 
 /// Figures of the time for which instances with a live client were missing.
 const MISSING: [&str; 2] = ["gone again", "not there yet"];
@@ -53,11 +53,10 @@ pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     changed
 }
 
-/// The violations that are compared between clusters. Removals that a starting official node has missed are left out, because chance
-/// decides their number.
+/// The violations that are compared between clusters. Those with a proven official cause are left out, because chance decides their
+/// number.
 pub(super) fn comparable_count(finding: &Finding) -> u64 {
-    let missed = finding.figures.iter().filter(|it| it.what == MISSED_AT_START).flat_map(|it| &it.values);
-    finding.count.saturating_sub(missed.count() as u64)
+    finding.count - finding.official_causes.len() as u64
 }
 
 /// The largest value of a figure over all nodes, ms.

@@ -1,9 +1,9 @@
 //! Compares a judgement with the requirements for the target. In a mixed cluster, a flaw of official members does not count
 //! if every violation began at an official node. The report shows it all the same. The flaws of 1.4 are known by their
-//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations, apart from the
-//! removals that an official node has provably missed while it started.
+//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations, apart from
+//! those whose official cause the history proves.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use anyhow::{Context as _, Result};
@@ -61,18 +61,21 @@ impl JudgedRun {
     }
 
     /// The reason why a finding does not count for the target, if any.
-    fn excuse(&self, finding: &Finding) -> Option<&'static str> {
+    fn excuse(&self, finding: &Finding) -> Option<String> {
         // Only failures are excused, not checks without a verdict.
         let is_failure = finding.verdict == Verdict::Fail && finding.unknown.len() == finding.of_silence;
         let is_of_others = is_failure && finding.check.tells_origin() && finding.of_tandem == 0;
         let flaw = match self.later_version() {
-            Some(_) if comparable_count(finding) == 0 => Some("an official node missed the removal while it started"),
+            Some(_) if comparable_count(finding) == 0 => {
+                let causes = BTreeSet::from_iter(finding.official_causes.iter().copied());
+                Some(Vec::from_iter(causes).join("; "))
+            }
             Some(_) => {
                 let is_within =
                     self.official_violations.get(&finding.check).is_some_and(|it| comparable_count(finding) <= *it);
-                is_within.then_some("it began at official nodes, which alone violate it as often")
+                is_within.then(|| "it began at official nodes, which alone violate it as often".to_owned())
             }
-            None => official_flaw(finding.check),
+            None => official_flaw(finding.check).map(str::to_owned),
         };
         flaw.filter(|_| self.shape == Shape::Mixed && is_of_others)
     }
@@ -180,7 +183,7 @@ impl fmt::Display for JudgedRun {
         }
         for finding in self.demanded() {
             let Some(says) = finding.says() else { continue };
-            let excused = if self.excuse(finding).is_some() { " (not held to it)" } else { "" };
+            let excused = self.excuse(finding).map(|reason| format!(" (not held to it: {reason})")).unwrap_or_default();
             write!(f, "\n  {}{excused}: {says}", finding.check.name())?;
         }
         if let Some((_, says)) = &self.beside {

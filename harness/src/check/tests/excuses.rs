@@ -5,7 +5,7 @@ use super::judged;
 use super::tale::{Fate, S, Tale, op};
 use crate::cluster::ring::responsible;
 use crate::history::addresses::client_address;
-use crate::history::{ConfigRead, Event, Look, Op, OpKind, Outcome, Publish, Us};
+use crate::history::{ConfigRead, Event, Fault, Look, Op, OpKind, Outcome, Publish, Us};
 use crate::scenario::{JudgedRun, Shape, share_violations};
 
 const ADDRESSES: [&str; 3] = ["10.0.0.1:8848", "10.0.0.2:8848", "10.0.0.3:8848"];
@@ -49,11 +49,87 @@ fn a_lost_instance_is_excused_only_between_official_nodes_and_as_often() {
     }
 }
 
+/// Nodes 1 and 2 are of these kinds. The fault lasts from 20 s to 40 s, and the instance leaves at 30 s. Nodes list it from and until
+/// these times.
+fn separated(fault: &'static str, kinds: [&str; 2], instance: u32, listed: &[(usize, Us, Us)]) -> Tale {
+    let lies: Vec<_> = listed.iter().map(|(node, from, until)| (*node, instance, *from, *until, true)).collect();
+    let mut tale = Tale { fault, ..tale(kinds[1], Check::NoResurrection, &lies) };
+    tale.header.nodes[1] = kinds[0].to_owned();
+    tale.fates[instance as usize] = Fate::LeavesAt(30);
+    tale
+}
+
+/// An official node brings back an instance that has left long before the fault.
+fn unexplained(third: &str) -> Tale {
+    let mut tale = tale(third, Check::NoResurrection, &[(1, 10, 42, 44, true)]);
+    tale.fates[10] = Fate::LeavesAt(12);
+    tale
+}
+
+/// Whether a mixed cluster with one resurrection passes: alone, and beside an official cluster that has one too.
+fn holds(mixed: &Tale) -> [bool; 2] {
+    let mut run = JudgedRun::of(Shape::Mixed, mixed.events()).unwrap();
+    assert_eq!(run.judgement.finding(Check::NoResurrection).unwrap().count, 1);
+    let alone = run.held();
+    let official = unexplained("nacos");
+    share_violations(&mut [&mut run, &mut JudgedRun::of(Shape::Nacos, official.events()).unwrap()]);
+    [alone, run.held()]
+}
+
+const ALWAYS: [bool; 2] = [true, true];
+const NEVER: [bool; 2] = [false, false];
+const BY_COUNT: [bool; 2] = [false, true];
+const ONE_TANDEM: [&str; 2] = ["nacos", "tandem"];
+
 #[test]
-fn an_instance_that_a_tandem_node_brings_back_is_not_excused() {
-    let back_at = |third, node| tale(third, Check::NoResurrection, &[(node, 12, 42, 44, true)]);
-    assert!(is_excused(&back_at("tandem", 1), &back_at("nacos", 1)));
-    assert!(!is_excused(&back_at("tandem", 2), &back_at("nacos", 1)));
+fn a_removal_during_a_partition_or_pause_is_judged_by_its_origin_alone() {
+    for fault in ["partition", "pause"] {
+        // The client of instance 3 is at node 0, and that of instance 5 at node 2.
+        let verdicts = |instance, listed: &[_]| holds(&separated(fault, ONE_TANDEM, instance, listed));
+        assert_eq!(verdicts(5, &[(0, 30, 50), (1, 30, 50), (2, 42, 50)]), ALWAYS, "the Tandem node follows");
+        assert_eq!(verdicts(3, &[(1, 42, 50), (2, 43, 50)]), ALWAYS, "a delayed message of an official node");
+        assert_eq!(verdicts(3, &[(2, 42, 50)]), NEVER, "the Tandem node brings it back");
+        assert_eq!(verdicts(3, &[(2, 42, 50), (1, 43, 50)]), NEVER, "an official node follows");
+        assert_eq!(verdicts(3, &[(2, 30, 50), (1, 42, 50)]), NEVER, "the Tandem node has kept it");
+        assert_eq!(verdicts(5, &[(1, 42, 50)]), NEVER, "the Tandem node sends its removed client, and hides it");
+    }
+}
+
+#[test]
+fn the_owner_has_sent_what_both_kinds_of_node_have_kept() {
+    let kept = [(0, 30, 50), (1, 30, 50), (2, 42, 50)];
+    let verdicts = |owner| holds(&separated("partition", ["tandem", "tandem"], owned_by(owner), &kept));
+    assert_eq!([verdicts(0), verdicts(1)], [ALWAYS, NEVER]);
+}
+
+#[test]
+fn a_partition_excuses_only_what_it_explains() {
+    let verdicts = |fault, listed: &[_]| holds(&separated(fault, ONE_TANDEM, 5, listed));
+    assert_eq!(verdicts("partition", &[(1, 30, 50), (2, 36, 50)]), BY_COUNT, "it is back before the heal");
+    assert_eq!(verdicts("partition", &[(1, 30, 80)]), BY_COUNT, "the Tandem node may never have sent the removal");
+    assert_eq!(verdicts("delay", &[(1, 30, 50), (2, 42, 50)]), BY_COUNT, "no removal was missed");
+    assert_eq!(holds(&unexplained("tandem")), BY_COUNT, "it had left before");
+
+    let mut restarted = separated("partition", ONE_TANDEM, 3, &[(1, 46, 50), (2, 47, 50)]);
+    let kill = Fault { at: 42 * S, fault: 1, kind: "kill".into(), nodes: vec![1], what: String::new() };
+    let proof = Event::Proof { at: 43 * S, fault: 1, bit: true, what: String::new() };
+    let loaded = Event::SnapshotLoaded { at: 44 * S, fault: 1, node: 1 };
+    restarted.others.extend([Event::Fault(kill), proof, loaded, Event::Healed { at: 45 * S, fault: 1 }]);
+    assert_eq!(holds(&restarted), BY_COUNT, "a snapshot had the removed client");
+}
+
+#[test]
+fn a_missed_removal_is_shown_by_name_and_hides_no_other_violation() {
+    let missed = [(0, 30, 50), (1, 30, 50), (2, 42, 50)];
+    let mut mixed = separated("partition", ONE_TANDEM, 5, &missed);
+    let run = JudgedRun::of(Shape::Mixed, mixed.events()).unwrap();
+    for shown in [run.to_string(), run.fault("").violations.concat()] {
+        assert!(shown.contains("instance 5") && shown.contains("missed the removal during a partition"), "{shown}");
+    }
+    let official = separated("partition", ["nacos", "nacos"], 5, &missed);
+    assert!(!is_excused(&unexplained("tandem"), &official));
+    mixed.lies.push((2, 12, 42, 44, true));
+    assert!(!is_excused(&mixed, &official));
 }
 
 #[test]
