@@ -16,7 +16,7 @@
 //! - [`history`]: the events of a run; [`results`]: its record
 //! - [`client`]: the client of all protocols
 //!
-//! Helpers: `compat` finds the folder with cases and recordings, `named` gives enums names, `text_file` opens users' files, and [`spelling`] finds the
+//! Helpers: `compat` finds the folder with cases and recordings, `named` gives enums names, `unpacked` opens compressed files, and [`spelling`] finds the
 //! nearest known word.
 
 pub use tandem_client as client;
@@ -37,6 +37,6 @@ pub mod report;
 pub mod results;
 pub mod scenario;
 pub mod spelling;
-mod text_file;
+mod unpacked;
 mod verify;
 pub mod workload;

@@ -1,12 +1,12 @@
 //! Flags for the access to targets: credentials, TLS, namespace and protocol.
 
 use std::collections::BTreeMap;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
+use tandem_text::Text;
 
 use crate::client::tls::Tls;
 use crate::client::{Credentials, Protocol};
@@ -16,9 +16,6 @@ use crate::cluster::secrets::UserInfo;
 
 /// The variable with the password. Other users of a host can see a command line.
 const PASSWORD_VARIABLE: &str = "NACOS_PASSWORD";
-
-/// Largest file with a password or with certificates. A bundle of all public authorities has a quarter of it.
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The users that were taken out of the URLs on this process' command line.
 pub(super) static URL_USERS: OnceLock<BTreeMap<String, UserInfo>> = OnceLock::new();
@@ -128,14 +125,8 @@ impl LoginArgs {
     }
 }
 
-/// The text of a file in UTF-8, or in UTF-16 with a byte order mark.
 fn read(file: &Path) -> Result<String> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(file)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "it is larger than {} MiB", FILE_BYTES_MAX >> 20);
-    let (text, _, is_damaged) = encoding_rs::UTF_8.decode(&bytes);
-    ensure!(!is_damaged && !text.contains('\0'), "it is not text in UTF-8 or UTF-16");
-    Ok(text.into_owned())
+    Ok(Text::read(file)?.into_string()?)
 }
 
 fn first_line(text: &str) -> Result<String> {
@@ -165,6 +156,6 @@ mod tests {
             assert_eq!(password(bytes).as_deref(), Ok("pä ß"));
         }
         assert_eq!(password(b" \n"), Err("it is empty".to_owned()));
-        assert!(password(b"p\xe4").unwrap_err().contains("not text"));
+        assert!(password(b"p\xe4").unwrap_err().contains("line 1: it is not UTF-8"));
     }
 }

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde::Deserialize;
+use tandem_text::Text;
 
 use crate::conformance::difference::is_known;
 use crate::results::{Agreement, CaseResult, Level, Outcome, Results};
@@ -115,8 +116,9 @@ pub struct Judged {
 impl Expectations {
     /// Reads a TOML file.
     pub fn load(path: &Path) -> anyhow::Result<Self> {
-        let text =
-            std::fs::read_to_string(path).with_context(|| format!("cannot read expectations {}", path.display()))?;
+        let text = Text::read(path)
+            .and_then(|text| Ok(text.into_toml()?))
+            .with_context(|| format!("cannot read expectations {}", path.display()))?;
         check_keys(&text).with_context(|| format!("{} is not a file of expectations", path.display()))?;
         let all: Expectations = toml::from_str(&text)
             .map_err(spelling::with_hint)

@@ -1,13 +1,14 @@
 //! Reads and writes `results.json`. Writes are atomic, and read errors name the file and the problem.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use flate2::bufread::MultiGzDecoder;
 use serde::Deserialize;
+use tandem_text::Text;
 
 use crate::results::{Results, SCHEMA};
+use crate::unpacked;
 
 /// Name of the file inside a run's folder.
 pub const RESULTS_FILE: &str = "results.json";
@@ -29,27 +30,19 @@ pub fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
     Ok(path)
 }
 
-/// Reads the results of a run. `dir` is the run's folder or the file itself, which may be compressed with gzip.
+/// Reads the results of a run. `dir` is the run's folder or the file itself, which has gzip if its name ends in `.gz`.
 ///
 /// # Errors
 /// When the file is missing, is not JSON, or does not match the schema. The message names the file and the problem.
 pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let path = if dir.is_file() { dir.to_path_buf() } else { dir.join(RESULTS_FILE) };
-    let file = std::fs::File::open(&path).with_context(|| format!("no results at {}", path.display()))?;
-    let text = read_text(file, RESULTS_BYTES_MAX).with_context(|| format!("cannot read {}", path.display()))?;
-    parse(text.trim_start_matches('\u{feff}')).with_context(|| format!("{} is not usable", path.display()))
+    let file = unpacked::open(&path).with_context(|| format!("no results at {}", path.display()))?;
+    let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
+    parse(&text).with_context(|| format!("{} is not usable", path.display()))
 }
 
-/// Reads plain or compressed text of at most `limit` bytes.
-pub(super) fn read_text(source: impl Read, limit: u64) -> anyhow::Result<String> {
-    const GZIP: [u8; 2] = [0x1f, 0x8b];
-    let (mut source, mut bytes) = (BufReader::new(source), Vec::new());
-    let is_compressed = source.fill_buf()?.starts_with(&GZIP);
-    let source: &mut dyn Read = if is_compressed { &mut MultiGzDecoder::new(source) } else { &mut source };
-    if source.take(limit + 1).read_to_end(&mut bytes)? as u64 > limit {
-        bail!("no run is larger than {limit} bytes");
-    }
-    String::from_utf8(bytes).context("it is not UTF-8")
+fn read_text(source: impl Read) -> anyhow::Result<String> {
+    Ok(Text::decode(&tandem_text::read_at_most(source, RESULTS_BYTES_MAX)?)?.into_string()?)
 }
 
 /// The field that identifies the format of the file.

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use percent_encoding::percent_decode_str;
 use regex::bytes::Regex;
 
-use crate::text_file;
+use crate::unpacked;
 
 /// The routes that only read, and whose responses do not depend on the node.
 const READS: [&str; 32] = [
@@ -75,7 +75,7 @@ impl AccessLog {
     /// # Errors
     /// When the file cannot be read, or has no request.
     pub(crate) fn read(path: &Path) -> Result<Self> {
-        Self::parse(text_file::open(path)?)
+        Self::parse(tandem_text::stream(unpacked::open(path)?)?)
     }
 
     fn parse(mut text: impl BufRead) -> Result<Self> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// From the bottom up. A module imports only modules of earlier lines.
 const LAYERS: [&[&str]; 11] = [
-    &["client", "named", "results", "spelling", "text_file"],
+    &["client", "named", "results", "spelling", "unpacked"],
     &["history"],
     &["cluster"],
     &["check", "compat", "workload"],

@@ -44,8 +44,8 @@ COMMIT;
 ";
 
 /// The contents and the users after a load, or its error.
-async fn loaded(dump: &[u8]) -> Result<String> {
-    let file = tempfile::NamedTempFile::new()?;
+async fn loaded(ending: &str, dump: &[u8]) -> Result<String> {
+    let file = tempfile::NamedTempFile::with_suffix(ending)?;
     std::fs::write(&file, dump)?;
     let mut options = LaunchOptions::default();
     options.copy_cluster("", false);
@@ -69,10 +69,12 @@ async fn dumps_load_as_people_save_them_and_reach_nothing_but_their_database() {
     compressed.write_all(of_windows.as_bytes()).unwrap();
     let utf_16 = of_windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let of_navicat = OF_NAVICAT.replace("{file}", planted.to_str().unwrap());
-    for dump in [compressed.finish().unwrap(), utf_16, of_navicat.into_bytes()] {
-        assert_eq!(loaded(&dump).await.unwrap(), "a;\n# '中' -- /*|app,rehearsal");
+    for (ending, dump) in
+        [(".sql.gz", compressed.finish().unwrap()), (".sql", utf_16), (".sql", of_navicat.into_bytes())]
+    {
+        assert_eq!(loaded(ending, &dump).await.unwrap(), "a;\n# '中' -- /*|app,rehearsal");
     }
-    let escape = loaded(b"\nINSERT INTO config_info SELECT 1, User FROM mysql.user;").await.unwrap_err();
+    let escape = loaded(".sql", b"\nINSERT INTO config_info SELECT 1, User FROM mysql.user;").await.unwrap_err();
     assert!(format!("{escape:#}").contains("line 2 fails") && format!("{escape:#}").contains("denied"), "{escape:#}");
     assert!(!planted.exists());
 }
@@ -83,11 +85,11 @@ async fn an_unusable_dump_is_named_before_anything_starts() {
     for (dump, cause) in [
         (&*encoding_rs::GBK.encode(OF_MYSQLDUMP).0, "line 10 is not UTF-8"),
         (&OF_MYSQLDUMP.as_bytes()[..OF_MYSQLDUMP.find("UNLOCK").unwrap()], "cut short"),
-        (b"PK\x03\x04", "zip archive"),
         (b"SELECT 1;", "no table config_info"),
         (two.as_bytes(), "db.url.0 names none of them"),
     ] {
-        let error = loaded(dump).await.unwrap_err().to_string();
+        let error = loaded(".sql", dump).await.unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
     }
+    assert!(loaded(".zip", b"PK\x03\x04").await.unwrap_err().to_string().contains("zip archive"));
 }

@@ -3,7 +3,6 @@
 use std::io::Read as _;
 
 use super::fixture::sample;
-use crate::report::store::read_text;
 use crate::report::{RESULTS_FILE, load, write_results};
 
 fn error_for(text: &str) -> String {
@@ -49,10 +48,16 @@ fn results_survive_the_file() {
 }
 
 #[test]
-fn compressed_results_are_limited_after_decompression() {
-    let (text, mut packed) = ("x".repeat(10_000), Vec::new());
-    flate2::read::GzEncoder::new(text.as_bytes(), flate2::Compression::best()).read_to_end(&mut packed).unwrap();
-    assert_eq!(read_text(&packed[..], 10_000).unwrap(), text);
-    assert_eq!(read_text(&packed[..], 9_999).unwrap_err().to_string(), "no run is larger than 9999 bytes");
-    assert!(read_text(&packed[..packed.len() - 3], 10_000).is_err());
+fn results_are_unpacked_if_their_name_says_so() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = serde_json::to_vec(&sample()).unwrap();
+    let mut packed = Vec::new();
+    flate2::read::GzEncoder::new(&text[..], flate2::Compression::fast()).read_to_end(&mut packed).unwrap();
+    let loaded = |name: &str, bytes: &[u8]| {
+        std::fs::write(dir.path().join(name), bytes).unwrap();
+        load(&dir.path().join(name))
+    };
+    assert_eq!(loaded("run.json.gz", &packed).unwrap().run.id, sample().run.id);
+    assert!(loaded("run.json", &packed).is_err());
+    assert!(loaded("run.json.gz", &packed[..packed.len() - 3]).is_err());
 }

@@ -18,6 +18,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
+use tandem_text::Text;
 
 pub use hold::{Bound, Hold, Shape, checks};
 pub use load::{Group, LoadSpec};
@@ -157,7 +158,9 @@ impl Scenario {
     /// When the file is invalid. The error is one sentence with the file name. For an unknown word, it suggests the
     /// most similar known word.
     pub fn read(path: &Path, settings: &[Setting]) -> Result<Self> {
-        let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        let text = Text::read(path)
+            .and_then(|text| Ok(text.into_toml()?))
+            .with_context(|| format!("cannot read {}", path.display()))?;
         let name = path.file_stem().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();
         let as_written = Self::parse(&name, &text).with_context(|| format!("{} is no scenario", path.display()))?;
         if settings.is_empty() {

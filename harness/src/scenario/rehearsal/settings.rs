@@ -1,17 +1,15 @@
 //! The copy of an operator's settings for a rehearsal. It keeps how Nacos behaves, and nothing that names a place.
 
 use std::collections::BTreeMap;
-use std::io::Read as _;
 use std::path::Path;
 
 use anyhow::{Result, bail, ensure};
-use java_properties::PropertiesIter;
 use regex::{Captures, Regex};
+use tandem_text::Text;
+use tandem_text::spelling::is_same_key;
 
 use crate::cluster::access::{AUTHENTICATION_PROPERTY, OPERATORS_LOG_IN};
-use crate::text_file;
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The beginnings of the keys that are kept.
 const BEHAVIOUR: [&str; 5] =
     ["nacos.", "tandem.", "db.pool.config.", "server.error.", "management.endpoints.web.exposure."];
@@ -21,6 +19,8 @@ const PLACES: &str = "url addr address host hostname domain port ip inetutils pa
 /// The paths that need no login, which are no files.
 const OPEN_PATHS: &str = "nacos.security.ignore.urls";
 const PLATFORMS: [&str; 2] = ["spring.sql.init.platform", "spring.datasource.platform"];
+const URLS: [&str; 2] = ["db.url.0", "db.url"];
+const KIND_OF_LOGIN: &str = "nacos.core.auth.system.type";
 /// The parameters of a JDBC URL that decide how times and texts are stored.
 const OF_VALUES: [&str; 4] =
     ["serverTimezone", "connectionTimeZone", "forceConnectionTimeZoneToSession", "characterEncoding"];
@@ -48,16 +48,13 @@ impl Settings {
     /// # Errors
     /// When the file cannot be read, or the cluster cannot take a Tandem node.
     pub(crate) fn read(file: &Path, version: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
-        let mut bytes = Vec::new();
-        text_file::open(file)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-        ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "it is larger than {} MiB", FILE_BYTES_MAX >> 20);
-        Self::parse(&bytes, version, variable)
+        Self::parse(&Text::read(file)?, version, variable)
     }
 
-    fn parse(bytes: &[u8], version: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
-        let mut written = BTreeMap::new();
-        PropertiesIter::new_with_encoding(bytes, encoding_rs::UTF_8)
-            .read_into(|key, value| drop(written.insert(key, value)))?;
+    fn parse(text: &Text, version: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
+        let properties = text.properties()?.into_iter();
+        let mut written =
+            BTreeMap::from_iter(properties.map(|property| (usual_spelling(property.key), property.value)));
         // The start script of the image passes this variable as a flag.
         written.extend(variable("NACOS_AUTH_ENABLE").map(|value| (AUTHENTICATION_PROPERTY.to_owned(), value)));
         let (placeholder, word) =
@@ -78,7 +75,7 @@ impl Settings {
              `tandem-server migrate`",
             PLATFORMS[0]
         );
-        let url = ["db.url.0", "db.url"].iter().find_map(|key| written.get(*key)).map(resolved).unwrap_or_default();
+        let url = URLS.iter().find_map(|key| written.get(*key)).map(resolved).unwrap_or_default();
         let (place, parameters) = url.split_once('?').unwrap_or((&url, ""));
         let parameters =
             parameters.split('&').filter(|it| it.split_once('=').is_some_and(|(name, _)| OF_VALUES.contains(&name)));
@@ -92,7 +89,7 @@ impl Settings {
                 word.find_iter(key).any(|it| PLACES.split(' ').any(|place| place.eq_ignore_ascii_case(it.as_str())))
                     || value.contains("://")
                     || value.starts_with('/') && !SIGNING_KEYS.contains(&key.as_str())
-                    || key == "nacos.core.auth.system.type" && value != "nacos";
+                    || key == KIND_OF_LOGIN && value != "nacos";
             let is_plain = key.bytes().all(|it| it.is_ascii_alphanumeric() || b"._-[]".contains(&it));
             if key == OPEN_PATHS || BEHAVIOUR.iter().any(|it| key.starts_with(it)) && is_plain && !names_place {
                 if let Some(unknown) = placeholder.captures(&value) {
@@ -130,6 +127,13 @@ impl Settings {
     }
 }
 
+/// The usual spelling of a key that the rehearsal looks for. Other keys stay as they are.
+fn usual_spelling(key: String) -> String {
+    let groups: [&[&str]; 5] =
+        [&PLATFORMS, &URLS, &SIGNING_KEYS, &OPERATORS_LOG_IN, &[AUTHENTICATION_PROPERTY, KIND_OF_LOGIN, OPEN_PATHS]];
+    groups.concat().into_iter().find(|known| is_same_key(known, &key)).map_or(key, str::to_owned)
+}
+
 fn escaped(value: &str) -> String {
     value.replace('\\', r"\\").replace('\n', r"\n").replace('\r', r"\r")
 }
@@ -151,7 +155,9 @@ mod tests {
         management.metrics.export.influx.enabled=true\n";
 
     fn parsed(variables: &[(&str, &str)]) -> Result<Settings> {
-        Settings::parse(FILE.as_bytes(), "2.3.2", |name| Some(variables.iter().find(|it| it.0 == name)?.1.to_owned()))
+        Settings::parse(&Text::decode(FILE.as_bytes())?, "2.3.2", |name| {
+            Some(variables.iter().find(|it| it.0 == name)?.1.to_owned())
+        })
     }
 
     #[test]
@@ -171,6 +177,21 @@ mod tests {
             ["/key", "true", "/key", r"a\nserver.port=1", "false"]
         );
         assert_eq!(settings.left_out.len(), 5, "{settings:?}");
+    }
+
+    #[test]
+    fn a_file_is_read_as_the_server_reads_it() {
+        let read = |bytes: &[u8]| Settings::parse(&Text::decode(bytes)?, "2.3.2", |_| None);
+        let file = b"# C:\\users\\me, gr\xf6\xdfe\r\n\
+            spring.datasource.Platform=mysql\r\n\
+            db.url[0]=jdbc:mysql://db/config?serverTimezone=UTC\r\n\
+            nacos.core.auth.Enabled=true\r\n";
+        let settings = read(file).unwrap();
+        assert_eq!(settings.database, "config");
+        assert_eq!(settings.url_parameters, "serverTimezone=UTC");
+        assert!(settings.needs_login());
+        let error = read(&[file, &b"nacos.name=gr\xf6\xdfe"[..]].concat()).unwrap_err();
+        assert!(error.to_string().starts_with("line 5: it is not UTF-8"), "{error}");
     }
 
     #[test]
