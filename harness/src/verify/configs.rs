@@ -75,7 +75,9 @@ impl Reader {
             self.listed.lock().insert(key.clone(), hash);
             key
         };
-        self.config_list(namespace, "accurate", pick).await
+        // Tandem pages an accurate search by walking all rows before the page, and a blur search in the index of names.
+        // Official nodes would take the namespace of a blur search for a pattern.
+        self.config_list(namespace, if self.is_tandem { "blur" } else { "accurate" }, pick).await
     }
 
     /// The request of an HTTP client, or of an operator with a further parameter.
