@@ -96,6 +96,16 @@ tests:
             exp_annotations: {summary: "a responds as another version of Nacos than a member"}
   - interval: 1m
     input_series:
+      - {series: 'tandem_alarm{instance="a",name="old_release"}', values: 0 1x9}
+    alert_rule_test:
+      - {alertname: TandemOldRelease, eval_time: 3m}
+      - alertname: TandemOldRelease
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: a, name: old_release, severity: critical}
+            exp_annotations: {summary: "a lists a member that runs Tandem before 0.2.0"}
+  - interval: 1m
+    input_series:
       - {series: 'tandem_alarm{instance="a",name="other_settings"}', values: 0 1x9}
     alert_rule_test:
       - {alertname: TandemOtherSettings, eval_time: 3m}

@@ -77,6 +77,11 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} differs from a member in a way that opens or splits the cluster"}
+      - alert: TandemOldRelease
+        expr: tandem_alarm{name="old_release"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} lists a member that runs Tandem before 0.2.0"}
       - alert: TandemDiskLow
         expr: tandem_alarm{name="disk_low"} == 1
         for: 5m

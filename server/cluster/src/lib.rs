@@ -3,7 +3,6 @@
 //! # Layout
 //! - [`members`]: the list with the state of each member
 //! - [`member`]: one member, and when it counts as down
-//! - [`ability`]: what a member can do
 //! - [`reach`]: whether this node reaches a majority
 //! - [`ring`]: maps services to their owner
 //! - [`conf_syntax`]: the grammar of member lists
@@ -15,7 +14,6 @@
 //! - [`leave`]: announces departures to the other members
 //! - [`callers`]: tells members and operators from other callers; [`secret`]: the proofs of members from DNS
 
-pub mod ability;
 pub mod callers;
 pub mod conf_syntax;
 mod later_nacos;

@@ -26,7 +26,7 @@ pub const TANDEM: &str = "tandem";
 const TANDEM_STREAM: &str = "tandemStream";
 /// `extendInfo` key of Tandem nodes: whether the node has a log of persistent data, `true` or `false`.
 pub const HAS_LOG: &str = "tandemLog";
-/// `extendInfo` key with the newest data format that a Tandem node can apply, from format 3 on.
+/// `extendInfo` key with the newest data format that a Tandem node can apply.
 pub const DATA_FORMAT: &str = "tandemFormat";
 /// `extendInfo` key with the hash of a Tandem node's persistent data at the latest check.
 pub const DIGEST: &str = "tandemDigest";
@@ -34,10 +34,10 @@ pub const DIGEST: &str = "tandemDigest";
 pub const ALARMS: &str = "tandemAlarms";
 /// `extendInfo` key with the version of Nacos that a Tandem node stands in for, if its settings state one.
 pub const COMPAT: &str = "tandemCompat";
-/// The newest version of the peer stream that this program speaks. Two peers use the older one of their versions.
-pub const STREAM_VERSION: u32 = 6;
-/// The first version of the peer stream with instances that follow the rules of Nacos 2.x.
-pub const LATER_RULES_SINCE: u32 = 5;
+/// The version of the peer stream that this program speaks.
+const STREAM_VERSION: u32 = 6;
+/// The value of [`TANDEM`] that every release before 0.2.0 reports.
+const OUTDATED_VERSION: &str = "0.1.0";
 /// `extendInfo` key that orders the reports of one process: its start in ms since the epoch, and a counter.
 pub(crate) const REVISION: &str = "tandemRevision";
 /// `extendInfo` key of a Tandem member of a Nacos 2.x cluster, while it knows that all members speak the peer stream.
@@ -163,12 +163,6 @@ impl Member {
         Version::parse(self.extend_text(COMPAT).or_else(|| self.version())?)
     }
 
-    /// Whether the member lets an operator's change leave the weight and `enabled` of an instance to its client.
-    pub fn leaves_fields_to_clients(&self) -> bool {
-        // All earlier releases report this version.
-        self.extend_text(TANDEM).is_some_and(|version| version != "0.1.0")
-    }
-
     /// The version that the member last reported.
     pub fn version(&self) -> Option<&str> {
         self.extend_text(VERSION)
@@ -189,6 +183,27 @@ impl Member {
         self.extend_text(TANDEM).is_some()
     }
 
+    /// Whether the member runs a release of Tandem before 0.2.0, with which this node cannot form a full cluster.
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.extend_text(TANDEM) == Some(OUTDATED_VERSION)
+    }
+
+    /// Whether the member has reported that it runs Tandem 0.2.0 or later.
+    pub fn is_supported_tandem(&self) -> bool {
+        self.is_tandem() && !self.is_outdated()
+    }
+
+    /// A sentence with the remedy, if the member runs a release of Tandem before 0.2.0.
+    pub fn upgrade_advice(&self) -> Option<String> {
+        self.is_outdated().then(|| {
+            format!(
+                "the member {} runs a release of Tandem before 0.2.0, which this node does not support: upgrade all \
+                 members to 0.2.0 first, or stop all nodes and upgrade them together (docs/upgrade.md)",
+                self.address
+            )
+        })
+    }
+
     /// Whether the member has a log of persistent data; `None` while that is unknown. Official members do not report
     /// it, and count as members without a log.
     pub fn has_log(&self) -> Option<bool> {
@@ -201,12 +216,11 @@ impl Member {
 
     /// The newest data format that the member can apply: 0 for an official one, `None` before its first report.
     pub fn data_format(&self) -> Option<u32> {
-        match self.extend_text(DATA_FORMAT).and_then(|number| number.parse().ok()) {
-            _ if !self.is_tandem() => self.has_reported().then_some(0),
-            // Format 2 came with this key.
-            None => Some(if self.extend_info.contains_key(HAS_LOG) { 2 } else { 1 }),
-            said => said,
+        if !self.is_tandem() {
+            return self.has_reported().then_some(0);
         }
+        // Every Tandem node can apply the first format.
+        Some(self.extend_text(DATA_FORMAT).and_then(|number| number.parse().ok()).unwrap_or(1))
     }
 
     /// Whether the member may be a Tandem node: it has reported so, or has not reported yet.
@@ -214,14 +228,11 @@ impl Member {
         self.is_tandem() || !self.has_reported()
     }
 
-    /// The newest version of the peer stream that the member speaks.
-    pub fn stream_version(&self) -> Option<u32> {
-        self.extend_text(TANDEM_STREAM).filter(|_| self.is_tandem())?.parse().ok().filter(|version| *version > 0)
-    }
-
-    /// Whether the member reports its alarms. Official nodes and releases up to ee24a25 do not.
-    pub fn has_alarms(&self) -> bool {
-        self.extend_text(ALARMS).is_some()
+    /// Whether the member speaks the peer stream: changes of lists, digests, batches of writes, and connected clients.
+    /// Log entries depend on its [data format](Self::data_format) instead.
+    pub fn streams(&self) -> bool {
+        let version = self.extend_text(TANDEM_STREAM).and_then(|version| version.parse().ok());
+        self.is_tandem() && version >= Some(STREAM_VERSION)
     }
 
     /// Whether the member reports the alarm of this name.
@@ -398,6 +409,19 @@ mod tests {
         assert!(bare.is_valid());
         assert_eq!(bare.extend_text("site"), Some("unknow"));
         assert!(jackson::read::<Member>(r#"{"state":"WEIRD"}"#).is_err());
+    }
+
+    #[test]
+    fn only_releases_before_0_2_0_must_be_upgraded() {
+        let own = Member::own("10.0.0.1", 8848);
+        for (version, is_supported) in [("0.1.0", false), ("0.2.0", true), (env!("CARGO_PKG_VERSION"), true)] {
+            let mut member = own.clone();
+            member.extend_info.insert(TANDEM.to_owned(), version.into());
+            assert_eq!(member.is_supported_tandem(), is_supported, "{version}");
+            assert_eq!(member.upgrade_advice().is_none(), is_supported, "{version}");
+        }
+        let official = own.as_official();
+        assert!(!official.is_supported_tandem() && official.upgrade_advice().is_none());
     }
 
     #[test]

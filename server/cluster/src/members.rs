@@ -21,10 +21,9 @@ use tandem_common::compat::{Behaviour, Version};
 use tandem_common::peers::tls::PeerTls;
 use tandem_common::settings::Settings;
 use tokio::sync::watch;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use self::discovered::Discovered;
-use super::ability::Ability;
 use super::conf_syntax::Entry;
 use super::member::{LAST_REFRESH_TIME, Member, MemberState, Outcome, REVISION, VERSION};
 use super::phase::{self, PHASE, Phase};
@@ -202,36 +201,22 @@ impl Members {
         self.list.read().get(address).is_some_and(Member::may_be_tandem)
     }
 
-    /// The version of the peer stream to use with this member: the older one of both versions. `None` if one of the two
-    /// does not speak the stream.
-    pub fn stream_version(&self, address: &str) -> Option<u32> {
-        let list = self.list.read();
-        let version = |address: &str| list.get(address).and_then(Member::stream_version);
-        Some(version(&self.self_address)?.min(version(address)?))
-    }
-
     /// Whether all other members speak the peer stream.
     pub fn all_stream(&self) -> bool {
         let list = self.list.read();
-        list.values().all(|member| member.can(Ability::Stream))
+        list.values().all(Member::streams)
     }
 
-    /// A member that cannot hold instances by the rules of Nacos 2.x: an official node, or an earlier Tandem.
-    pub fn lacking_later_rules(&self) -> Option<String> {
-        self.lacking(Ability::LaterRules)
-    }
-
-    /// Whether this node and that member both have an ability.
-    pub fn can(&self, address: &str, ability: Ability) -> bool {
+    /// Whether this node and that member both speak the peer stream.
+    pub fn streams_with(&self, address: &str) -> bool {
         let list = self.list.read();
-        [address, &self.self_address].iter().all(|address| list.get(*address).is_some_and(|it| it.can(ability)))
+        [address, &self.self_address].iter().all(|address| list.get(*address).is_some_and(Member::streams))
     }
 
-    /// A member that has reported without this ability. The protocol of Nacos 2.x has its rules and clients as well.
-    pub fn lacking(&self, ability: Ability) -> Option<String> {
-        let is_of_nacos_2 = matches!(ability, Ability::LaterRules | Ability::Clients);
-        let lacks = |it: &&Member| it.has_reported() && !it.can(ability) && !(is_of_nacos_2 && it.speaks_nacos_2());
-        self.list.read().values().find(lacks).map(|member| member.address.clone())
+    /// A member that speaks only the Distro of Nacos 1.4. It knows neither connected clients nor the rules of Nacos 2.x.
+    pub fn member_of_v1(&self) -> Option<String> {
+        let is_of_v1 = |member: &&Member| member.has_reported() && !member.streams() && !member.speaks_nacos_2();
+        self.list.read().values().find(is_of_v1).map(|member| member.address.clone())
     }
 
     /// Whether no other member is known to be an official node.
@@ -342,8 +327,12 @@ impl Members {
             return true;
         }
         let before = member.state;
+        let was_outdated = member.is_outdated();
         if member.accept(report, now_ms) {
             log_state(member, before);
+            if !was_outdated && let Some(advice) = member.upgrade_advice() {
+                error!("{advice}");
+            }
             self.announce(&mut list);
         }
         true
@@ -409,7 +398,6 @@ fn log_state(member: &Member, before: MemberState) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::member::STREAM_VERSION;
 
     fn three() -> Members {
         let members = Members::new(&Settings { standalone: false, ..Settings::loopback("/nowhere", 9201) });
@@ -486,24 +474,27 @@ mod tests {
     }
 
     #[test]
-    fn the_older_version_of_the_stream_is_spoken() {
+    fn the_stream_is_spoken_when_both_members_report_it() {
         let members = three();
         let peer = "127.0.0.1:9202";
-        assert_eq!(members.stream_version(peer), None, "not heard of yet");
+        assert!(!members.streams_with(peer), "not heard of yet");
         members.accept_report(report(9202), 1);
-        assert_eq!(members.stream_version(peer), None, "switched off there");
-        let mut newer = report(9202).streaming();
-        newer.extend_info.insert("tandemStream".to_owned(), (STREAM_VERSION + 5).to_string().into());
-        let changes = members.subscribe();
-        members.accept_report(newer, 2);
-        assert!(changes.has_changed().unwrap());
-        assert_eq!(members.stream_version(peer), Some(STREAM_VERSION));
+        assert!(!members.streams_with(peer), "switched off there");
+        for (version, is_spoken) in [("1", false), ("5", false), ("6", true), ("11", true)] {
+            let mut report = report(9202);
+            report.extend_info.insert("tandemStream".to_owned(), version.into());
+            let changes = members.subscribe();
+            members.accept_report(report, 2);
+            assert!(changes.has_changed().unwrap());
+            assert_eq!(members.streams_with(peer), is_spoken, "{version}");
+            assert_eq!(members.member_of_v1().is_none(), is_spoken, "{version}");
+        }
         let mut settings = Settings { standalone: false, ..Settings::loopback("/nowhere", 9201) };
         settings.distro.peer_stream = false;
         let silent = Members::new(&settings);
         silent.replace(&entries(&[9201, 9202]));
         silent.accept_report(report(9202).streaming(), 1);
-        assert_eq!(silent.stream_version(peer), None, "switched off here");
+        assert!(!silent.streams_with(peer), "switched off here");
     }
 
     #[test]

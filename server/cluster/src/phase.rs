@@ -2,7 +2,7 @@
 //! node takes its share when it is ready, and hands it over before it stops.
 //!
 //! All members must compute the same ring. Phases therefore count only while every healthy member reports one:
-//! official nodes and earlier releases do not. A listed member that was never heard is left out of that, and owns nothing:
+//! official nodes do not. A listed member that was never heard is left out of that, and owns nothing:
 //! the members would find out at different times that it does not run yet.
 
 use crate::member::Member;

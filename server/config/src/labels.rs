@@ -28,8 +28,6 @@ pub const LABELS_BYTES_MAX: usize = 4096;
 /// Maximum characters of the name of a release, as in the official table, and of its expression.
 const NAME_MAX: usize = 128;
 const EXPRESSION_MAX: usize = 1024;
-/// The data format of the first release that serves them.
-const SINCE_FORMAT: u32 = 4;
 
 /// A key and its value.
 type Label = (Box<str>, Box<str>);
@@ -181,11 +179,8 @@ impl Configs {
     /// Checks that this cluster can hold and serve releases by labels.
     pub(crate) fn check_labels(&self) -> Result<(), ConfigError> {
         self.store.check_labels()?;
-        let is_able = |it: &Member| match it.speaks_nacos_2() {
-            true => it.is_tandem(),
-            false => it.data_format().is_none_or(|format| format >= SINCE_FORMAT),
-        };
-        match self.members.peers().into_iter().find(|it| !is_able(it)) {
+        let is_unable = |member: &Member| member.has_reported() && !member.is_supported_tandem();
+        match self.members.peers().into_iter().find(is_unable) {
             None => Ok(()),
             Some(Member { address, .. }) => Err(ConfigError::Illegal(format!(
                 "the member {address} knows no gray releases by labels, and would give its clients the ordinary content"

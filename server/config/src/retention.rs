@@ -47,7 +47,7 @@ impl Configs {
         let mut seen = 0;
         loop {
             tokio::time::sleep(TRIM_PERIOD).await;
-            if is_first(&members, Member::has_alarms)
+            if is_first(&members, Member::is_tandem)
                 && let Err(error) = self.trim_after(&mut seen, kept).await
             {
                 debug!(%error, "surplus history cannot be removed");

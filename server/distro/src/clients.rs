@@ -17,7 +17,6 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tandem_cluster::ability::Ability;
 use tandem_common::flaw::{ClientFlaw, has_client_flaw};
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::{CLIENT_CHANGES, CLIENTS};
@@ -88,7 +87,7 @@ impl Distro {
     pub(super) fn has_unsent_clients(&self, revision: u64) -> bool {
         let acknowledged = self.exchange.acknowledged.lock().clone();
         let lacks = |peer: &str| acknowledged.get(peer).copied().unwrap_or(0) < revision;
-        let counts = |peer: &str| self.members.is_up(peer) && self.members.can(peer, Ability::Clients);
+        let counts = |peer: &str| self.members.is_up(peer) && self.members.streams_with(peer);
         self.members.peers().iter().any(|peer| lacks(&peer.address) && counts(&peer.address))
     }
 }
@@ -112,7 +111,7 @@ pub(super) async fn load(distro: &Distro) {
     let (members, peers) = (&distro.members, distro.members.peers());
     let may_have_clients = |peer: &&str| {
         let may_be_able = !members.has_reported(peer) && !members.owns_by_address();
-        distro.settings.peer_stream && (may_be_able || members.can(peer, Ability::Clients))
+        distro.settings.peer_stream && (may_be_able || members.streams_with(peer))
     };
     let fetch = async |peer| {
         distro.client.reach(peer, ACCEPT_MAX).await?;
@@ -145,7 +144,7 @@ async fn push(distro: &Distro, peer: &str) {
             waiting_since = Instant::now();
         }
         membership.mark_unchanged();
-        if !distro.members.can(peer, Ability::Clients) {
+        if !distro.members.streams_with(peer) {
             let _ = membership.changed().await;
             continue;
         }
@@ -190,7 +189,7 @@ async fn pull(distro: &Distro, peer: &str) {
                 () = clock::next_tick(PERIOD) => {}
             }
         }
-        let is_due = distro.members.can(peer, Ability::Clients) && distro.exchange.is_loaded.load(Ordering::Relaxed);
+        let is_due = distro.members.streams_with(peer) && distro.exchange.is_loaded.load(Ordering::Relaxed);
         error = if is_due { catch_up(distro, peer).await.err() } else { None };
         error.iter().for_each(|error| tracing::debug!(peer, %error, "clients could not be pulled"));
     }

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use indexmap::IndexMap;
-use tandem_cluster::ability::Ability;
 use tandem_common::clock::now_ms;
 use tandem_common::tasks;
 use tandem_naming::changes::Change;
@@ -77,7 +76,7 @@ impl Distro {
         sender: Sender<'_>,
     ) -> Option<(Vec<String>, HashSet<ServiceId>)> {
         let tandem = sender != Sender::Official;
-        let speaks_stream = tandem && self.members.can(source, Ability::Stream);
+        let speaks_stream = tandem && self.members.streams_with(source);
         let ring = self.members.ring();
         let mut differing = Vec::new();
         let mut named = HashSet::with_capacity(checksums.len());

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
-use tandem_cluster::ability::Ability;
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::WRITES;
 use tandem_common::telemetry::metrics;
@@ -59,7 +58,7 @@ pub struct Write {
     pub typed: Option<Box<Typed>>,
 }
 
-/// A write that the parameters of HTTP v1 cannot express. It needs [`Ability::LaterRules`].
+/// A write that the parameters of HTTP v1 cannot express. It needs the peer stream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Typed {
     /// The namespace of the service.
@@ -98,12 +97,7 @@ pub(super) struct Queues(Mutex<BTreeMap<SmolStr, Vec<Waiting>>>);
 impl Distro {
     /// Whether a node accepts batches of writes and of answered beats.
     pub fn takes_batches(&self, owner: &str) -> bool {
-        self.members.can(owner, Ability::Batches) && !self.members.owns_by_address()
-    }
-
-    /// Whether a node accepts [`Typed`] writes.
-    pub fn takes_typed(&self, owner: &str) -> bool {
-        self.members.can(owner, Ability::LaterRules)
+        self.members.streams_with(owner) && !self.members.owns_by_address()
     }
 
     /// Forwards a write as a batch of its own.

@@ -18,7 +18,6 @@ use std::time::Duration;
 
 use indexmap::IndexMap;
 use parking_lot::Mutex;
-use tandem_cluster::ability::Ability;
 use tandem_cluster::phase::Phase;
 use tandem_cluster::ring::Ring;
 use tandem_common::clock::now_ms;
@@ -269,7 +268,7 @@ impl Distro {
         !self.members.has_reported(new_owner)
             || if offer.is_digest && !offer.was_owner {
                 // Plain Distro has no way to say that a list is a mere copy.
-                self.members.can(new_owner, Ability::Stream)
+                self.members.streams_with(new_owner)
             } else {
                 self.members.is_tandem(new_owner)
             }

@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use indexmap::IndexSet;
-use tandem_cluster::ability::Ability;
 use tandem_cluster::ring::Ring;
 use tandem_common::clock::now_ms;
 use tandem_common::java;
@@ -181,7 +180,7 @@ impl Distro {
             (Sender::Official, false) => Trust::Stranger,
             (Sender::Tandem { address, .. }, true) => {
                 // A node of unknown kind may turn out to have the stream.
-                let sends_removals = !self.members.has_reported(address) || self.members.can(address, Ability::Stream);
+                let sends_removals = !self.members.has_reported(address) || self.members.streams_with(address);
                 Trust::Owner { sends_removals }
             }
             (Sender::Tandem { address, .. }, false) => match self.ownership_transfer.former_owner(&id.name) {

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use indexmap::IndexSet;
-use tandem_cluster::ability::Ability;
 use tandem_cluster::ring::Ring;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::peers::PeerError;
@@ -162,7 +161,7 @@ impl Peer {
     }
 
     fn speaks_stream(&self) -> bool {
-        self.distro.members.can(&self.address, Ability::Stream)
+        self.distro.members.streams_with(&self.address)
     }
 
     /// Sends changes to a Tandem peer.

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tandem_cluster::ability::Ability;
 use tandem_cluster::ring::Ring;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::tasks;
@@ -74,7 +73,7 @@ fn send(distro: &Arc<Distro>, calls: &mut OneCallPerPeer) {
         let (ring, digest, address) = (ring.clone(), digest.clone(), peer.address.clone());
         let is_tandem = peer.is_tandem();
         calls.start(&peer.address, async move {
-            let answers_digests = distro.members.can(&address, Ability::Digests);
+            let answers_digests = distro.members.streams_with(&address);
             if answers_digests && distro.client.has_digest(&address, &digest, &ring).await.unwrap_or(false) {
                 return;
             }

@@ -9,7 +9,6 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use tandem_cluster::ability::Ability;
 use tandem_cluster::member::{Member, Outcome};
 use tandem_cluster::members::Members;
 use tandem_common::clock::now_ms;
@@ -75,7 +74,7 @@ pub(crate) fn receive(members: &Members, json: &[u8]) -> Result<Value, Rejection
 
 /// Whether the report of this member says that it is up. Otherwise only its HTTP port does.
 fn counts(members: &Members, member: &Member) -> bool {
-    members.owns_by_address() || !member.can(Ability::Stream)
+    members.owns_by_address() || !member.streams()
 }
 
 /// The other members that respond, as they describe themselves.
@@ -104,7 +103,7 @@ impl Reporter {
         let (warning, mut is_starting) = (Seldom::every(WARNING_PERIOD), false);
         let mut changes = members.subscribe();
         loop {
-            while !members.owns_by_address() && members.can(address, Ability::Stream) && members.is_up(address) {
+            while !members.owns_by_address() && members.streams_with(address) && members.is_up(address) {
                 // The sender lives as long as the members.
                 let _ = changes.changed().await;
             }

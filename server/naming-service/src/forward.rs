@@ -15,7 +15,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tandem_cluster::ability::Ability;
 use tandem_cluster::member::Outcome;
 use tandem_common::clock::now_ms;
 use tandem_common::peers::PeerError;
@@ -29,7 +28,7 @@ use crate::{NamingService, v1};
 pub const MISDIRECTED: &str = "receive invalid redirect request from peer";
 /// See [`MISDIRECTED`].
 pub const OTHER_OWNER: &str = "the members disagree about the owner of";
-/// The status of that response for a Tandem node that understands it. Other callers get 400, or 503 for a typed write.
+/// The status of that response for a Tandem node. Other callers get 400.
 pub const MISDIRECTED_STATUS: u16 = 421;
 /// The header by which a single forwarded request asks for that status.
 pub const FORWARDED_BY_TANDEM: &str = "tandem-forwarded";
@@ -116,8 +115,6 @@ impl NamingService {
             Ok((MISDIRECTED_STATUS, _)) => true,
             // The refusal of a member that does not own an address.
             Ok((400, body)) if String::from_utf8_lossy(body).contains(MISDIRECTED) => true,
-            // An earlier release has no status of its own for it. Repeating an invalid write only delays its error.
-            Ok((400 | 503, _)) => members.can(owner, Ability::Stream) && !members.can(owner, Ability::Misdirection),
             Err(PeerError::Refused | PeerError::NoMember | PeerError::Transport(_)) => true,
             Ok(_) | Err(PeerError::Timeout | PeerError::ConnectTimeout | PeerError::Status(..)) => false,
         };
@@ -137,7 +134,7 @@ impl NamingService {
     /// A new owner would then restore the instance although the client got `ok`. A Tandem owner without the stream
     /// sends lists that cannot express a removal.
     fn remember_removal(&self, owner: &str, id: ServiceId, key: InstanceKey, at: i64) {
-        match self.parts.members.can(owner, Ability::Stream) {
+        match self.parts.members.streams_with(owner) {
             // The owner has sent the removal, but it may not be here yet.
             true => self.parts.distro.doubt(id, key),
             false => self.parts.distro.removed_at_owner(&id, key, at),

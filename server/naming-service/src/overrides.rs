@@ -69,7 +69,7 @@ impl NamingService {
         let (registry, members) = (&self.parts.registry, &self.parts.members);
         let registered = registry.get(id).and_then(|it| it.read().record(key).map(|it| (it.weight, it.enabled)));
         let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
-        let all_follow = members.peers().iter().all(Member::leaves_fields_to_clients);
+        let all_follow = members.peers().iter().all(Member::is_supported_tandem);
         let change = |changes: &mut Override| {
             let is_first = !registry.overrides(id).is_some_and(|all| all.contains_key(key));
             if is_first {

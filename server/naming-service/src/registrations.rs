@@ -117,7 +117,7 @@ impl NamingService {
     pub async fn set_health(&self, id: &ServiceId, key: InstanceKey, healthy: bool) -> Result<(), Rejection> {
         self.started().await?;
         let (rules, owner) = (self.rules(), self.other_owner(&id.name));
-        if owner.as_ref().is_some_and(|owner| !self.parts.distro.takes_typed(owner)) {
+        if owner.as_ref().is_some_and(|owner| !self.parts.members.streams_with(owner)) {
             rules.require_v2("set the health by /v1/ns/health/instance")?;
         }
         self.act(&rules, id, Action::Health { key: key.clone(), healthy }).await?;

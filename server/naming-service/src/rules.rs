@@ -12,7 +12,7 @@
 //! | an operator's change | replaces the record | [a layer over it](crate::overrides) |
 //! | registrations at one address | one | [one for each client](tandem_naming::write::registrations) |
 //!
-//! Official 1.4 members and earlier Tandem nodes cannot hold the right column. While the cluster has one, the left column
+//! Official 1.4 members cannot hold the right column. While the cluster has one, the left column
 //! applies, and a request that it would reject names that member.
 
 use tandem_common::compat::Behaviour;
@@ -84,7 +84,7 @@ impl RequestRules {
 impl NamingService {
     /// The rules for a request that begins now.
     pub(crate) fn rules(&self) -> RequestRules {
-        let member_of_v1 = if self.is_standalone { None } else { self.parts.members.lacking_later_rules() };
+        let member_of_v1 = if self.is_standalone { None } else { self.parts.members.member_of_v1() };
         RequestRules { member_of_v1, responds_by_address: self.compat.has(Behaviour::InstancePerAddress) }
     }
 

@@ -204,29 +204,19 @@ impl NamingService {
         instance.instance_id = own_id(&instance)?;
         let rules = self.rules();
         if rules.is_v2() {
-            self.check_kind(id, ephemeral, false)?;
+            self.check_kind(id, ephemeral)?;
         } else if let Err(error) = checked(id, instance.clone(), ephemeral) {
             rules.require_v2(error)?;
         }
         Ok(instance)
     }
 
-    /// Validates a persistent registration in a service in which a connection of this node has an instance. That instance
-    /// went to the owner, so the registry of this node may not show it yet.
-    ///
-    /// # Errors
-    /// When the service is ephemeral.
-    pub fn check_persistent_beside_connected(&self, id: &ServiceId) -> Result<(), Rejection> {
-        if self.rules().is_v2() { self.check_kind(id, false, true) } else { Ok(()) }
-    }
-
-    /// `has_others` says that the service has an instance of the other kind, whatever the registry shows.
-    fn check_kind(&self, id: &ServiceId, is_ephemeral: bool, has_others: bool) -> Result<(), Rejection> {
-        let is_of_other_kind = self.parts.registry.get(id).map_or(has_others, |service| {
+    fn check_kind(&self, id: &ServiceId, is_ephemeral: bool) -> Result<(), Rejection> {
+        let is_of_other_kind = self.parts.registry.get(id).is_some_and(|service| {
             let state = service.read();
             let has = |kind| state.has_instances(kind);
             // Clients of 1.x may have given the service both kinds.
-            let has_only_others = || !has(is_ephemeral) && (has_others || has(!is_ephemeral));
+            let has_only_others = || !has(is_ephemeral) && has(!is_ephemeral);
             state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral)
         });
         if !is_of_other_kind {

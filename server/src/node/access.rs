@@ -46,9 +46,9 @@ impl Node {
         });
     }
 
-    /// Members that report no alarms are official ones or earlier releases, whose tokens have no seal.
+    /// The tokens of official members have no seal.
     fn note_unsealed_members(&self) {
-        if self.members.peers().iter().any(|peer| peer.has_reported() && !peer.has_alarms()) {
+        if self.members.peers().iter().any(|peer| !peer.may_be_tandem()) {
             self.auth().into_iter().for_each(|auth| auth.note_unsealed_member());
         }
     }

@@ -43,6 +43,7 @@ pub(crate) enum Alarm {
     ForeignMember,
     OtherVersion,
     OtherSettings,
+    OldRelease,
     Unreadable,
     StaleRights,
     Certificate,
@@ -50,12 +51,12 @@ pub(crate) enum Alarm {
 }
 
 use Alarm::{
-    Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, Locks, NoQuorum, OtherSettings, OtherVersion,
-    StaleRights, Storage, Unreadable,
+    Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, Locks, NoQuorum, OldRelease, OtherSettings,
+    OtherVersion, StaleRights, Storage, Unreadable,
 };
 
 impl Alarm {
-    const ALL: [Alarm; 13] = [
+    const ALL: [Alarm; 14] = [
         NoQuorum,
         CutOff,
         Isolated,
@@ -65,6 +66,7 @@ impl Alarm {
         ForeignMember,
         OtherVersion,
         OtherSettings,
+        OldRelease,
         Unreadable,
         StaleRights,
         Certificate,
@@ -83,6 +85,7 @@ impl Alarm {
             ForeignMember => "foreign_member",
             OtherVersion => "other_version",
             OtherSettings => "other_settings",
+            OldRelease => "old_release",
             Unreadable => "unreadable",
             StaleRights => "stale_rights",
             Certificate => "certificate",
@@ -93,15 +96,15 @@ impl Alarm {
     /// Whether the clients of a node with this alarm are better off at these other members.
     fn is_own_fault(self, peers: &[Member], has_majority_elsewhere: bool) -> bool {
         let is_spared = |peer: &&Member| {
-            let is_known = peer.has_alarms() || self == Storage;
+            let is_known = peer.is_tandem() || self == Storage;
             peer.state == MemberState::Up && is_known && !peer.has_alarm(self.name())
         };
         match self {
             CutOff => true,
             Isolated => has_majority_elsewhere,
             Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
-            NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings | Unreadable | StaleRights
-            | Certificate | Locks => false,
+            NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings | OldRelease | Unreadable
+            | StaleRights | Certificate | Locks => false,
         }
     }
 }
@@ -300,6 +303,7 @@ impl Node {
             (ForeignMember, self.members.later_nacos().or(raft.and_then(RaftHost::foreign_member))),
             (OtherVersion, self.other_version(peers)),
             (OtherSettings, self.replication.other_settings()),
+            (OldRelease, peers.iter().filter(|peer| peer.state != MemberState::Down).find_map(Member::upgrade_advice)),
         ];
         alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()
     }

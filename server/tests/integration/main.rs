@@ -19,6 +19,7 @@ mod limits;
 mod membership;
 mod metrics;
 mod naming_differences;
+mod old_release;
 mod peer_stream;
 mod permissions;
 mod scaling;

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use super::Members;
-use crate::ability::Ability;
 use crate::member::{ALL_STREAM, Member, VERSION};
 
 impl Members {
@@ -34,7 +33,7 @@ impl Members {
     /// word of the others.
     pub fn is_known_to_have_later_rules(&self, address: &str) -> bool {
         let is_vouched_for = || self.list.read().values().any(|it| it.extend_info.contains_key(ALL_STREAM));
-        self.can(address, Ability::LaterRules) || self.owns_by_address() || is_vouched_for()
+        self.streams_with(address) || self.owns_by_address() || is_vouched_for()
     }
 
     /// Notes that an official node starts at the address of a member. Such a node sends no report before it serves.
@@ -49,7 +48,7 @@ impl Members {
 
     pub(super) fn decide_ownership(&self, list: &mut BTreeMap<String, Member>) {
         let is_vouched_for = list.values().any(|it| it.extend_info.contains_key(ALL_STREAM));
-        let all_stream = list.values().all(|it| it.can(Ability::Stream) || is_vouched_for && !it.has_reported());
+        let all_stream = list.values().all(|it| it.streams() || is_vouched_for && !it.has_reported());
         let has_peers = list.len() > 1;
         let Some(own) = list.get_mut(&self.self_address).filter(|own| own.speaks_nacos_2()) else { return };
         if all_stream && has_peers {

@@ -7,7 +7,6 @@ use futures::{StreamExt as _, stream};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use smol_str::SmolStr;
-use tandem_cluster::ability::Ability;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::metrics;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -56,7 +55,7 @@ impl Distro {
     fn has_own_way(&self, peer: &str, id: &str, change: &Due) -> bool {
         let members = &self.parts.members;
         match http::address(id) {
-            None => members.can(peer, Ability::Clients),
+            None => members.streams_with(peer),
             Some(_) => !members.owns_by_address() && (change.is_streamed || change.since.elapsed() > RETRY),
         }
     }

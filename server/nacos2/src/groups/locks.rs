@@ -77,7 +77,7 @@ impl Locks {
 impl Records for Locks {
     const GROUP: &str = "lock_acquire_service_v2";
     const ARCHIVE: &str = "nacos_lock.zip";
-    /// Tandem 0.1.0 does not host it.
+    /// Naming and configurations must not wait for locks.
     const IS_OPTIONAL: bool = true;
     /// `None` for an entry without a key or of another type. Official members log it, and then refuse it.
     type Write = Option<LockWrite>;

@@ -13,7 +13,6 @@ use std::time::Duration;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
-use tandem_cluster::ability::Ability;
 use tandem_common::flaw::{ClientFlaw, has_client_flaw};
 use tandem_naming::model::{Instance, ServiceId};
 
@@ -79,9 +78,6 @@ impl Sessions {
     /// When the instance is invalid, the service is ephemeral, or the Raft group does not commit the write.
     pub async fn register_persistent(&self, id: &ServiceId, given: Instance) -> Result<(), Rejection> {
         let instance = self.naming.check_registration(id, session::asked(given, false), &SmolStr::default())?;
-        if self.stand_in.has_service(id) {
-            self.naming.check_persistent_beside_connected(id)?;
-        }
         Ok(self.naming.register_all(id, &[instance]).await?)
     }
 
@@ -92,7 +88,7 @@ impl Sessions {
     }
 
     fn fitting_way(naming: &NamingService) -> Way {
-        let needs_stand_in = !naming.is_standalone && naming.parts.members.lacking(Ability::Clients).is_some();
+        let needs_stand_in = !naming.is_standalone && naming.parts.members.member_of_v1().is_some();
         if needs_stand_in { Way::StandIn } else { Way::Table }
     }
 

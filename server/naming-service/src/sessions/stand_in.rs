@@ -1,4 +1,4 @@
-//! Stands in for connected clients while an official 1.4 node or an earlier Tandem is a member. This node registers their
+//! Stands in for connected clients while an official 1.4 node is a member. This node registers their
 //! instances with the owner and sends their heartbeats, so that every member treats them as any other ephemeral instance.
 //!
 //! | event | write to the owner of the service |
@@ -108,7 +108,7 @@ impl StandIn {
     }
 
     /// Whether a connection holds an instance of this service.
-    pub(super) fn has_service(&self, id: &ServiceId) -> bool {
+    fn has_service(&self, id: &ServiceId) -> bool {
         self.held.lock().contains_key(id)
     }
 

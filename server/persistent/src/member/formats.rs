@@ -71,8 +71,6 @@ fn obstacle(member: &Member, format: Format, is_in_force: bool, voters: &Configu
 
 #[cfg(test)]
 mod tests {
-    use tandem_cluster::member::{DATA_FORMAT, HAS_LOG};
-
     use super::*;
 
     #[test]
@@ -82,8 +80,8 @@ mod tests {
             member.extend_info.extend(said.iter().map(|(key, value)| ((*key).to_owned(), (*value).into())));
             member
         };
-        let (first, second) = (saying(&[]), saying(&[(HAS_LOG, "true")]));
-        let (third, silent) = (saying(&[(HAS_LOG, "true"), (DATA_FORMAT, "3")]), Member::listed("h", 8848));
+        let (first, second) = (saying(&[]), saying(&[(DATA_FORMAT, "2")]));
+        let (third, silent) = (saying(&[(DATA_FORMAT, "3")]), Member::listed("h", 8848));
         let voters = Configuration::of(peer_of_member(&silent));
         for (member, format, is_in_force, is_written) in [
             (&first, 2, true, false),

@@ -8,7 +8,6 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use futures::future::{BoxFuture, join_all, select_all};
 use serde_json::{Value, json};
-use tandem_cluster::ability::Ability;
 use tandem_cluster::callers::Callers;
 use tandem_cluster::member::{HAS_LOG, Member};
 use tandem_cluster::members::Members;
@@ -321,8 +320,8 @@ impl RaftHost {
     }
 }
 
-/// Whether a member runs its groups as this node does. In a cluster of Nacos 2.x, Tandem 0.1.0 runs them like an official
-/// member.
+/// Whether a member runs its groups as this node does. In a cluster of Nacos 2.x, a node without the peer stream counts as
+/// an official member.
 pub fn has_raft_host(member: &Member) -> bool {
-    member.is_tandem() && (!member.speaks_nacos_2() || member.can(Ability::Stream))
+    member.is_tandem() && (!member.speaks_nacos_2() || member.streams())
 }

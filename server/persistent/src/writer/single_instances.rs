@@ -1,6 +1,6 @@
 //! Registers and deregisters one persistent instance of a long list, by an entry that holds only that instance.
 //!
-//! Official members and earlier releases know only whole lists. While one is a member, every write is a whole list. When
+//! Official members know only whole lists. While one is a member, every write is a whole list. When
 //! one joins later, the leader writes the long lists once more, because it skips the entries of single instances.
 
 use parking_lot::Mutex;

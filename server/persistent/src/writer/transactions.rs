@@ -95,15 +95,8 @@ impl Writer {
         };
         match answer.success {
             true => {
-                match answer.err_msg.parse() {
-                    Ok(index) => self.consensus.applied(index).await,
-                    // Leaders of earlier releases name no index. A read fails while the leader changes.
-                    Err(_) => {
-                        while self.consensus.read().await.is_err() {
-                            tokio::time::sleep(RETRY).await;
-                        }
-                    }
-                }
+                let no_index = |_| NotApplied::Unknown(format!("the leader {leader} has named no log index"));
+                self.consensus.applied(answer.err_msg.parse().map_err(no_index)?).await;
                 Ok(answer.data.into())
             }
             false if answer.err_msg.starts_with(NOT_LEADER) => Err(NotApplied::NotLogged(answer.err_msg)),

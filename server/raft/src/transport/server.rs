@@ -127,7 +127,7 @@ impl RaftServer {
         }
     }
 
-    /// Official members and earlier releases name no cluster.
+    /// Official members name no cluster.
     fn is_of_this_cluster(&self, request: &http::Request<Incoming>) -> bool {
         let message = raft_message(request.uri().path());
         let replicates = matches!(message, Some("AppendEntriesRequest" | "InstallSnapshotRequest"));

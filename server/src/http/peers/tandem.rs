@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use serde::Serialize;
-use tandem_cluster::ability::Ability;
 use tandem_common::peers::client::{BEATS, CHANGES, CLIENT_CHANGES, CLIENTS, DIGEST, WRITES};
 use tandem_common::peers::read_json;
 use tandem_common::telemetry::metrics;
@@ -91,8 +90,9 @@ fn digest<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 /// `POST distro/tandem/writes`.
 fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async move {
-        let Some(Sender::Tandem { address, .. }) = peer(node, request) else { return Ok(no_such_api(request)) };
-        let misdirected = node.members.can(address, Ability::Misdirection).then_some(MISDIRECTED_STATUS);
+        if peer(node, request).is_none() {
+            return Ok(no_such_api(request));
+        }
         let writes: Vec<Write> = read_json(&request.body).map_err(|error| unreadable(&error))?;
         if let Some(refusal) = pipeline::unless_started(node).await {
             let text = String::from_utf8_lossy(&refusal.body).into_owned();
@@ -100,7 +100,7 @@ fn writes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         }
         let mut answers: Vec<Answered> = Vec::with_capacity(writes.len());
         for write in writes {
-            let one = one_write(node, request.peer, write, misdirected).await;
+            let one = one_write(node, request.peer, write).await;
             answers.push((one.status, String::from_utf8_lossy(&one.body).into_owned()));
         }
         answer(&answers)
@@ -120,18 +120,17 @@ fn beats<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
-/// Applies one write of a batch. The response is the one that the write would get alone. `misdirected` is the status
-/// that the sender understands for a write of another owner.
-async fn one_write(node: &Node, peer: SocketAddr, write: Write, misdirected: Option<u16>) -> Response {
+/// Applies one write of a batch. The response is the one that the write would get alone.
+async fn one_write(node: &Node, peer: SocketAddr, write: Write) -> Response {
     if let Some(typed) = write.typed {
-        return typed_write(node, *typed, misdirected);
+        return typed_write(node, *typed);
     }
     let stopwatch = metrics::Stopwatch::start();
     let (params, accept): (Params, _) = (write.params.into_iter().collect(), Accept(&write.accept));
     let (method, path) = v1::endpoint(write.kind);
     let answer = if let Some(name) = params.get("serviceName").filter(|name| !node.naming.owns(name)) {
         let refusal = forward::misdirected(peer, name, &[&node.settings.context_path, path].concat(), accept);
-        Response { status: misdirected.unwrap_or(refusal.status), ..refusal }
+        Response { status: MISDIRECTED_STATUS, ..refusal }
     } else {
         let applied = match write.kind {
             Kind::Beat => instance_beat::beat_by(node, &params).await,
@@ -147,10 +146,10 @@ async fn one_write(node: &Node, peer: SocketAddr, write: Write, misdirected: Opt
 }
 
 /// Applies a write by the rules of Nacos 2.x. A failure has its cause as its body.
-fn typed_write(node: &Node, typed: Typed, misdirected: Option<u16>) -> Response {
+fn typed_write(node: &Node, typed: Typed) -> Response {
     let failed = |status, cause: String| Response { status, ..Response::text(cause) };
     if !node.naming.owns(&typed.name) {
-        return failed(misdirected.unwrap_or(503), format!("{OTHER_OWNER} {}", typed.name));
+        return failed(MISDIRECTED_STATUS, format!("{OTHER_OWNER} {}", typed.name));
     }
     let stopwatch = metrics::Stopwatch::start();
     let (method, path) = v1::endpoint(match typed.action {

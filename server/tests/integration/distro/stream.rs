@@ -32,7 +32,7 @@ async fn a_peer_that_accepts_and_never_answers_delays_nobody() {
     let (mut cluster, _) = on_paused_clock(Cluster::start(3)).await;
     let id = cluster.service_of(0, "tarpit");
     let tarpit = tarpit(&mut cluster).await;
-    assert!(cluster.node(0).members.stream_version(&cluster.addresses[2].to_string()).is_some());
+    assert!(cluster.node(0).members.streams_with(&cluster.addresses[2].to_string()));
     for port in 1..=40 {
         register(cluster.node(0), &id, port);
         let all = seen(cluster.node(0), &id);
@@ -62,6 +62,31 @@ async fn a_silent_peer_gets_all_changes_when_it_returns() {
     within("all told", Duration::from_secs(8), all).await;
 }
 
+/// A release before 0.1.0 reports a stream that this node does not speak, and takes this node for one that does.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_with_an_outdated_stream_gets_plain_distro() {
+    // Without the stream, the member rejects all messages of it. With the stream, it sends them.
+    for member_streams in [false, true] {
+        let cluster = Cluster::start_with(vec![true, member_streams]).await;
+        let mut report = cluster.report(1);
+        report.extend_info.insert("tandem".to_owned(), "0.1.0".into());
+        report.extend_info.insert("tandemStream".to_owned(), "5".into());
+        cluster.node(0).members.accept_report(report, 3);
+        assert!(!cluster.node(0).members.streams_with(&cluster.addresses[1].to_string()));
+        for owner in 0..2 {
+            let id = cluster.service_of(owner, "outdated");
+            let has_both =
+                |count| (0..2).all(|node| seen(cluster.node(node), &id).is_some_and(|all| all.len() == count));
+            register(cluster.node(owner), &id, 1);
+            register(cluster.node(owner), &id, 2);
+            within("registered at both", SOON, || has_both(2)).await;
+            let remove = |state: &mut ServiceState| drop(state.ephemeral.shift_remove(&instance(1).key()));
+            write(cluster.node(owner), &id, remove);
+            within("removed at both", SOON, || has_both(1)).await;
+        }
+    }
+}
+
 /// If one side does not speak the stream, whole lists are sent, and nothing is lost.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_peer_without_the_stream_gets_plain_distro() {
@@ -69,7 +94,7 @@ async fn a_peer_without_the_stream_gets_plain_distro() {
         let cluster = Cluster::start_with(stream.to_vec()).await;
         for node in 0..2 {
             let peer = cluster.addresses[1 - node].to_string();
-            assert_eq!(cluster.node(node).members.stream_version(&peer), None);
+            assert!(!cluster.node(node).members.streams_with(&peer));
             let id = cluster.service_of(node, "plain");
             for port in 1..=3 {
                 register(cluster.node(node), &id, port);

@@ -1,10 +1,11 @@
-//! Clients in a cluster: replicated by their node, or represented by it while a member is an earlier release.
+//! Clients in a cluster: replicated by their node, or represented by it while a member is an official 1.4 node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use serde_json::json;
+use tandem_cluster::member::TANDEM;
 use tandem_common::settings::Settings;
 use tandem_naming::model::Instance;
 use tandem_server::node::Node;
@@ -20,12 +21,20 @@ use super::{registration, soon, subscription, with};
 /// A member's folder, a sender whose end closes its HTTP port, and the task that serves the port.
 type Place = (tempfile::TempDir, oneshot::Sender<()>, JoinHandle<()>);
 
-/// The versions of the peer stream with and without the table of clients.
-const PRESENT: &str = "6";
-const EARLIER: &str = "5";
+/// What the second member reports itself as.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Peer {
+    Tandem,
+    Official,
+}
 
-/// Two members with both ports for clients. The second one reports this version of the peer stream.
-async fn cluster(stream: &str) -> (Vec<Arc<Node>>, Vec<Place>) {
+fn report_as(node: &Node, peer: Peer) {
+    let version = (peer == Peer::Tandem).then_some(env!("CARGO_PKG_VERSION"));
+    node.members.say(TANDEM, version.into());
+}
+
+/// Two members with both ports for clients.
+async fn cluster(peer: Peer) -> (Vec<Arc<Node>>, Vec<Place>) {
     let listeners = [async_listener(), async_listener()];
     let members = listeners.each_ref().map(|listener| listener.local_addr().unwrap().to_string());
     let (mut nodes, mut homes) = (Vec::new(), Vec::new());
@@ -42,7 +51,7 @@ async fn cluster(stream: &str) -> (Vec<Arc<Node>>, Vec<Place>) {
         nodes.push(node);
         homes.push((home, open, served));
     }
-    nodes[1].members.say("tandemStream", stream.into());
+    report_as(&nodes[1], peer);
     for started in futures::future::join_all(nodes.iter().map(|node| node.start())).await {
         started.unwrap();
     }
@@ -62,11 +71,11 @@ fn has_stand_in(node: &Node, name: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_instance_moves_with_its_client() {
-    futures::future::join_all([PRESENT, EARLIER].map(moves_with_its_client)).await;
+    futures::future::join_all([Peer::Tandem, Peer::Official].map(moves_with_its_client)).await;
 }
 
-async fn moves_with_its_client(stream: &str) {
-    let (nodes, _homes) = cluster(stream).await;
+async fn moves_with_its_client(peer: Peer) {
+    let (nodes, _homes) = cluster(peer).await;
     let [first, second] = [&nodes[0], &nodes[1]];
     let is_elsewhere = |name: &String| !first.distro.responsible(&format!("DEFAULT_GROUP@@{name}"));
     let name = (0..).map(|number| format!("far{number}")).find(is_elsewhere).unwrap();
@@ -76,7 +85,7 @@ async fn moves_with_its_client(stream: &str) {
     provider.done("InstanceRequest", registration(&name, 1)).await;
     subscriber.told_ports(&[1]).await;
     soon("known to both", async || nodes.iter().all(|node| ports(node, &name) == [1])).await;
-    assert_eq!(has_stand_in(second, &name), stream == EARLIER);
+    assert_eq!(has_stand_in(second, &name), peer == Peer::Official);
     // An operator removes it at the responsible member, and the client is still there.
     let url =
         format!("http://{}/nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.9&port=1", second.settings.address());
@@ -99,42 +108,44 @@ async fn moves_with_its_client(stream: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_record_is_the_same_whether_its_write_was_forwarded_or_not() {
-    let (nodes, _homes) = cluster(EARLIER).await;
+    // An ephemeral instance goes to the owner only beside an official member, and then by the rules of 1.4.
+    let (ephemeral, persistent) = tokio::join!(owned_record(Peer::Official, true), owned_record(Peer::Tandem, false));
+    assert_eq!(ephemeral.weight, 0.01);
+    assert_eq!((persistent.id().unwrap().as_ref(), persistent.weight), ("mine", 0.001));
+    assert_eq!(persistent.metadata.iter().flat_map(|metadata| metadata.keys()).collect::<Vec<_>>(), ["z", "a"]);
+}
+
+/// Registers one instance in a service of each member, and checks that both owners have the same record.
+async fn owned_record(peer: Peer, ephemeral: bool) -> Instance {
+    let (nodes, _homes) = cluster(peer).await;
     let provider = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
     let instance = json!({"instanceId": "mine", "ip": " 10.0.0.9", "port": 1, "weight": 0.001, "enabled": false,
         "marked": true, "clusterName": "", "metadata": {"z": "1", "a": "&=\"é"}});
-    for (kind, ephemeral) in [("InstanceRequest", true), ("PersistentInstanceRequest", false)] {
-        let names = [true, false].map(|is_owned| {
-            let fits = |name: &String| nodes[0].naming.owns(&format!("DEFAULT_GROUP@@{name}")) == is_owned;
-            (0..).map(|number| format!("{kind}{number}")).find(fits).unwrap()
-        });
-        let mut records = Vec::new();
-        for name in &names {
-            provider.done(kind, with(registration(name, 1), json!({"instance": instance}))).await;
-            let grouped = format!("DEFAULT_GROUP@@{name}");
-            let owner = nodes.iter().find(|node| node.naming.owns(&grouped)).unwrap();
-            let stored =
-                || owner.registry.find("public", &grouped)?.read().instances(ephemeral).values().next().cloned();
-            if !ephemeral {
-                // The owner may be a Raft follower, which applies the write after its acknowledgement.
-                eventually("the owner has applied the write", async || stored().is_some()).await;
-            }
-            let record = stored().unwrap();
-            assert_eq!((record.id().unwrap().as_ref(), record.weight), ("mine", 0.001));
-            assert_eq!(record.metadata.iter().flat_map(|it| it.keys()).collect::<Vec<_>>(), ["z", "a"]);
-            // Health checks may have judged a persistent instance already.
-            records.push(Instance { service_name: "".into(), last_beat: 0, healthy: true, ..record });
+    let kind = if ephemeral { "InstanceRequest" } else { "PersistentInstanceRequest" };
+    let mut records = Vec::new();
+    for owner in &nodes {
+        let is_owned = |name: &String| owner.naming.owns(&format!("DEFAULT_GROUP@@{name}"));
+        let name = (0..).map(|number| format!("{kind}{number}")).find(is_owned).unwrap();
+        provider.done(kind, with(registration(&name, 1), json!({"instance": instance}))).await;
+        let grouped = format!("DEFAULT_GROUP@@{name}");
+        let stored = || owner.registry.find("public", &grouped)?.read().instances(ephemeral).values().next().cloned();
+        if !ephemeral {
+            // The owner may be a Raft follower, which applies the write after its acknowledgement.
+            eventually("the owner has applied the write", async || stored().is_some()).await;
         }
-        assert_eq!(records[0], records[1], "{kind}");
+        // Health checks may have judged a persistent instance already.
+        records.push(Instance { service_name: "".into(), last_beat: 0, healthy: true, ..stored().unwrap() });
     }
+    assert_eq!(records[0], records[1], "{kind}");
     for node in &nodes {
         node.stop().await;
     }
+    records.remove(0)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
-    let (nodes, mut places) = cluster(EARLIER).await;
+    let (nodes, mut places) = cluster(Peer::Official).await;
     let [first, second] = [&nodes[0], &nodes[1]];
     let is_elsewhere = |name: &String| !first.distro.responsible(&format!("DEFAULT_GROUP@@{name}"));
     let name = (0..).map(|number| format!("far{number}")).find(is_elsewhere).unwrap();
@@ -154,14 +165,8 @@ async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_is_ephemeral_before_its_owner_has_replicated_it() {
-    futures::future::join_all([PRESENT, EARLIER].map(is_ephemeral_at_once)).await;
-}
-
-async fn is_ephemeral_at_once(stream: &str) {
-    let (nodes, _homes) = cluster(stream).await;
+    let (nodes, _homes) = cluster(Peer::Tandem).await;
     eventually("the rules of 2.x", async || nodes.iter().all(|node| node.naming.has_later_rules())).await;
-    let unreplicated = nodes[0].naming.service("", "", "unreplicated").unwrap();
-    assert!(nodes[0].naming.check_persistent_beside_connected(&unreplicated).is_err());
     let client = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
     let register_both = async |name: String| {
         client.done("InstanceRequest", registration(&name, 1)).await;
@@ -171,8 +176,8 @@ async fn is_ephemeral_at_once(stream: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_instance_is_missing_while_a_member_is_upgraded_and_goes_back() {
-    let (nodes, _homes) = cluster(EARLIER).await;
+async fn no_instance_is_missing_while_an_official_member_is_replaced_and_returns() {
+    let (nodes, _homes) = cluster(Peer::Official).await;
     let names: Vec<_> = (0..8).map(|number| format!("s{number}")).collect();
     let mut providers = Vec::new();
     for (node, port) in nodes.iter().zip(1..) {
@@ -199,11 +204,11 @@ async fn no_instance_is_missing_while_a_member_is_upgraded_and_goes_back() {
         (state.ephemeral.len(), state.connected().count())
     };
     let change = async {
-        for (stream, expected) in [(PRESENT, (0, 2)), (EARLIER, (2, 0)), (PRESENT, (0, 2))] {
-            nodes[1].members.say("tandemStream", stream.into());
-            // A real node restarts to change its version. This one has to be told.
+        for (peer, expected) in [(Peer::Tandem, (0, 2)), (Peer::Official, (2, 0)), (Peer::Tandem, (0, 2))] {
+            report_as(&nodes[1], peer);
+            // A real node restarts to change its kind. This one has to be told.
             nodes[1].members.enter(nodes[1].members.phase());
-            eventually(stream, async || everywhere(&|node, name| lists(node, name) == expected)).await;
+            eventually(&format!("{peer:?}"), async || everywhere(&|node, name| lists(node, name) == expected)).await;
         }
     };
     tokio::select! {
@@ -216,7 +221,7 @@ async fn no_instance_is_missing_while_a_member_is_upgraded_and_goes_back() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deregistration_removes_what_an_abandoned_connection_holds() {
-    let (nodes, _homes) = cluster(PRESENT).await;
+    let (nodes, _homes) = cluster(Peer::Tandem).await;
     let mut abandoned = Client::connect(nodes[0].settings.grpc_port().unwrap()).await;
     abandoned.set_up(json!({"abilityTable": {}}), false).await;
     abandoned.told("SetupAckRequest").await;

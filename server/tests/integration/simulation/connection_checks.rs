@@ -78,7 +78,7 @@ impl ConnectionChecks {
         let all_stream = plan.stream.iter().all(|it| *it);
         ConnectionChecks {
             all_stream,
-            is_strict: is_lossless && !plan.earlier_releases && all_stream,
+            is_strict: is_lossless && !plan.may_own_by_address() && all_stream,
             has_skew: plan.skew_ms() > 0,
             clients: Mutex::new(vec![client; plan.connected]),
             faults: Mutex::new(vec![Faults::default(); plan.nodes]),

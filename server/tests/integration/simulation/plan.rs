@@ -99,8 +99,8 @@ pub(super) struct Plan {
     pub(super) connected: usize,
     /// Whether a further connection registers the address of the first of them now and then.
     pub(super) has_passer_by: bool,
-    /// Whether nodes may start as a release without the table of clients.
-    pub(super) earlier_releases: bool,
+    /// Whether nodes of a cluster from Nacos 2.x may start without the stream, as when an official member returns.
+    pub(super) officials_return: bool,
     /// Number of nodes that faults strike, from the first one on.
     pub(super) victims: usize,
     /// Whether the cluster came from Nacos 2.x.
@@ -142,7 +142,7 @@ impl Plan {
             discovery: all_stream && one_of(&[0, 0, 0, 1]) == 1,
             connected: 0,
             has_passer_by: false,
-            earlier_releases: false,
+            officials_return: false,
             victims: nodes,
             is_of_nacos_2: false,
         };
@@ -150,7 +150,7 @@ impl Plan {
         plan.kinds.extend(of_platforms.into_iter().filter(|_| all_stream && one_of(&[0, 0, 1]) == 1));
         plan.connected = one_of(&[2, 4, 6]) as usize;
         plan.has_passer_by = one_of(&[0, 1]) == 1;
-        plan.earlier_releases = all_stream && one_of(&[0, 0, 0, 1]) == 1;
+        plan.officials_return = all_stream && one_of(&[0, 0, 0, 1]) == 1;
         plan
     }
 
@@ -160,25 +160,24 @@ impl Plan {
         self.kinds.push(Kind::Pause);
         self.stream.fill(true);
         let fault_ms_max = 25_000;
-        Plan { victims: 1, lost: 0, late: 0, earlier_releases: false, fault_pause_ms_max: 25_000, fault_ms_max, ..self }
+        Plan { victims: 1, lost: 0, late: 0, officials_return: false, fault_pause_ms_max: 25_000, fault_ms_max, ..self }
     }
 
     /// The same with long partitions of single ports among its faults.
     pub(super) fn with_ports(mut self) -> Self {
         self.kinds.extend([Port::Http, Port::Http, Port::Raft].map(Kind::OnePort));
         self.stream.fill(true);
-        Plan { earlier_releases: false, cleaning: true, fault_pause_ms_max: 40_000, troubled_ms: 100_000, ..self }
+        Plan { officials_return: false, cleaning: true, fault_pause_ms_max: 40_000, troubled_ms: 100_000, ..self }
     }
 
-    /// The same in a cluster that came from Nacos 2.x. A node without the stream speaks only the official protocol there, and
-    /// so does an earlier release.
+    /// The same in a cluster that came from Nacos 2.x. A node without the stream speaks only the official protocol there.
     pub(super) fn of_nacos_2(self) -> Self {
         Plan { is_of_nacos_2: true, discovery: false, ..self }
     }
 
     /// Whether a member may speak only the protocol of Nacos 2.x. That promises agreement in the end, and nothing before.
     pub(super) fn may_own_by_address(&self) -> bool {
-        self.is_of_nacos_2 && (self.earlier_releases || self.stream.contains(&false))
+        self.is_of_nacos_2 && (self.officials_return || self.stream.contains(&false))
     }
 
     /// The largest difference between two clocks.

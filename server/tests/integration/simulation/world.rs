@@ -85,7 +85,7 @@ pub(super) struct World {
     pub(super) listed: Mutex<BTreeSet<usize>>,
     starts: Mutex<u64>,
     moves: Arc<Mutex<u64>>,
-    /// Worlds in which members of earlier releases may run have neither.
+    /// Worlds in which a node may lack the stream have neither.
     operated: Option<(Arc<Operator>, Consumers)>,
 }
 
@@ -312,13 +312,10 @@ impl World {
             process.plant(flaw);
         }
         let (is_of_nacos_2, mut settings) = (self.plan.is_of_nacos_2, self.settings(node));
-        let is_earlier = self.plan.earlier_releases && self.network.random(0..3) == 0;
-        settings.distro.peer_stream &= !(is_earlier && is_of_nacos_2);
+        let is_official = is_of_nacos_2 && self.plan.officials_return && self.network.random(0..3) == 0;
+        settings.distro.peer_stream &= !is_official;
         let made = process.within(|| if is_of_nacos_2 { nacos2::node(settings) } else { Node::new(settings) });
         let host = Host { process: Arc::clone(&process), node: made, protocol: Arc::default() };
-        if is_earlier && !is_of_nacos_2 {
-            process.within(|| host.node.members.say("tandemStream", "5".into()));
-        }
         if let Some((operator, consumers)) = &self.operated {
             consumers.start(node, &host);
             operator.raft.join(node, &host);
