@@ -67,7 +67,7 @@ pub async fn pair() -> std::io::Result<[Arc<Node>; 2]> {
         node
     });
     for (listener, node) in listeners.into_iter().zip(&nodes) {
-        tokio::spawn(server::serve(listener, Arc::clone(node), std::future::pending()));
+        tokio::spawn(server::serve(listener, None, Arc::clone(node), std::future::pending()));
     }
     futures::future::join_all(nodes.iter().map(|node| node.distro.start(&node.tasks, Arc::clone(&node.status)))).await;
     let [one, other] = nodes;

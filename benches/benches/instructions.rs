@@ -158,7 +158,7 @@ impl Served {
         node.status.consensus_is_ready();
         node.status.started();
         fill(&node.registry, &id(), size);
-        tokio::spawn(server::serve(listener, Arc::clone(&node), std::future::pending()));
+        tokio::spawn(server::serve(listener, None, Arc::clone(&node), std::future::pending()));
         Ok(Served { node, connection: TcpStream::connect(address).await? })
     }
 

@@ -68,7 +68,7 @@ fn apply(criterion: &mut Criterion) {
         group.bench_function(BenchmarkId::new("publishes of 2 KB", count), |bencher| {
             let database = node.node.database().expect("a database");
             bencher.iter(|| {
-                let outcomes = database.apply_all(&transactions).expect("room on the disk");
+                let outcomes = database.apply(&transactions).expect("room on the disk");
                 assert!(outcomes.iter().all(|outcome| outcome.as_deref() == Ok(&[1, 1])), "{outcomes:?}");
             });
         });

@@ -58,7 +58,7 @@ impl Place {
             let node = Node::new(Settings::loopback(std::env::temp_dir().join("tandem-fuzz"), PORT));
             node.status.consensus_is_ready();
             node.status.started();
-            tokio::spawn(server::serve(listener, Arc::clone(&node), std::future::pending()));
+            tokio::spawn(server::serve(listener, None, Arc::clone(&node), std::future::pending()));
             // Time moves in small steps, so that it does not jump over messages that are under way.
             tokio::spawn(async {
                 loop {

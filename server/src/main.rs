@@ -187,7 +187,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
     }
     // The port is open from the start, because members that start together ask each other before any of them is ready.
     // The status keeps clients out until then.
-    let serving = tokio::spawn(server::serve_with(
+    let serving = tokio::spawn(server::serve(
         listener,
         https,
         Arc::clone(&node),

@@ -161,7 +161,7 @@ impl Node {
     pub fn with(settings: Settings, safeguards: Safeguards, compat: Compat) -> Arc<Self> {
         let members =
             Arc::new(Members::new(&settings).with_tls(safeguards.peer_tls.clone()).of_nacos(compat.member_of()));
-        let http = PeerHttp::with_tls(settings.members.timeout, members.tls().cloned());
+        let http = PeerHttp::new(settings.members.timeout, members.tls().cloned());
         let tasks = Tasks::default();
         let registry = Arc::new(Registry::new());
         let switches = Arc::new(Switches::default());
@@ -257,7 +257,7 @@ impl Node {
 
     /// Opens the database, as a node of this version of Nacos would.
     async fn open_database(&self, version: Option<Version>) -> anyhow::Result<Arc<Database>> {
-        let database = Database::open_beside(&self.settings, &self.tasks, version).await?;
+        let database = Database::open(&self.settings, &self.tasks, version).await?;
         anyhow::ensure!(self.database.set(Arc::clone(&database)).is_ok(), "this node was started twice");
         Ok(database)
     }

@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use tandem_common::compat::Parameter;
 use tandem_config::error::ConfigError;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Labels;
 use tandem_config::publish::{Publication, STALE_MD5};
 use tandem_config::releases::Reader;
 use tandem_config::store::write::{Formal, Source};
@@ -44,7 +45,8 @@ impl Registries<'_> {
 
     /// The published content of a configuration, with its MD5.
     pub(crate) async fn content(self, key: &ConfigKey) -> Result<Option<(Bytes, Arc<str>)>> {
-        let served = self.configs.read(key, Reader { address: "", tag: "", preferred_tag: "" }).await?;
+        let served =
+            self.configs.read(key, Reader { address: "", tag: "", preferred_tag: "" }, &Labels::default()).await?;
         Ok(served.and_then(|served| served.version).map(|(_, release, content)| (content, release.md5)))
     }
 

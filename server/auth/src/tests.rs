@@ -13,7 +13,7 @@ async fn auth(change: impl FnOnce(&mut Settings)) -> (tempfile::TempDir, Arc<Aut
     settings.auth.is_enabled = true;
     change(&mut settings);
     let tasks = Tasks::default();
-    let database = Database::open(&settings, &tasks).await.unwrap();
+    let database = Database::open(&settings, &tasks, None).await.unwrap();
     (home, Auth::open(database, &settings, &tasks).await.unwrap())
 }
 

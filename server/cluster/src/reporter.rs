@@ -54,7 +54,7 @@ pub struct Reporter {
 impl Reporter {
     /// A reporter that sends nothing yet.
     pub fn new(members: Arc<Members>, settings: &Settings, tasks: Tasks) -> Self {
-        let http = PeerHttp::with_tls(settings.members.timeout, members.tls().cloned());
+        let http = PeerHttp::new(settings.members.timeout, members.tls().cloned());
         Reporter { members, http, context_path: settings.context_path.as_str().into(), tasks }
     }
 

@@ -171,6 +171,7 @@ impl Cache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::labels::Labels;
     use crate::releases::{Release, md5};
 
     pub(crate) fn release(content: &str) -> Release {
@@ -205,12 +206,21 @@ mod tests {
         let both = Concerned::Addresses(vec!["x".to_owned(), "y".to_owned()]);
         assert_eq!(cache.put(&key, with_beta("2", "y")), Some(both));
         let known = cache.get(&key).unwrap();
-        assert_eq!((known.md5_for("y", ""), known.md5_for("x", "")), (&*md5(b"2"), &*md5(b"1")));
+        assert_eq!(
+            (known.md5_for("y", &Labels::default()), known.md5_for("x", &Labels::default())),
+            (&*md5(b"2"), &*md5(b"1"))
+        );
         let tagged = Item { tags: [("t".to_owned(), release("3"))].into(), ..item("1") };
         assert_eq!(cache.put(&key, tagged.clone()), Some(Concerned::All));
-        assert_eq!((tagged.md5_for("x", "t"), tagged.md5_for("x", "u")), (&*md5(b"3"), &*md5(b"1")));
+        assert_eq!(
+            (
+                tagged.md5_for("x", &Labels::default().with_tag("t")),
+                tagged.md5_for("x", &Labels::default().with_tag("u"))
+            ),
+            (&*md5(b"3"), &*md5(b"1"))
+        );
         assert_eq!(cache.put(&key, Item::default()), Some(Concerned::All));
-        assert!(cache.is_empty() && Item::default().md5_for("x", "").is_empty());
+        assert!(cache.is_empty() && Item::default().md5_for("x", &Labels::default()).is_empty());
     }
 
     #[test]

@@ -192,12 +192,7 @@ impl Configs {
     ///
     /// # Errors
     /// Those of the database, which is asked only for contents that are not in memory.
-    pub async fn read(&self, key: &ConfigKey, reader: Reader<'_>) -> Result<Option<Served>, DatabaseError> {
-        self.read_for(key, reader, &Labels::default()).await
-    }
-
-    /// As [`Self::read`], for a client with labels.
-    async fn read_for(
+    pub async fn read(
         &self,
         key: &ConfigKey,
         reader: Reader<'_>,
@@ -254,6 +249,7 @@ impl Configs {
     }
 
     /// Removes a version for some clients, if there is one.
+    /// `source` is for the history.
     ///
     /// # Errors
     /// Those of the database.
@@ -261,32 +257,17 @@ impl Configs {
         self: &Arc<Self>,
         key: &ConfigKey,
         special: &Special,
-        now_ms: i64,
-    ) -> Result<(), ConfigError> {
-        self.remove_release(key, special, Source { address: String::new(), user: None, now_ms }).await
-    }
-
-    /// The same, with a source for the history.
-    async fn remove_release(
-        self: &Arc<Self>,
-        key: &ConfigKey,
-        special: &Special,
         source: Source,
     ) -> Result<(), ConfigError> {
         let change = Change { action: DELETE, key: key.clone(), kind: special.kind(), bytes: 0 };
         let (store, key, special) = (self.store.clone(), key.clone(), special.clone());
-        self.change(change, Box::pin(async move { Ok(store.remove_release(&key, &special, &source).await?) })).await
+        self.change(change, Box::pin(async move { Ok(store.remove_special(&key, &special, &source).await?) })).await
     }
 
     /// The configurations of which a client has another version than it should.
-    pub fn outdated(&self, probe: &Probe, address: &str, tag: &str) -> Vec<ConfigKey> {
-        self.outdated_for(probe, address, &Labels::default().with_tag(tag))
-    }
-
-    /// The same for a client with labels.
-    pub fn outdated_for(&self, probe: &Probe, address: &str, labels: &Labels) -> Vec<ConfigKey> {
+    pub fn outdated(&self, probe: &Probe, address: &str, labels: &Labels) -> Vec<ConfigKey> {
         let is_current = |key: &ConfigKey, md5: &str| match self.cache.get(key) {
-            Some(item) => item.md5_for_labels(address, labels) == md5,
+            Some(item) => item.md5_for(address, labels) == md5,
             None => md5.is_empty() || self.reading.failure(key).is_some(),
         };
         probe.iter().filter(|(key, md5)| !is_current(key, md5)).map(|(key, _)| key.clone()).collect()

@@ -82,14 +82,9 @@ impl Permitted<'_> {
     }
 
     /// As [`Configs::read`].
-    pub async fn read(self, key: &ConfigKey, reader: Reader<'_>) -> Result<Option<Served>> {
-        self.read_for(key, reader, &Labels::default()).await
-    }
-
-    /// The same for a client with labels.
-    pub async fn read_for(self, key: &ConfigKey, reader: Reader<'_>, labels: &Labels) -> Result<Option<Served>> {
+    pub async fn read(self, key: &ConfigKey, reader: Reader<'_>, labels: &Labels) -> Result<Option<Served>> {
         self.check(key, Action::Read)?;
-        Ok(self.configs.read_for(key, reader, labels).await?)
+        Ok(self.configs.read(key, reader, labels).await?)
     }
 
     /// All releases of a configuration, with their contents.
@@ -143,13 +138,13 @@ impl Permitted<'_> {
     /// A page of the readable configurations that a search finds.
     pub async fn search(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>> {
         let ids = self.readable_ids(search, search.is_blur).await?.map(|ids| Page::of(ids, page, size));
-        Ok(self.configs.store.search_among(search, ids, page, size).await?)
+        Ok(self.configs.store.search(search, ids, page, size).await?)
     }
 
     /// The same without contents.
     pub async fn summaries(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>> {
         let ids = self.readable_ids(search, false).await?.map(|ids| Page::of(ids, page, size));
-        Ok(self.configs.store.summaries_among(search, ids, page, size).await?)
+        Ok(self.configs.store.summaries(search, ids, page, size).await?)
     }
 
     /// The number of readable configurations in each namespace that has some.
@@ -166,7 +161,7 @@ impl Permitted<'_> {
     /// [`Permitted::export`].
     pub async fn export_parts(self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>> {
         let readable = if ids.is_empty() { self.readable_ids(search, false).await? } else { None };
-        Ok(self.configs.store.export_parts_among(ids, search, readable).await?)
+        Ok(self.configs.store.export_parts(ids, search, readable).await?)
     }
 
     /// The configurations with these ids. All of them must be readable.
@@ -208,7 +203,7 @@ impl Permitted<'_> {
     pub async fn remove_special(self, key: &ConfigKey, special: &Special) -> Result<()> {
         self.check(key, Action::Write)?;
         let source = Source { address: String::new(), user: self.user.map(|user| user.name.clone()), now_ms: now_ms() };
-        Ok(self.configs.remove_release(key, special, source).await?)
+        Ok(self.configs.remove_special(key, special, source).await?)
     }
 
     /// As [`Configs::remove_ids`]. Nothing is removed unless all of them are writable.
@@ -227,6 +222,6 @@ impl Permitted<'_> {
     /// As [`Configs::transfer`]. Nothing is written unless all of them are writable.
     pub async fn transfer(self, configs: Vec<(ConfigKey, Formal)>, policy: Policy, source: &Source) -> Result<Outcome> {
         configs.iter().try_for_each(|(key, _)| self.check(key, Action::Write))?;
-        Ok(self.configs.transfer(configs, policy, source).await?)
+        Ok(self.configs.transfer(&mut configs.into_iter().map(Ok), policy, source).await?)
     }
 }

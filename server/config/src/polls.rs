@@ -90,12 +90,7 @@ impl Polls {
     }
 
     /// Registers a poll. `None` when polls take all the memory there is for them.
-    pub fn wait(self: &Arc<Self>, probe: &Probe, address: &str, asker: Asker) -> Option<Waiting> {
-        self.wait_for(probe, address, &Labels::default(), asker)
-    }
-
-    /// The same for a client with labels.
-    pub fn wait_for(self: &Arc<Self>, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> Option<Waiting> {
+    pub fn wait(self: &Arc<Self>, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> Option<Waiting> {
         let texts: usize = probe.iter().map(|(key, md5)| 2 * key.as_str().len() + md5.len() + 64).sum();
         let memory = self.memory.take(asker, POLL_BYTES + texts)?;
         let (answer, changed) = oneshot::channel();
@@ -196,8 +191,8 @@ mod tests {
     #[test]
     fn only_those_concerned_are_woken() {
         let polls = polls(1 << 20);
-        let mut one = polls.wait(&probe(&["a", "b"]), "1.1.1.1", ASKER).unwrap();
-        let mut other = polls.wait(&probe(&["b"]), "2.2.2.2", ASKER).unwrap();
+        let mut one = polls.wait(&probe(&["a", "b"]), "1.1.1.1", &Labels::default(), ASKER).unwrap();
+        let mut other = polls.wait(&probe(&["b"]), "2.2.2.2", &Labels::default(), ASKER).unwrap();
         polls.wake(&key("c"), &Concerned::All);
         polls.wake(&key("b"), &Concerned::Addresses(vec!["2.2.2.2".to_owned()]));
         assert_eq!((one.changed().now_or_never(), other.changed().now_or_never()), (None, Some(key("b"))));
@@ -211,10 +206,11 @@ mod tests {
     #[test]
     fn a_client_that_leaves_takes_nothing_with_it() {
         let polls = polls(4 * POLL_BYTES);
-        let waiting: Vec<_> = std::iter::from_fn(|| polls.wait(&probe(&["a"]), "x", ASKER)).collect();
+        let waiting: Vec<_> =
+            std::iter::from_fn(|| polls.wait(&probe(&["a"]), "x", &Labels::default(), ASKER)).collect();
         assert_eq!((waiting.len(), polls.len()), (2, 2), "one address gets three quarters");
         drop(waiting);
         assert!(polls.is_empty() && polls.held.lock().by_key.is_empty());
-        assert!(polls.wait(&probe(&["a"]), "x", ASKER).is_some());
+        assert!(polls.wait(&probe(&["a"]), "x", &Labels::default(), ASKER).is_some());
     }
 }

@@ -122,14 +122,8 @@ impl Item {
         })
     }
 
-    /// The MD5 that a listener at this address and with this tag should have. The empty text if there is nothing for
-    /// it.
-    pub fn md5_for(&self, address: &str, tag: &str) -> &str {
-        self.md5_for_labels(address, &Labels::default().with_tag(tag))
-    }
-
-    /// The same for a listener with labels.
-    pub fn md5_for_labels(&self, address: &str, labels: &Labels) -> &str {
+    /// The MD5 that a listener at this address and with these labels should have. Empty if there is nothing for it.
+    pub fn md5_for(&self, address: &str, labels: &Labels) -> &str {
         let version = self.version_for(Reader { address, tag: "", preferred_tag: "" }, labels);
         version.map_or("", |(_, release)| &release.md5)
     }

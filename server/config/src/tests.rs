@@ -12,7 +12,7 @@ struct Home {
 impl Home {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let database = Database::open(&Settings::loopback(folder.path(), 1), &Tasks::default()).await.unwrap();
+        let database = Database::open(&Settings::loopback(folder.path(), 1), &Tasks::default(), None).await.unwrap();
         Home { folder, database }
     }
 
@@ -51,7 +51,7 @@ fn publication(data_id: &str, content: &str) -> Publication {
 const ANYBODY: Reader<'_> = Reader { address: "10.0.0.9", tag: "", preferred_tag: "" };
 
 async fn read(configs: &Configs, data_id: &str, reader: Reader<'_>) -> Option<String> {
-    let served = configs.read(&ConfigKey::new(data_id, "G", ""), reader).await.unwrap()?;
+    let served = configs.read(&ConfigKey::new(data_id, "G", ""), reader, &labels::Labels::default()).await.unwrap()?;
     served.version.map(|(_, _, content)| String::from_utf8(content.to_vec()).unwrap())
 }
 
@@ -149,7 +149,11 @@ async fn a_pattern_stays_in_its_namespace() {
     }
     for (data_id, tenant, total) in [("a*", "one", 1), ("a", "one", 0), ("*", "*", 0), ("*", "", 1)] {
         let search = Search { data_id, tenant, is_blur: true, ..Search::default() };
-        assert_eq!(configs.store.search(search, 1, 10).await.unwrap().total_count, total, "{data_id} in {tenant}");
+        assert_eq!(
+            configs.store.search(search, None, 1, 10).await.unwrap().total_count,
+            total,
+            "{data_id} in {tenant}"
+        );
     }
 }
 

@@ -63,21 +63,8 @@ impl Configs {
     /// Writes configurations one after the other.
     ///
     /// # Errors
-    /// If a configuration is not valid, or the database fails. Earlier configurations stay written.
+    /// If a configuration cannot be read or is not valid, or the database fails. Earlier configurations stay written.
     pub async fn transfer(
-        self: &Arc<Self>,
-        configs: Vec<(ConfigKey, Formal)>,
-        policy: Policy,
-        source: &Source,
-    ) -> Result<Outcome, ConfigError> {
-        self.transfer_each(&mut configs.into_iter().map(Ok), policy, source).await
-    }
-
-    /// As [`Configs::transfer`], for configurations that are read meanwhile.
-    ///
-    /// # Errors
-    /// As there, and those of `configs`.
-    pub async fn transfer_each(
         self: &Arc<Self>,
         configs: &mut (dyn Iterator<Item = Result<(ConfigKey, Formal), ConfigError>> + Send),
         policy: Policy,

@@ -139,19 +139,12 @@ impl fmt::Debug for Database {
 impl Database {
     /// Opens the database that the settings name, and creates the tables if it is empty. An embedded one is empty until
     /// [`Database::load`].
+    /// `version` is that of Nacos which the node is a member of, or stands in for. It decides how rows are dated, and under which
+    /// tenant the default namespace is.
     ///
     /// # Errors
     /// One sentence, when it cannot be used.
-    pub fn open<'a>(settings: &'a Settings, tasks: &'a Tasks) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
-        Database::open_beside(settings, tasks, None)
-    }
-
-    /// As [`Database::open`], for a node that is a member of this version of Nacos, or stands in for it. The version
-    /// decides how rows are dated, and under which tenant the default namespace is.
-    ///
-    /// # Errors
-    /// As there.
-    pub fn open_beside<'a>(
+    pub fn open<'a>(
         settings: &'a Settings,
         tasks: &'a Tasks,
         version: Option<Version>,
@@ -304,20 +297,12 @@ impl Database {
         })
     }
 
-    /// Executes a transaction of the log. Blocks; for the thread that applies the log. The outcome is the same on every
-    /// node, even if it is a refusal.
+    /// Executes transactions that follow each other in the log. Blocks; for the thread that applies the log. Each outcome is
+    /// the same on every node, even if it is a refusal.
     ///
     /// # Errors
-    /// When this node cannot execute what others can, for example because its disk is full.
-    pub fn apply(&self, transaction: &Transaction) -> anyhow::Result<Outcome> {
-        self.apply_all(&[transaction])?.pop().context("a transaction has no outcome")
-    }
-
-    /// As [`Database::apply`], for transactions that follow each other. That costs much less than one by one.
-    ///
-    /// # Errors
-    /// As there. None of them is executed then.
-    pub fn apply_all(&self, transactions: &[&Transaction]) -> anyhow::Result<Vec<Outcome>> {
+    /// When this node cannot execute what others can, for example because its disk is full. None is executed then.
+    pub fn apply(&self, transactions: &[&Transaction]) -> anyhow::Result<Vec<Outcome>> {
         let statements: Vec<_> = transactions.iter().map(|transaction| &transaction.statements[..]).collect();
         let outcomes = self.embedded()?.apply(&statements)?;
         for (transaction, _) in transactions.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok()) {

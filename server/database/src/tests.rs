@@ -3,7 +3,7 @@ use super::*;
 async fn database() -> (tempfile::TempDir, Arc<Database>) {
     let home = tempfile::tempdir().unwrap();
     let settings = Settings::loopback(home.path(), 1);
-    let database = Database::open(&settings, &Tasks::default()).await.unwrap();
+    let database = Database::open(&settings, &Tasks::default(), None).await.unwrap();
     (home, database)
 }
 
@@ -59,14 +59,15 @@ async fn the_log_fills_the_embedded_database() {
     assert!(transaction(insert("a")).is_harmless());
     assert!(!transaction(sql("ATTACH DATABASE 'x' AS y")).is_harmless());
     assert!(!transaction(sql("DELETE FROM users; ATTACH DATABASE 'x' AS y")).is_harmless());
-    assert_eq!(database.apply(&transaction(insert("a"))).unwrap(), Ok(vec![1]));
-    assert!(matches!(database.apply(&transaction(insert("a"))).unwrap(), Err(DatabaseError::Duplicate(_))));
+    let apply = |name| database.apply(&[&transaction(insert(name))]).unwrap().remove(0);
+    assert_eq!(apply("a"), Ok(vec![1]));
+    assert!(matches!(apply("a"), Err(DatabaseError::Duplicate(_))));
     let changed = database.changed().await;
     assert_eq!((changed.subjects.len(), changed.everything), (1, false));
 
     let copy = home.path().join("copy");
     database.save(&copy).unwrap();
-    database.apply(&transaction(insert("b"))).unwrap().unwrap();
+    apply("b").unwrap();
     database.load(Some(&copy)).unwrap();
     assert_eq!(users(&database).await, 1);
     assert!(database.changed().await.everything);

@@ -45,7 +45,8 @@ impl Asked<'_> {
     async fn get(self, path: &str, headers: HeaderMap) -> Option<(u16, Value)> {
         let url = format!("http://{}{}{path}", self.address, self.settings.context_path);
         let call = Call { method: Method::GET, url, headers, body: Default::default() };
-        let (status, body) = tokio::time::timeout(CALL_MAX, PeerHttp::new(2 * CALL_MAX).ask(call)).await.ok()?.ok()?;
+        let (status, body) =
+            tokio::time::timeout(CALL_MAX, PeerHttp::new(2 * CALL_MAX, None).ask(call)).await.ok()?.ok()?;
         Some((status, serde_json::from_slice(&body).unwrap_or_default()))
     }
 }

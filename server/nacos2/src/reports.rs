@@ -95,7 +95,7 @@ pub(crate) struct Reporter {
 impl Reporter {
     pub(crate) fn new(settings: &Settings) -> Self {
         let context_path = settings.context_path.clone();
-        Reporter { http: PeerHttp::new(2 * CALL_MAX), context_path, member_starts: Notify::new() }
+        Reporter { http: PeerHttp::new(2 * CALL_MAX, None), context_path, member_starts: Notify::new() }
     }
 
     /// Reports to a member until dropped.

@@ -129,7 +129,7 @@ impl Cluster {
         let asked = listed.iter().filter(|address| **address != settings.address()).map(async |address| {
             // Members of other clusters lack this port, and are not asked further.
             if !is_known {
-                PeerHttp::new(REACH_MAX).reach(&port_of(address)?, REACH_MAX).await.ok()?;
+                PeerHttp::new(REACH_MAX, None).reach(&port_of(address)?, REACH_MAX).await.ok()?;
             }
             ask(settings, address).await
         });

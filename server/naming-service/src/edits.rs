@@ -25,7 +25,6 @@ const REPLICATION_MAX: Duration = Duration::from_millis(300);
 
 /// The fields of an instance that a request replaces. The layer has no application and no health.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the fields of `Instance`")]
 pub struct Edit {
     pub metadata: Option<Option<Metadata>>,
@@ -70,19 +69,11 @@ impl NamingService {
         knows()
     }
 
-    /// Sets the weight of an instance and whether it is enabled, at whichever member must do it.
-    ///
-    /// # Errors
-    /// As [`Self::edit_here`], and when the owner does not respond.
-    pub async fn steer(&self, id: &ServiceId, key: &InstanceKey, weight: f64, enabled: bool) -> Result<(), Rejection> {
-        self.edit(id, key, Edit { weight: Some(weight), enabled: Some(enabled), ..Edit::default() }).await
-    }
-
     /// Replaces the metadata of an instance, at whichever member must do it. The operator's layer gets only the entries
     /// that differ from the registration, so that its client can still change the others.
     ///
     /// # Errors
-    /// As [`Self::steer`], and if `metadata` lacks a key that such a client has registered.
+    /// As [`Self::edit`], and if `metadata` lacks a key that such a client has registered.
     pub async fn describe(&self, id: &ServiceId, key: &InstanceKey, mut metadata: Metadata) -> Result<(), Rejection> {
         self.check_metadata(Some(&metadata))?;
         let registered = self.parts.registry.get(id).and_then(|it| it.read().record(key)?.metadata.clone());
@@ -101,7 +92,7 @@ impl NamingService {
     /// Changes only the fields that an edit names, at whichever member must do it.
     ///
     /// # Errors
-    /// As [`Self::steer`].
+    /// As [`Self::edit_here`], and when the owner does not respond.
     pub async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
         self.started().await?;
         if self.is_layered(id, key) && self.is_registered(id, key) {

@@ -24,6 +24,7 @@ use tandem_database::Database;
 use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
 use tandem_naming_service::NamingService;
+use tandem_naming_service::edits::Edit;
 
 use super::api::{config_listener, config_transfer};
 use super::operators::{backup, status_page};
@@ -231,9 +232,8 @@ impl Host for Serving<'_> {
 
     fn change_instance<'a>(&'a self, _: Option<&'a User>, change: InstanceChange) -> Pending<'a, ()> {
         let InstanceChange { service, key, weight, enabled } = change;
-        Box::pin(
-            async move { Ok(self.node.naming.steer(&service, &key, weight, enabled).await.map_err(ApiError::from)?) },
-        )
+        let edit = Edit { weight: Some(weight), enabled: Some(enabled), ..Edit::default() };
+        Box::pin(async move { Ok(self.node.naming.edit(&service, &key, edit).await.map_err(ApiError::from)?) })
     }
 
     fn import<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, serde_json::Value> {

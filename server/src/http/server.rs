@@ -51,29 +51,17 @@ impl Server {
 /// the node would be compiled again for the program and for its tests.
 pub fn serve(
     listener: TcpListener,
+    https: Option<Https>,
     node: Arc<Node>,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> BoxFuture<'static, std::io::Result<()>> {
-    match node.settings.https.as_ref().map(Https::load).transpose() {
-        Ok(https) => serve_with(listener, https, node, Box::pin(shutdown)),
-        Err(error) => Box::pin(std::future::ready(Err(io::Error::other(error)))),
-    }
-}
-
-/// As [`serve`], with the certificates of the settings already read.
-pub fn serve_with(
-    listener: TcpListener,
-    https: Option<Https>,
-    node: Arc<Node>,
-    shutdown: BoxFuture<'static, ()>,
-) -> BoxFuture<'static, std::io::Result<()>> {
     Box::pin(async move {
         super::console::start(&node);
-        serve_routes(listener, Server { router: Router::of_main_port(&node), node, https }, shutdown).await
+        serve_routes(listener, Server { router: Router::of_main_port(&node), node, https }, Box::pin(shutdown)).await
     })
 }
 
-/// As [`serve_with`], for the port of the console.
+/// As [`serve`], for the port of the console.
 pub fn serve_console(
     (listener, context_path): (TcpListener, String),
     https: Option<Https>,

@@ -35,7 +35,7 @@ impl Member {
             let stopped = async {
                 let _ = stopped.await;
             };
-            server::serve(listener, Arc::clone(&serving), stopped).await.unwrap();
+            server::serve(listener, None, Arc::clone(&serving), stopped).await.unwrap();
             serving.stop().await;
         });
         // Served while it starts, as the program does it.

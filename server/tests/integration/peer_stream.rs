@@ -91,7 +91,7 @@ impl Pair {
             let mut settings = Settings::loopback(home.path(), port).with_members(&members);
             settings.distro.peer_stream = stream;
             let node = Node::new(settings);
-            tokio::spawn(server::serve(listener, Arc::clone(&node), std::future::pending()));
+            tokio::spawn(server::serve(listener, None, Arc::clone(&node), std::future::pending()));
             nodes.push(node);
             homes.push(home);
         }

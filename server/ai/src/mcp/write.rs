@@ -87,7 +87,7 @@ impl Registries<'_> {
             return Ok(found);
         }
         let search = Search { tenant: self.tenant, group: Summary::GROUP, app_name: name, ..Search::default() };
-        for stored in self.configs.store.summaries(search, 1, 1).await?.page_items {
+        for stored in self.configs.store.summaries(search, None, 1, 1).await?.page_items {
             self.configs.look(&stored.key).await;
         }
         self.find_server(id, name, Action::Write).await

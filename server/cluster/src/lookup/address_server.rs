@@ -159,7 +159,7 @@ mod tests {
         let members = Arc::new(Members::new(&settings));
         let target = Target { members: Arc::clone(&members), path: settings.cluster_conf(), writing: Arc::default() };
         let server = AddressServer { url, attempts: 1, fail_count_max: 1 };
-        Poll::new(target, server, PeerHttp::new(TIMEOUT)).start().await.unwrap();
+        Poll::new(target, server, PeerHttp::new(TIMEOUT, None)).start().await.unwrap();
         assert!(members.is_member("127.0.0.1:9202"));
         let head = answering.await.unwrap();
         assert!(head.starts_with("GET /nacos/serverlist HTTP/1.1\r\n"), "{head}");

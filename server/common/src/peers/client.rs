@@ -118,7 +118,7 @@ impl PeerClient {
         identities: impl IntoIterator<Item = &'a (String, String)>,
     ) -> Self {
         PeerClient {
-            http: PeerHttp::new(CONNECT_TIMEOUT),
+            http: PeerHttp::new(CONNECT_TIMEOUT, None),
             headers: headers(self_address, identities).into(),
             self_address: self_address.to_owned(),
             is_member,
@@ -134,7 +134,7 @@ impl PeerClient {
 
     /// Calls members with these certificates.
     pub fn with_tls(self, tls: Option<Arc<PeerTls>>) -> Self {
-        PeerClient { http: PeerHttp::with_tls(CONNECT_TIMEOUT, tls), ..self }
+        PeerClient { http: PeerHttp::new(CONNECT_TIMEOUT, tls), ..self }
     }
 
     /// Replaces the headers by which members know this node.

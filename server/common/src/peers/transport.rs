@@ -83,12 +83,8 @@ pub struct PeerHttp {
 
 impl PeerHttp {
     /// A client with this timeout for connecting.
-    pub fn new(connect_timeout: Duration) -> Self {
-        PeerHttp::with_tls(connect_timeout, None)
-    }
-
-    /// The same, with the certificates of this member.
-    pub fn with_tls(connect_timeout: Duration, tls: Option<Arc<PeerTls>>) -> Self {
+    /// `tls` has the certificates of this member.
+    pub fn new(connect_timeout: Duration, tls: Option<Arc<PeerTls>>) -> Self {
         let connector = Connector::new(connect_timeout, tls).giving_up_after(UNACKNOWLEDGED_MAX);
         let client = Client::builder(TokioExecutor::new())
             .pool_idle_timeout(POOL_IDLE)
@@ -243,6 +239,6 @@ mod tests {
         socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let url = format!("http://{}/", socket.local_addr().unwrap());
         let call = Call { method: Method::POST, url, headers: HeaderMap::new(), body: Bytes::new() };
-        assert_eq!(PeerHttp::new(Duration::from_secs(5)).ask(call).await, Err(PeerError::Refused));
+        assert_eq!(PeerHttp::new(Duration::from_secs(5), None).ask(call).await, Err(PeerError::Refused));
     }
 }

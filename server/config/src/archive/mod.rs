@@ -133,13 +133,8 @@ pub struct Packer<W: Write + Seek> {
 }
 
 impl<W: Write + Seek> Packer<W> {
-    /// An empty archive in the layout of Nacos 1.x.
-    pub fn new(out: W) -> Self {
-        Packer::in_layout(out, Layout::V1)
-    }
-
     /// An empty archive.
-    pub fn in_layout(out: W, layout: Layout) -> Self {
+    pub fn new(out: W, layout: Layout) -> Self {
         Packer { archive: ZipWriter::new(out), layout, meta: String::new() }
     }
 
@@ -177,7 +172,7 @@ impl<W: Write + Seek> Packer<W> {
 /// # Errors
 /// When there is too much for the format.
 pub fn write(configs: &[Exported]) -> ZipResult<Vec<u8>> {
-    let mut packer = Packer::new(Cursor::new(Vec::new()));
+    let mut packer = Packer::new(Cursor::new(Vec::new()), Layout::V1);
     packer.add(configs)?;
     Ok(packer.finish()?.into_inner())
 }
@@ -187,7 +182,7 @@ pub fn write(configs: &[Exported]) -> ZipResult<Vec<u8>> {
 /// # Errors
 /// Why there are none.
 pub fn read(bytes: &[u8]) -> Result<Vec<Imported>, Unusable> {
-    Unpacker::open(Cursor::new(bytes))?.collect()
+    Unpacker::open(Cursor::new(bytes), &|_| Ok(())).map_err(|refusal| refusal.why)?.collect()
 }
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ fn what_is_exported_can_be_imported() {
         Imported { group, data_id, content, app_name, data_key: config.data_key.clone(), ..Imported::default() };
     let newer = Imported { file_type: Some("text".to_owned()), desc: config.desc.clone(), ..older.clone() };
     for (layout, expected) in [(Layout::V1, older), (Layout::V2, newer)] {
-        let mut packer = Packer::in_layout(Cursor::new(Vec::new()), layout);
+        let mut packer = Packer::new(Cursor::new(Vec::new()), layout);
         packer.add(std::slice::from_ref(&config)).unwrap();
         assert_eq!(read(packer.finish().unwrap().get_ref()), Ok(vec![expected]));
     }
@@ -80,7 +80,7 @@ fn every_way_of_packing_gives_the_same_configuration() {
         ),
     ];
     for (entries, skipped) in table {
-        let unpacker = Unpacker::open(Cursor::new(packed(entries))).unwrap();
+        let unpacker = Unpacker::open(Cursor::new(packed(entries)), &|_| Ok(())).unwrap();
         assert_eq!(names(&unpacker.skipped), skipped, "{entries:?}");
         let found: Vec<_> = unpacker.flatten().map(|it| [it.group, it.data_id, it.content]).collect();
         assert_eq!(found, [["G", "a.yaml", "a: 1"]], "{entries:?}");
@@ -108,7 +108,7 @@ fn a_refusal_names_each_entry_at_fault() {
         (patched(&two, b"FIRST", b"WRONG"), Unusable::Empty, &["G/one"]),
     ];
     for (archive, why, named) in table {
-        let refusal = Unpacker::checked(Cursor::new(archive), &|_| Ok(())).err().unwrap();
+        let refusal = Unpacker::open(Cursor::new(archive), &|_| Ok(())).err().unwrap();
         assert_eq!((refusal.why, names(&refusal.findings)), (why, named.to_vec()));
     }
 }

@@ -55,18 +55,11 @@ impl From<Unusable> for Refusal {
 
 impl<R: Read + Seek> Unpacker<R> {
     /// Reads all of an archive once, so that nothing is imported from one that is damaged further on.
-    ///
-    /// # Errors
-    /// Why it is of no use.
-    pub fn open(input: R) -> Result<Self, Unusable> {
-        Self::checked(input, &|_| Ok(())).map_err(|refusal| refusal.why)
-    }
-
-    /// As [`Unpacker::open`], with a further check of each configuration.
+    /// `fit` is a further check of each configuration.
     ///
     /// # Errors
     /// Why it is of no use, with the entries at fault.
-    pub fn checked(input: R, fit: Fit<'_>) -> Result<Self, Refusal> {
+    pub fn open(input: R, fit: Fit<'_>) -> Result<Self, Refusal> {
         let (mut faults, mut skipped) = (Faults::default(), Findings::default());
         let (mut archive, files) = files(input, &mut faults)?;
         let (meta_place, top, meta) = meta(&mut archive, &files)?;

@@ -163,14 +163,6 @@ fn order(is_by_name: bool) -> &'static str {
 }
 
 impl Store {
-    /// A page of the configurations that a search finds; pages count from 1.
-    ///
-    /// # Errors
-    /// Those of the database.
-    pub async fn search(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>, DatabaseError> {
-        self.search_among(search, None, page, size).await
-    }
-
     /// The names of all that a search finds.
     ///
     /// # Errors
@@ -223,7 +215,12 @@ impl Store {
         Ok(Page { total_count, page_number, pages_available, page_items })
     }
 
-    pub(crate) async fn search_among(
+    /// A page of the configurations that a search finds; pages count from 1.
+    /// `ids` is that page, if permissions have decided it already.
+    ///
+    /// # Errors
+    /// Those of the database.
+    pub async fn search(
         &self,
         search: Search<'_>,
         ids: Option<Page<i64>>,
@@ -255,11 +252,7 @@ impl Store {
     ///
     /// # Errors
     /// Those of the database.
-    pub async fn summaries(&self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>, DatabaseError> {
-        self.summaries_among(search, None, page, size).await
-    }
-
-    pub(crate) async fn summaries_among(
+    pub async fn summaries(
         &self,
         search: Search<'_>,
         ids: Option<Page<i64>>,
@@ -380,15 +373,11 @@ impl Store {
     }
 
     /// The ids of what [`Store::export`] finds, in parts that each take little memory.
+    /// With `among`, which is sorted, only those ids count.
     ///
     /// # Errors
     /// If it is more than an archive may hold, and those of the database.
-    pub async fn export_parts(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>, DatabaseError> {
-        self.export_parts_among(ids, search, None).await
-    }
-
-    /// The same, without the configurations that `among` lacks. It is sorted.
-    pub(crate) async fn export_parts_among(
+    pub async fn export_parts(
         &self,
         ids: &[i64],
         search: Search<'_>,

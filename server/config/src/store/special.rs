@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use tandem_common::clock::now_ms;
 use tandem_database::layout::{GRAY, GrayRule};
 use tandem_database::{DatabaseError, Row, Statement, Value, sql};
 
@@ -268,15 +267,11 @@ impl Store {
     }
 
     /// Removes a version for some clients, if there is one.
+    /// `source` is for the history.
     ///
     /// # Errors
     /// Errors of the database.
-    pub async fn remove_special(&self, key: &ConfigKey, special: &Special) -> Result<(), DatabaseError> {
-        self.remove_release(key, special, &Source { address: String::new(), user: None, now_ms: now_ms() }).await
-    }
-
-    /// The same, with a source for the history.
-    pub(crate) async fn remove_release(
+    pub async fn remove_special(
         &self,
         key: &ConfigKey,
         special: &Special,

@@ -119,9 +119,8 @@ pub(super) async fn listeners(visit: &Visit<'_>) -> Outcome {
     // Official members tell no labels.
     let has_some_release =
         |it: &Listener| it.labels.iter().next().is_none() && item.tags.values().any(|release| *release.md5 == it.md5);
-    let judged = found
-        .into_iter()
-        .map(|it| (item.md5_for_labels(&it.address, &it.labels) == it.md5 || has_some_release(&it), it));
+    let judged =
+        found.into_iter().map(|it| (item.md5_for(&it.address, &it.labels) == it.md5 || has_some_release(&it), it));
     // Stale listeners come first.
     let all: Vec<_> = judged.collect::<std::collections::BTreeSet<_>>().into_iter().collect();
     let row = |(is_current, it): &(bool, Listener)| {

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action};
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Labels;
 use tandem_config::store::history::Change;
 
 use super::config::{self, heading, query};
@@ -45,7 +46,8 @@ pub(super) async fn listening(visit: &Visit<'_>) -> Outcome {
         let key = configs.store.normal(&key);
         // The labels of the client are unknown here, so every release by a tag or by labels counts.
         let item = configs.cache.get(&key).unwrap_or_default();
-        let is_current = item.md5_for(address, "") == md5 || item.tags.values().any(|release| *release.md5 == md5);
+        let is_current =
+            item.md5_for(address, &Labels::default()) == md5 || item.tags.values().any(|release| *release.md5 == md5);
         visit.may(&key.resource(), Action::Read).then_some((is_current, key, md5))
     });
     // Stale ones come first.

@@ -23,7 +23,7 @@ const NOBODY: &str = "tandem-survey-no-user";
 const TOKEN_LIFE: Duration = Duration::from_secs(86_400);
 
 pub(super) async fn in_any_cluster(asked: Asked<'_>) -> Option<Finding> {
-    PeerHttp::new(REACH_MAX).reach(asked.address, REACH_MAX).await.ok()?;
+    PeerHttp::new(REACH_MAX, None).reach(asked.address, REACH_MAX).await.ok()?;
     let is_here = asked.settings.auth.is_enabled;
     // A node that is closed opens nothing.
     if is_here { None } else { switch(asked, "nacos.core.auth.enabled", is_here, is_closed(asked, OF_CLIENTS).await?) }

@@ -10,7 +10,6 @@ use crate::json;
 use crate::model::Service;
 use crate::model::selector::SelectorParameter;
 use crate::model::validate::group_of;
-use crate::registry::Registry;
 
 /// The filter and the page of a request for names.
 #[derive(Debug, Clone, Copy)]
@@ -37,19 +36,11 @@ pub struct Names {
     pub count: i32,
 }
 
-/// Finds a page of names.
+/// Finds a page of names among these services of the namespace.
 ///
 /// # Errors
 /// When the selector or the size of the page is invalid.
-pub fn page(registry: &Registry, query: Query<'_>) -> Result<Names, NamingError> {
-    page_of(registry.namespace(query.namespace).unwrap_or_default(), query)
-}
-
-/// As [`page`], among these services of the namespace.
-///
-/// # Errors
-/// As there.
-pub fn page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, NamingError> {
+pub fn page(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, NamingError> {
     let Query { group, selector, page, size, .. } = query;
     if services.is_empty() {
         return Ok(Names::default());
@@ -79,7 +70,7 @@ pub fn page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Name
     Ok(Names { names, count })
 }
 
-/// As [`page_of`], as `/v1` of Nacos 2.x: in the order of its hash set, and whatever the selector says.
+/// As [`page`], as `/v1` of Nacos 2.x: in the order of its hash set, and whatever the selector says.
 ///
 /// # Errors
 /// When the size of the page is invalid.
@@ -87,7 +78,7 @@ pub fn later_page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Resul
     let capacity = services.len().next_power_of_two();
     services.retain(|service| group_of(&service.id().name) == query.group);
     java::sized_hash_order(&mut services, capacity, |service| service.id().name.to_string());
-    page_of(services, Query { selector: "", ..query })
+    page(services, Query { selector: "", ..query })
 }
 
 /// Keeps services that have a metadata value, or an instance with it.

@@ -47,27 +47,17 @@ pub struct Stored {
 
 impl Stored {
     /// Opens log and snapshots, and adds to the member reports whether there is a log.
+    /// It reaches members from DNS as well, if damaged files must be got from their leader.
     ///
     /// # Errors
     /// One sentence with the way out, if the files cannot be used or belong to another kind of node.
-    pub async fn open(settings: &Settings, members: &Members) -> anyhow::Result<Self> {
-        Stored::open_with(settings, members, &RaftClient::new(None)).await
-    }
-
-    /// As [`Stored::open`]. It also reaches members from DNS, if damaged files must be got from their leader.
-    ///
-    /// # Errors
-    /// As there, and if the folder belongs to another cluster than the members that have reported.
-    pub async fn open_among(settings: &Settings, members: &Arc<Members>) -> anyhow::Result<Self> {
+    pub async fn open(settings: &Settings, members: &Arc<Members>) -> anyhow::Result<Self> {
         let (folder, listed) = (Folder::of_home(&settings.home), Arc::clone(members));
         if let Some(why) = spawn_blocking(move || identity::obstacle(&folder, &listed)).await? {
             bail!(why);
         }
-        Stored::open_with(settings, members, &admission::client(members, None)).await
-    }
-
-    async fn open_with(settings: &Settings, members: &Members, client: &RaftClient) -> anyhow::Result<Self> {
         let folder = Folder::of_home(&settings.home);
+        let client = admission::client(members, None);
         let me = peer_of(&settings.ip, i32::from(settings.port));
         if settings.standalone {
             let (store, archive) = opened(&folder, settings, None).await?;
@@ -79,7 +69,7 @@ impl Stored {
         })?;
         // Members from DNS may not have been found yet.
         let expects_others = settings.members.discovery.as_ref().is_some_and(|discovery| discovery.size > 1);
-        let others = Some((&me, members, client)).filter(|_| expects_others || !members.peers().is_empty());
+        let others = Some((&me, &**members, &client)).filter(|_| expects_others || !members.peers().is_empty());
         let (store, archive) = opened(&folder, settings, others).await?;
         let carried = spawn_blocking(move || carry_over(&store, &me).map(|has_log| (me, store, has_log)));
         let (me, store, has_log) = carried.await??;

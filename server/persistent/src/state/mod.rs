@@ -254,7 +254,7 @@ impl NamingState {
     }
 
     fn transact(&mut self, transactions: &[&Transaction]) -> anyhow::Result<Vec<Applied>> {
-        let outcomes = self.database.as_ref().map(|database| database.apply_all(transactions)).transpose()?;
+        let outcomes = self.database.as_ref().map(|database| database.apply(transactions)).transpose()?;
         self.has_transactions = true;
         let Some(outcomes) = outcomes else { return Ok(vec![Skipped::NoDatabase.into(); transactions.len()]) };
         let applied =

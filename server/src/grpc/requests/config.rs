@@ -110,7 +110,7 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
     let configs = configs(request.client)?.for_user(user.as_ref());
-    let served = configs.read_for(&fields.key()?, reader, &request.about.labels).await?;
+    let served = configs.read(&fields.key()?, reader, &request.about.labels).await?;
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
@@ -245,10 +245,10 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the sums are compared, so that no change falls between the two.
         let address = request.about.address.clone();
-        let Some(waiting) = configs.polls.wait_for(&probe, &address, &labels, client.asker) else {
+        let Some(waiting) = configs.polls.wait(&probe, &address, &labels, client.asker) else {
             return Err(Refusal::answer(SERVER_ERROR, "too many listeners wait"));
         };
-        if !configs.outdated_for(&probe, &address, &labels).is_empty() {
+        if !configs.outdated(&probe, &address, &labels).is_empty() {
             changed.push(context);
         }
         let listener = tasks::spawn({
@@ -260,7 +260,7 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
                     waiting.changed().await;
                     let Some(client) = listener.upgrade() else { return };
                     // Waits again before the client is told, for the same reason.
-                    let again = configs.polls.wait_for(&probe, &address, &labels, client.asker);
+                    let again = configs.polls.wait(&probe, &address, &labels, client.asker);
                     tell(&client, &named, false);
                     let Some(again) = again else { return };
                     waiting = again;

@@ -200,6 +200,6 @@ pub(super) async fn list(request: Request<'_>) -> Answer {
         size: fields.page_size,
     };
     let services = request.client.node.naming.readable(user.as_ref(), query.namespace)?;
-    let found = service_names::page_of(services.unwrap_or_default(), query)?;
+    let found = service_names::page(services.unwrap_or_default(), query)?;
     Ok(success_with(&ServiceListResponse { count: found.count, service_names: &found.names }))
 }

@@ -11,6 +11,7 @@ use tandem_common::java;
 use tandem_config::archive::Layout;
 use tandem_config::file_type;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Labels;
 use tandem_config::notices::Kind;
 use tandem_config::publish::Publication;
 use tandem_config::releases::Reader;
@@ -162,7 +163,7 @@ fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let (address, preferred_tag) = (request.client_address(), request.header("vipserver-tag"));
         let reader = Reader { address: &address, tag: java::trim(tag), preferred_tag };
         let configs = node.configs()?;
-        let served = request.configs(node)?.read(&key, reader).await?;
+        let served = request.configs(node)?.read(&key, reader, &Labels::default()).await?;
         // As there: pieces when the content comes right from the embedded database, as a file otherwise.
         let is_direct = node.settings.standalone && !configs.is_shared() && request.method != Method::HEAD;
         Ok(answer(served, !tag.is_empty(), is_direct))

@@ -64,7 +64,7 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let (address, labels) = (request.client_address(), Labels::default().with_tag(request.header("vipserver-tag")));
         if request.headers.get("long-pulling-timeout").is_none() {
             return Ok(at_once(
-                spellings.of(configs.outdated_for(&probe, &address, &labels)),
+                spellings.of(configs.outdated(&probe, &address, &labels)),
                 request.header("client-version"),
             ));
         }
@@ -72,7 +72,7 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let asker = Asker { address: request.peer.ip(), is_member: false };
         let wait = |probe: &Probe| {
             let full = || ApiError { status: 503, causes: vec!["too many listeners wait".to_owned()] };
-            configs.polls.wait_for(probe, &address, &labels, asker).ok_or_else(full)
+            configs.polls.wait(probe, &address, &labels, asker).ok_or_else(full)
         };
         match poll_time::hold(&configs.cache, client_ms) {
             Hold::Fixed(time) => {
@@ -81,12 +81,12 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
                 Ok(Response::later(async move {
                     tokio::time::sleep(time).await;
                     drop(waiting);
-                    changed(spellings.of(configs.outdated_for(&probe, &address, &labels)))
+                    changed(spellings.of(configs.outdated(&probe, &address, &labels)))
                 }))
             }
             Hold::UntilChange(time) => {
                 let mut waiting = wait(&probe)?;
-                let outdated = configs.outdated_for(&probe, &address, &labels);
+                let outdated = configs.outdated(&probe, &address, &labels);
                 let is_urgent = request.header("long-pulling-timeout-no-hangup").eq_ignore_ascii_case("true");
                 if !outdated.is_empty() || is_urgent {
                     return Ok(changed(spellings.of(outdated)));

@@ -144,8 +144,7 @@ pub(in crate::http) async fn archive(
     let configs = request.configs(node)?;
     let _turn = node.configs()?.lists.acquire().await;
     let in_memory = node.settings.limits.client_body_bytes;
-    let mut packer =
-        Packer::in_layout(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
+    let mut packer = Packer::new(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
     for ids in configs.export_parts(ids, search).await? {
         let mut found = configs.export(&ids).await?;
         found.retain(|it| !node.compat().has(Behaviour::ExportsOfOneNamespace) || it.key.parts()[2] == search.tenant);
@@ -230,7 +229,7 @@ async fn import_file(
         }
         configs.store.check_fit(&key, &formal)
     };
-    let checked = tasks::wait(|| Unpacker::checked(file, &fit));
+    let checked = tasks::wait(|| Unpacker::open(file, &fit));
     let mut unpacker = match (denied.into_inner(), checked) {
         (Some(denied), _) => return Err(denied.into()),
         (None, Ok(unpacker)) => unpacker,
@@ -239,7 +238,7 @@ async fn import_file(
     let skipped = std::mem::take(&mut unpacker.skipped);
     let unreadable = |_| ConfigError::Refused("the archive cannot be read any more".to_owned());
     let mut imported = unpacker.map(|config| config.map(stored).map_err(unreadable));
-    let outcome = configs.transfer_each(&mut imported, policy, &source(request)).await?;
+    let outcome = configs.transfer(&mut imported, policy, &source(request)).await?;
     transferred(None, Naming::these(outcome, &skipped))
 }
 

@@ -46,7 +46,7 @@ pub(super) fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> 
         let (namespace, selector) = (namespace(params), params.optional("selector", ""));
         let query = Query { namespace: &namespace, group: &group, selector: &selector, page, size };
         let services = node.naming.readable(request.user.as_ref(), &namespace)?;
-        Response::json(&service_names::page_of(services.unwrap_or_default(), query)?)
+        Response::json(&service_names::page(services.unwrap_or_default(), query)?)
     })
 }
 

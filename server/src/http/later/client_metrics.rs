@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use tandem_auth::resource::{self, Action};
 use tandem_common::peers::client::encode;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Labels;
 use tandem_config::releases::Reader;
 use tandem_config::validate;
 
@@ -58,7 +59,7 @@ async fn own_reports(call: Call<'_>) -> Result<Reports, Failure> {
     let [address, data_id, group, namespace] = parameters(call).map(|(_, value)| value);
     validate::names(data_id, group)?;
     let key = ConfigKey::new(data_id, group, resource::namespace(namespace));
-    let served = call.configs()?.read(&key, Reader { address, tag: "", preferred_tag: "" }).await?;
+    let served = call.configs()?.read(&key, Reader { address, tag: "", preferred_tag: "" }, &Labels::default()).await?;
     if served.and_then(|it| it.version).is_some_and(|(.., content)| content.len() > CONTENT_BYTES_MAX) {
         let why =
             format!("clients report contents of at most {CONTENT_BYTES_MAX} bytes: compare the MD5 of the listeners");

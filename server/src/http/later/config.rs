@@ -4,6 +4,7 @@ use serde::Serialize;
 use tandem_auth::resource::{self, Action};
 use tandem_common::compat::Behaviour;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Labels;
 use tandem_config::notices::Kind;
 use tandem_config::permitted::Permitted;
 use tandem_config::publish::Publication;
@@ -76,7 +77,7 @@ impl<'a> Call<'a> {
         let (key, address, tag) = (self.config()?, self.request.client_address(), self.text("tag"));
         validate::tag(tag)?;
         let reader = Reader { address: &address, tag, preferred_tag: self.request.header("vipserver-tag") };
-        Ok(self.configs()?.read(&key, reader).await?)
+        Ok(self.configs()?.read(&key, reader, &Labels::default()).await?)
     }
 }
 

@@ -31,7 +31,7 @@ async fn names(call: Call<'_>) -> Outcome {
         size: call.number("pageSize")?.unwrap_or(20),
     };
     let services = call.node.naming.readable(call.request.user.as_ref(), query.namespace)?;
-    let found = service_names::page_of(services.unwrap_or_default(), query)?;
+    let found = service_names::page(services.unwrap_or_default(), query)?;
     ok(json!({"count": found.count, "services": found.names}))
 }
 

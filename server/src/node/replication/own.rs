@@ -37,7 +37,7 @@ impl Replication for OwnReplication {
             if let Some(why) = node.members.later_nacos() {
                 anyhow::bail!(why);
             }
-            let stored = Stored::open_among(&node.settings, &node.members).await?;
+            let stored = Stored::open(&node.settings, &node.members).await?;
             if !node.settings.standalone {
                 node.start_reporter();
             }

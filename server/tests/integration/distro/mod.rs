@@ -91,7 +91,7 @@ impl Cluster {
         }
         let served = Arc::clone(&node);
         let serving = tokio::spawn(async move {
-            let _ = server::serve(listener, served, std::future::pending()).await;
+            let _ = server::serve(listener, None, served, std::future::pending()).await;
         });
         Running { node, serving }
     }

@@ -46,7 +46,7 @@ async fn cluster(peer: Peer) -> (Vec<Arc<Node>>, Vec<Place>) {
         let node = Node::new(settings);
         let for_grpc = tokio::net::TcpListener::bind(("127.0.0.1", node.settings.grpc_port().unwrap())).await.unwrap();
         let (open, closed) = oneshot::channel::<()>();
-        let served = tokio::spawn(http::server::serve(listener, Arc::clone(&node), closed.map(drop)).map(drop));
+        let served = tokio::spawn(http::server::serve(listener, None, Arc::clone(&node), closed.map(drop)).map(drop));
         tokio::spawn(grpc::server::serve(for_grpc, None, Arc::clone(&node), std::future::pending()));
         nodes.push(node);
         homes.push((home, open, served));

@@ -70,7 +70,7 @@ impl Server {
             node.status.started();
         }
         let (stop, stopped) = oneshot::channel::<()>();
-        let serving = tokio::spawn(server::serve(listener, Arc::clone(&node), async {
+        let serving = tokio::spawn(server::serve(listener, None, Arc::clone(&node), async {
             let _ = stopped.await;
         }));
         Server { node, port, stop: Some(stop), serving, _home: home }
