@@ -6,7 +6,7 @@ use tandem_cluster::member::Member;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Field, Instance, InstanceKey, Metadata, Override, ServiceId, ServiceState, validate};
+use tandem_naming::model::{Field, Instance, InstanceKey, Metadata, OverrideRecord, ServiceId, ServiceState, validate};
 use tandem_naming::write::consistency::Overriding;
 use tandem_naming::write::metadata_batch::Action;
 
@@ -16,9 +16,9 @@ use crate::{NamingService, audited};
 /// Maximum bytes of metadata that one request adds to all its instances together.
 const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The parts of an [`Override`] that a request replaces.
+/// The parts of an [`OverrideRecord`] that a request replaces.
 #[derive(Debug, Clone, Default)]
-#[allow(missing_docs, reason = "the fields of `Override`")]
+#[allow(missing_docs, reason = "the fields of `OverrideRecord`")]
 pub struct Patch {
     pub weight: Option<f64>,
     pub enabled: Option<bool>,
@@ -26,7 +26,7 @@ pub struct Patch {
 }
 
 impl Patch {
-    fn apply(&self, changes: &mut Override) {
+    fn apply(&self, changes: &mut OverrideRecord) {
         self.metadata.iter().for_each(|metadata| changes.set_metadata(metadata));
         self.weight.into_iter().for_each(|weight| changes.set_weight(weight));
         self.enabled.into_iter().for_each(|enabled| changes.set_enabled(enabled));
@@ -70,7 +70,7 @@ impl NamingService {
         let registered = registry.get(id).and_then(|it| it.read().record(key).map(|it| (it.weight, it.enabled)));
         let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
         let all_follow = members.peers().iter().all(Member::is_supported_tandem);
-        let change = |changes: &mut Override| {
+        let change = |changes: &mut OverrideRecord| {
             let is_first = !registry.overrides(id).is_some_and(|all| all.contains_key(key));
             if is_first {
                 (changes.weight, changes.enabled) = (weight, enabled);
@@ -123,7 +123,7 @@ impl NamingService {
             let message = format!("{bytes} bytes of metadata for {count} instances are too much for one request");
             return Err(NamingError::illegal(message).into());
         }
-        let edit = |Override { metadata, .. }: &mut Override| match action {
+        let edit = |OverrideRecord { metadata, .. }: &mut OverrideRecord| match action {
             Action::Update => metadata.add(given),
             Action::Remove => metadata.remove(given),
         };
@@ -138,7 +138,7 @@ impl NamingService {
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],
-        change: &(dyn Fn(&mut Override) + Sync),
+        change: &(dyn Fn(&mut OverrideRecord) + Sync),
     ) -> Result<(), Rejection> {
         let edit = self.writer()?.edit(id, addresses, change);
         Ok(audit::change(audited::INSTANCE_UPDATE, audited::instances(id, addresses), edit).await?)

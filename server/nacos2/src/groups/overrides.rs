@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result};
 use serde_json::json;
 use smol_str::SmolStr;
-use tandem_naming::model::{InstanceKey, Override, ServiceId};
+use tandem_naming::model::{InstanceKey, Override, OverrideRecord, ServiceId};
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
 
@@ -47,10 +47,11 @@ fn address(tag: &str) -> Option<InstanceKey> {
 
 fn read(record: &Value) -> Result<Override> {
     let (weight, enabled) = record.get("weight").double().zip(record.get("enabled").flag()).context("no changes")?;
-    Ok(Override { weight, enabled, metadata: beans::metadata(record.get("extendData")) })
+    Ok(OverrideRecord { weight, enabled, metadata: beans::metadata(record.get("extendData")) }.into())
 }
 
-fn write(Override { weight, enabled, metadata }: &Override) -> Value {
+fn write(changes: &Override) -> Value {
+    let OverrideRecord { weight, enabled, metadata } = changes.record();
     let fields = [
         ("weight", Value::Double(*weight)),
         ("enabled", Value::Bool(*enabled)),

@@ -3,7 +3,7 @@
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{InstanceKey, Override, ServiceId, ServiceState};
+use tandem_naming::model::{InstanceKey, Override, OverrideRecord, ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
 use tandem_naming::switch_entries;
 use tandem_naming::write::consistency::{self, Answer, Consistency, Overriding, Subject, Write};
@@ -104,14 +104,14 @@ impl Overriding for Groups {
         &'a self,
         id: &'a ServiceId,
         addresses: &'a [InstanceKey],
-        change: &'a (dyn Fn(&mut Override) + Sync),
+        change: &'a (dyn Fn(&mut OverrideRecord) + Sync),
     ) -> Answer<'a> {
         Box::pin(async move {
             self.overrides.read().await?;
             let known = self.registry().overrides(id).unwrap_or_default();
             let request = |address: &InstanceKey| {
                 let mut changes = known.get(address).cloned().unwrap_or_default();
-                change(&mut changes);
+                changes.edit(change);
                 Overrides::request(id, address, Some(&changes))
             };
             self.overrides.write_all(addresses.iter().map(request).collect()).await

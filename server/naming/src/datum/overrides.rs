@@ -66,8 +66,12 @@ mod tests {
             (super::address(own.as_bytes()), Key::of(own.as_bytes())),
             (Some((id, address.clone())), Key::Other)
         );
-        let changes = Override { weight: 0.001, enabled: false, metadata: [("k".to_owned(), "\n".to_owned())].into() };
-        let overrides = Overrides::from([(address, changes)]);
+        let changes = crate::model::OverrideRecord {
+            weight: 0.001,
+            enabled: false,
+            metadata: [("k".to_owned(), "\n".to_owned())].into(),
+        };
+        let overrides = Overrides::from([(address, changes.into())]);
         assert_eq!(read(write(&overrides).as_bytes()).unwrap(), overrides);
     }
 }

@@ -31,6 +31,6 @@ pub use instance::{
 pub use instances::{Difference, Instances};
 pub use metadata::Metadata;
 pub use origin::Origin;
-pub use overrides::{Field, Override, Overrides};
+pub use overrides::{Field, Override, OverrideRecord, Overrides};
 pub use service::{Cluster, HealthChecker, Selector, Service, ServiceState};
 pub use service_id::{ServiceId, ServiceNames};

@@ -1,8 +1,9 @@
 //! An operator's changes to instances. They are a layer over what clients register, so a new registration does not undo
 //! them (compat/spec/http-v2-v3.md §3).
 //!
-//! The stored record always has a weight and a flag. A field that is left to the client has its value once more in the metadata,
-//! under a key that readers never see. A member that knows no such keys serves that value, and ends the mark by changing it.
+//! Readers use an [`Override`]. Logs and snapshots hold its [`OverrideRecord`], which always has a weight and a flag. There, a field
+//! that is left to the client has its value once more in the metadata, under a key that readers never see. An official member
+//! serves that value, and ends the mark by changing it.
 
 use std::borrow::Cow;
 
@@ -13,7 +14,66 @@ use super::{Instance, InstanceKey, Metadata, ServiceState};
 
 /// The changes to the instance at one address.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(from = "OverrideRecord", into = "OverrideRecord")]
 pub struct Override {
+    /// Replaces the registered weight. `None` leaves it to the client.
+    weight: Option<f64>,
+    /// Replaces the registered flag. `None` leaves it to the client.
+    enabled: Option<bool>,
+    /// Is added to the registered metadata, and wins for the same key.
+    metadata: Metadata,
+    /// Kept as it was read, because members compare hashes of it.
+    record: OverrideRecord,
+}
+
+impl From<OverrideRecord> for Override {
+    fn from(record: OverrideRecord) -> Self {
+        let is_mark = |key: &str| key.starts_with(MARK_PREFIX);
+        let has_marks = record.metadata.keys().any(|key| is_mark(key));
+        Override {
+            weight: (!record.is_left(Field::Weight)).then_some(record.weight),
+            enabled: (!record.is_left(Field::Enabled)).then_some(record.enabled),
+            metadata: if has_marks { record.entries(|key| !is_mark(key)) } else { record.metadata.clone() },
+            record,
+        }
+    }
+}
+
+impl From<Override> for OverrideRecord {
+    fn from(changes: Override) -> Self {
+        changes.record
+    }
+}
+
+impl Default for Override {
+    fn default() -> Self {
+        OverrideRecord::default().into()
+    }
+}
+
+impl Override {
+    /// The stored form.
+    pub fn record(&self) -> &OverrideRecord {
+        &self.record
+    }
+
+    /// Changes the stored form, and with it what readers see.
+    pub fn edit(&mut self, change: impl FnOnce(&mut OverrideRecord)) {
+        let mut record = self.record.clone();
+        change(&mut record);
+        *self = record.into();
+    }
+
+    fn apply(&self, instance: &mut Instance) {
+        instance.weight = self.weight.unwrap_or(instance.weight);
+        instance.enabled = self.enabled.unwrap_or(instance.enabled);
+        instance.metadata.get_or_insert_default().add(&self.metadata);
+    }
+}
+
+/// An [`Override`] as it is stored, and sent to other members.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct OverrideRecord {
     /// Replaces the registered weight.
     pub weight: f64,
     /// Replaces the registered flag.
@@ -23,9 +83,9 @@ pub struct Override {
 }
 
 /// As in Nacos 2.x, a change of metadata alone also sets these values.
-impl Default for Override {
+impl Default for OverrideRecord {
     fn default() -> Self {
-        Override { weight: 1.0, enabled: true, metadata: Metadata::default() }
+        OverrideRecord { weight: 1.0, enabled: true, metadata: Metadata::default() }
     }
 }
 
@@ -49,7 +109,7 @@ impl Field {
     }
 }
 
-impl Override {
+impl OverrideRecord {
     fn text_of(&self, field: Field) -> String {
         if field == Field::Weight { self.weight.to_string() } else { self.enabled.to_string() }
     }
@@ -82,18 +142,6 @@ impl Override {
         let marks = self.entries(|key| key.starts_with(MARK_PREFIX));
         self.metadata = metadata.clone();
         self.metadata.add(&marks);
-    }
-
-    fn apply(&self, instance: &mut Instance) {
-        if !self.is_left(Field::Weight) {
-            instance.weight = self.weight;
-        }
-        if !self.is_left(Field::Enabled) {
-            instance.enabled = self.enabled;
-        }
-        let has_marks = self.metadata.keys().any(|key| key.starts_with(MARK_PREFIX));
-        let added = if has_marks { &self.entries(|key| !key.starts_with(MARK_PREFIX)) } else { &self.metadata };
-        instance.metadata.get_or_insert_default().add(added);
     }
 }
 
@@ -129,5 +177,26 @@ impl ServiceState {
     /// The record at an address: a persistent one first, then that of a connected client.
     pub fn record(&self, key: &InstanceKey) -> Option<&Instance> {
         self.persistent.get(key).or_else(|| self.ephemeral.connected()?.get(key)).or_else(|| self.ephemeral.get(key))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_written_as_it_was_read_and_readers_see_no_marks() {
+        // An official member has changed the weight, which ends its mark.
+        let stored = r#"{"weight":3.0,"enabled":true,"metadata":{"tandem.registered.weight":"2","a":"b","tandem.registered.enabled":"true"}}"#;
+        let mut changes: Override = serde_json::from_str(stored).unwrap();
+        assert_eq!(serde_json::to_string(&changes).unwrap(), stored);
+        assert_eq!((changes.weight, changes.enabled), (Some(3.0), None));
+        assert_eq!(changes.metadata, [("a".to_owned(), "b".to_owned())].into());
+
+        changes.edit(|record| record.set_enabled(false));
+        changes.edit(|record| record.leave_to_client(&[Field::Weight]));
+        assert_eq!((changes.weight, changes.enabled), (None, Some(false)));
+        let stored = r#"{"weight":3.0,"enabled":false,"metadata":{"tandem.registered.weight":"3","a":"b"}}"#;
+        assert_eq!(serde_json::to_string(&changes).unwrap(), stored);
     }
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use crate::error::NamingError;
-use crate::model::{InstanceKey, Override, ServiceId};
+use crate::model::{InstanceKey, Override, OverrideRecord, ServiceId};
 use crate::registry::Registry;
 
 /// The outcome of a write to the group.
@@ -51,7 +51,7 @@ pub trait Overriding: std::fmt::Debug + Send + Sync {
         &'a self,
         id: &'a ServiceId,
         addresses: &'a [InstanceKey],
-        change: &'a (dyn Fn(&mut Override) + Sync),
+        change: &'a (dyn Fn(&mut OverrideRecord) + Sync),
     ) -> Answer<'a>;
 
     /// Removes the overrides for which a condition holds.

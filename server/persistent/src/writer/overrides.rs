@@ -6,7 +6,7 @@
 use prost::Message as _;
 use tandem_naming::datum::{health, overrides};
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{InstanceKey, Override, Overrides, ServiceId};
+use tandem_naming::model::{InstanceKey, Override, OverrideRecord, Overrides, ServiceId};
 use tandem_naming::write::consistency::{Answer, Overriding};
 
 use super::Writer;
@@ -31,14 +31,15 @@ impl Writer {
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],
-        change: &(dyn Fn(&mut Override) + Sync),
+        change: &(dyn Fn(&mut OverrideRecord) + Sync),
     ) -> Result<(), NamingError> {
         // A record of an address hides the shared one.
         if !self.consensus.takes(SMALL_CHANGES)
             && self.data.starting_with(overrides::address_keys(id).as_bytes()).is_empty()
         {
-            let change =
-                |all: &mut Overrides| addresses.iter().for_each(|it| change(all.entry(it.clone()).or_default()));
+            let change = |all: &mut Overrides| {
+                addresses.iter().for_each(|address| all.entry(address.clone()).or_default().edit(change))
+            };
             return self.change_overrides(id, &change).await;
         }
         let keys: Vec<_> = addresses.iter().map(|address| overrides::address_key(id, address)).collect();
@@ -51,7 +52,7 @@ impl Writer {
             }
             let value = |address| {
                 let mut changes = all.get(address).cloned().unwrap_or_default();
-                change(&mut changes);
+                changes.edit(change);
                 Some(serde_json::json!(changes).to_string())
             };
             Ok(addresses.iter().map(value).collect())
@@ -157,7 +158,7 @@ impl Overriding for Writer {
         &'a self,
         id: &'a ServiceId,
         addresses: &'a [InstanceKey],
-        change: &'a (dyn Fn(&mut Override) + Sync),
+        change: &'a (dyn Fn(&mut OverrideRecord) + Sync),
     ) -> Answer<'a> {
         Box::pin(self.edit_overrides(id, addresses, change))
     }

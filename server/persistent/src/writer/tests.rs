@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use tandem_database::transaction::Transaction;
 use tandem_database::{DatabaseError, Journal, sql};
 use tandem_naming::datum::keys::{list_key, meta_key};
-use tandem_naming::model::{Instance, Metadata, Override, Selector};
+use tandem_naming::model::{Instance, Metadata, OverrideRecord, Selector};
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming::write::instances;
 use tandem_naming::write::services::{self, Settings};
@@ -469,11 +469,11 @@ async fn changes_to_one_address_through_all_nodes_are_all_kept() {
     let (world, address) = (world(), [instance("a").key()]);
     let add = async |at: usize| {
         let added = Metadata::from([(at.to_string(), String::new())]);
-        let add = |changes: &mut Override| changes.metadata.add(&added);
+        let add = |changes: &mut OverrideRecord| changes.metadata.add(&added);
         world.node(at % 3).writer.get().unwrap().edit_overrides(&id(), &address, &add).await.unwrap();
     };
     futures::future::join_all((0..9).map(add)).await;
-    assert_eq!(world.node(0).registry.overrides(&id()).unwrap()[0].metadata.len(), 9);
+    assert_eq!(world.node(0).registry.overrides(&id()).unwrap()[0].record().metadata.len(), 9);
 }
 
 #[tokio::test(start_paused = true)]
@@ -481,8 +481,8 @@ async fn overrides_from_before_and_after_an_upgrade_end_together() {
     let world = world();
     let (node, addresses) = (world.node(1), ["a", "b", "c"].map(|ip| instance(ip).key()));
     let writer = node.writer.get().unwrap();
-    let shown = || addresses.each_ref().map(|it| Some(node.registry.overrides(&id())?.get(it)?.weight));
-    let double = |changes: &mut Override| changes.weight *= 2.0;
+    let shown = || addresses.each_ref().map(|it| Some(node.registry.overrides(&id())?.get(it)?.record().weight));
+    let double = |changes: &mut OverrideRecord| changes.weight *= 2.0;
     world.has_older_member.store(true, Ordering::SeqCst);
     writer.edit_overrides(&id(), &addresses[..2], &double).await.unwrap();
     writer.keep_health(&id(), &addresses[0], false).await.unwrap();

@@ -57,7 +57,7 @@ impl Consumers {
     pub(super) fn pass(&self, hosts: &[(usize, Host)], raft: &Raft) -> Result<(), String> {
         let is_offline = |client: &usize| {
             let all = raft.committed.overrides(&service_of(*client)).unwrap_or_default();
-            all.get(&key(port(*client))).is_some_and(|changes| !changes.enabled)
+            all.get(&key(port(*client))).is_some_and(|changes| !changes.record().enabled)
         };
         for (at, host) in hosts {
             let offline = (0..self.clients).filter(|client| raft.is_current(*at) && is_offline(client)).collect();
