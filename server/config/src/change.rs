@@ -13,7 +13,6 @@ use tandem_database::DatabaseError;
 use super::Configs;
 use super::error::ConfigError;
 use super::key::ConfigKey;
-use super::labels::LabelRule;
 use super::notices::Kind;
 
 /// Bytes of the contents in such tasks, and the least that each counts for. Further writes wait, and can be cancelled.
@@ -28,10 +27,8 @@ pub(super) fn subject(key: &ConfigKey, kind: &Kind) -> String {
     match kind {
         Kind::Formal => key.resource(),
         Kind::Beta => format!("{} (beta)", key.resource()),
-        Kind::Tag(tag) => match LabelRule::of_tag(tag) {
-            Some(rule) => format!("{} (gray {})", key.resource(), rule.name),
-            None => format!("{} (tag {tag})", key.resource()),
-        },
+        Kind::Tag(tag) => format!("{} (tag {tag})", key.resource()),
+        Kind::Labels(rule) => format!("{} (gray {})", key.resource(), rule.name),
     }
 }
 

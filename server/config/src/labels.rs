@@ -6,7 +6,6 @@
 //! | `zone=a&&env=test` | for which both terms hold |
 //! | `zone=a&&env=test\|\|user=ann` | for which one side of `\|\|` holds |
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -116,10 +115,10 @@ pub(crate) fn matches(expression: &str, address: &str, labels: &Labels) -> bool 
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn check(rule: LabelRule<'_>) -> Result<(), ConfigError> {
-    check_name(rule.name)?;
+pub fn check(rule: &LabelRule) -> Result<(), ConfigError> {
+    check_name(&rule.name)?;
     let illegal = |why: String| Err(ConfigError::Illegal(why));
-    if validate::is_longer(rule.expression, EXPRESSION_MAX) {
+    if validate::is_longer(&rule.expression, EXPRESSION_MAX) {
         return illegal(format!("the rule has more than {EXPRESSION_MAX} characters"));
     }
     match rule.expression.split("||").flat_map(|terms| terms.split("&&")).find(|text| term(text).is_none()) {
@@ -143,36 +142,21 @@ pub(crate) fn check_name(name: &str) -> Result<(), ConfigError> {
     Err(ConfigError::Illegal(why))
 }
 
-/// The position of a rule in the order in which rules are tried.
-fn rank<'a>(rule: &LabelRule<'a>) -> (Reverse<i32>, &'a str) {
-    (Reverse(rule.priority), rule.name)
-}
-
 impl Item {
-    /// The releases by labels, in the order in which they are tried.
-    pub fn by_priority(&self) -> Vec<(LabelRule<'_>, &Release)> {
-        let mut all = Vec::from_iter(self.by_labels());
-        all.sort_by_key(|(rule, _)| rank(rule));
-        all
-    }
-
     /// Whether a listener would get a release with this rule, in spite of the other releases.
-    pub fn would_reach(&self, rule: LabelRule<'_>, listener: &Listener) -> bool {
+    pub fn would_reach(&self, rule: &LabelRule, listener: &Listener) -> bool {
         let Listener { address, labels, .. } = listener;
-        let rules = self.by_labels().map(|(other, _)| other).filter(|other| other.name != rule.name).chain([rule]);
+        let mut stronger = self.by_labels.keys().filter(|other| other.name != rule.name && *other < rule);
         let has_other_kind = self.beta_for(address).is_some() || self.tags.contains_key(labels.get(TAG));
-        !has_other_kind && first_match(rules.map(|it| (it, it.name)), address, labels) == Some(rule.name)
+        let is_matched = |rule: &LabelRule| matches(&rule.expression, address, labels);
+        !has_other_kind && is_matched(rule) && !stronger.any(is_matched)
     }
-}
 
-/// The value beside the matching rule with the highest priority. Of equal ones, the first name counts.
-pub(crate) fn first_match<'a, T>(
-    rules: impl Iterator<Item = (LabelRule<'a>, T)>,
-    address: &str,
-    labels: &Labels,
-) -> Option<T> {
-    let matching = rules.filter(|(rule, _)| matches(rule.expression, address, labels));
-    matching.min_by_key(|(rule, _)| rank(rule)).map(|(_, value)| value)
+    /// The release of the first rule that matches a client.
+    pub(crate) fn first_match(&self, address: &str, labels: &Labels) -> Option<&Release> {
+        let found = self.by_labels.iter().find(|(rule, _)| matches(&rule.expression, address, labels));
+        found.map(|(_, release)| release)
+    }
 }
 
 impl Configs {
@@ -206,7 +190,7 @@ mod tests {
             ("zone=a&&env=test||user=ann", "user=ann", "env=test"),
             ("ClientIp=10.0.0.1&&zone=a||ClientIp=10.0.0.2", "zone=a", "ClientIp=10.0.0.2"),
         ] {
-            assert_eq!(check(LabelRule::new("n", 0, expression)), Ok(()));
+            assert_eq!(check(&LabelRule::new("n", 0, expression)), Ok(()));
             assert_eq!([matching, other].map(|it| matches(expression, "10.0.0.1", &labels(it))), [true, false]);
         }
     }
@@ -215,11 +199,11 @@ mod tests {
     fn slips_in_a_rule_are_named_and_match_nobody() {
         let long = format!("a={}", "b".repeat(EXPRESSION_MAX));
         for expression in ["", "a", "a=", "=b", "a=b,", "a==b", "a!=b", "a=b&c=d", "a=b&&", "a=b|c", "a=\nb", &long] {
-            assert!(check(LabelRule::new("n", 0, expression)).is_err(), "{expression}");
+            assert!(check(&LabelRule::new("n", 0, expression)).is_err(), "{expression}");
             assert!(!matches(expression, "", &Labels::default()), "{expression}");
         }
         for name in ["", "a b", "beta", "tag_x", &"n".repeat(NAME_MAX + 1)] {
-            assert!(check(LabelRule::new(name, 0, "a=b")).is_err(), "{name}");
+            assert!(check(&LabelRule::new(name, 0, "a=b")).is_err(), "{name}");
         }
     }
 
@@ -232,11 +216,16 @@ mod tests {
     #[test]
     fn a_rule_reaches_the_listeners_that_no_stronger_release_takes() {
         let release = || Release { md5: "".into(), content: None, modified_ms: 0, data_key: None };
-        let tags = ["canary", "old 9 zone=a", "vip 5 user=ann"].map(|tag| (tag.to_owned(), release()));
-        let item = Item { beta: Some((release(), vec!["beta".to_owned()])), tags: tags.into(), ..Item::default() };
+        let rules = [LabelRule::new("old", 9, "zone=a"), LabelRule::new("vip", 5, "user=ann")];
+        let item = Item {
+            beta: Some((release(), vec!["beta".to_owned()])),
+            tags: [("canary".to_owned(), release())].into(),
+            by_labels: rules.map(|rule| (rule, release())).into(),
+            ..Item::default()
+        };
         let reaches = |priority, address: &str, text| {
             let listener = Listener { address: address.to_owned(), labels: labels(text), md5: String::new() };
-            item.would_reach(LabelRule::new("old", priority, "zone=b"), &listener)
+            item.would_reach(&LabelRule::new("old", priority, "zone=b"), &listener)
         };
         assert!(reaches(1, "", "zone=b") && reaches(5, "", "zone=b user=ann") && !reaches(4, "", "zone=b user=ann"));
         assert!(!reaches(1, "", "zone=a") && !reaches(1, "beta", "zone=b"));

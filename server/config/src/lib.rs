@@ -200,14 +200,14 @@ impl Configs {
     ) -> Result<Option<Served>, DatabaseError> {
         self.calls[0].fetch_add(1, Ordering::Relaxed);
         let Some(mut item) = self.cache.get(key) else { return self.reading.failure(key).map_or(Ok(None), Err) };
-        // The tag whose content is missing. After a read it may be another one, if the releases have changed meanwhile.
+        // The release whose content is missing. After a read it may be another one, if the releases have changed meanwhile.
         let missing = |item: &Item| {
             let release = item.version_for(reader, labels).map(|(_, it)| it).filter(|it| it.content.is_none())?;
-            Some(item.tags.iter().find(|(_, it)| std::ptr::eq(*it, release)).map(|(tag, _)| tag.clone()))
+            Some(item.gray_kind_of(release))
         };
         for _ in 0..FETCHES_MAX {
-            let Some(tag) = missing(&item) else { break };
-            item = Arc::new(self.fetch(key, tag.as_deref()).await?);
+            let Some(gray) = missing(&item) else { break };
+            item = Arc::new(self.fetch(key, gray.as_ref()).await?);
         }
         let version = item.version_for(reader, labels).map(|(kind, release)| {
             let content = release.content.clone().ok_or_else(|| self.reading.failed(key, store::damaged(key)));
@@ -307,6 +307,7 @@ impl Special {
         match self {
             Special::Beta(_) => Kind::Beta,
             Special::Tag(tag) => Kind::Tag(tag.clone()),
+            Special::Labels(rule) => Kind::Labels(rule.clone()),
         }
     }
 }

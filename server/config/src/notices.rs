@@ -16,6 +16,7 @@ use tandem_common::telemetry::logs::Seldom;
 use tracing::{debug, warn};
 
 use super::key::ConfigKey;
+use super::labels::LabelRule;
 
 /// Notices under way to all members. Members notice further changes by themselves (`sync`), official ones after hours.
 const NOTICES_MAX: usize = 100_000;
@@ -31,6 +32,8 @@ pub enum Kind {
     Beta,
     /// The release for a tag.
     Tag(String),
+    /// The release by labels with this rule.
+    Labels(LabelRule),
 }
 
 /// A notice to one member.
@@ -115,7 +118,11 @@ impl Notices {
             return false;
         }
         let [data_id, group, tenant] = &notice.key.parts();
-        let tag = if let Kind::Tag(tag) = &notice.kind { tag.as_str() } else { "" };
+        let tag = &match &notice.kind {
+            Kind::Tag(tag) => tag.clone(),
+            Kind::Labels(rule) => rule.tag(),
+            Kind::Formal | Kind::Beta => String::new(),
+        };
         let is_beta = notice.kind == Kind::Beta;
         let change = ConfigChange { data_id, group, tenant, tag, is_beta, modified_ms };
         let told = match self.messenger.get() {

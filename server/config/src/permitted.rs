@@ -177,12 +177,7 @@ impl Permitted<'_> {
     }
 
     /// Publishes a release for the clients that a rule matches, in place of the release with its name.
-    pub async fn publish_by_labels(
-        self,
-        rule: LabelRule<'_>,
-        publication: &Publication,
-        source: &Source,
-    ) -> Result<()> {
+    pub async fn publish_by_labels(self, rule: LabelRule, publication: &Publication, source: &Source) -> Result<()> {
         self.check(&publication.key(), Action::Write)?;
         Ok(self.configs.publish_by_labels(rule, publication, source).await?)
     }
@@ -190,7 +185,7 @@ impl Permitted<'_> {
     /// Removes the release by labels with this name, if there is one.
     pub async fn remove_by_labels(self, key: &ConfigKey, name: &str) -> Result<()> {
         labels::check_name(name)?;
-        self.remove_special(key, &Special::Tag(LabelRule::new(name, 0, "").tag())).await
+        self.remove_special(key, &Special::Labels(LabelRule::new(name, 0, ""))).await
     }
 
     /// As [`Configs::remove`].

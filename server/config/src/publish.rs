@@ -85,7 +85,7 @@ impl Configs {
     /// The same for the clients that a rule matches, in place of the release with its name.
     pub(crate) async fn publish_by_labels(
         self: &Arc<Self>,
-        rule: LabelRule<'_>,
+        rule: LabelRule,
         publication: &Publication,
         source: &Source,
     ) -> Result<(), ConfigError> {
@@ -93,11 +93,11 @@ impl Configs {
             Some(_) => {
                 Err(ConfigError::Illegal("a gray release has a rule, a tag or addresses: only one of them".to_owned()))
             }
-            None => (self.compat.check_dots("grayName", rule.name).map_err(ConfigError::Illegal))
-                .and_then(|()| labels::check(rule))
+            None => (self.compat.check_dots("grayName", &rule.name).map_err(ConfigError::Illegal))
+                .and_then(|()| labels::check(&rule))
                 .and_then(|()| self.check_labels()),
         };
-        self.publish_to(Some(Special::Tag(rule.tag())), checked, publication, source).await
+        self.publish_to(Some(Special::Labels(rule)), checked, publication, source).await
     }
 
     fn check_publication(&self, publication: &Publication) -> Result<(), ConfigError> {

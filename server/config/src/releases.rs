@@ -45,12 +45,14 @@ pub struct Release {
 pub struct Item {
     /// The type of the formal version.
     pub file_type: Option<Arc<str>>,
-    /// The version for all clients that get neither of the other two.
+    /// The version for all clients that get none of the others.
     pub formal: Option<Release>,
     /// The beta release, and the addresses of the clients that get it.
     pub beta: Option<(Release, Vec<String>)>,
-    /// The releases for clients with a tag, and those by labels under the tag that stands for their rule.
+    /// The releases for clients with a tag.
     pub tags: BTreeMap<String, Release>,
+    /// The releases by labels, in the order in which they are tried.
+    pub by_labels: BTreeMap<LabelRule, Release>,
 }
 
 /// The clients that a change concerns.
@@ -80,15 +82,20 @@ pub fn version(name: &str, md5: &str) -> String {
 impl Item {
     /// Whether no version is left.
     pub fn is_empty(&self) -> bool {
-        self.formal.is_none() && self.beta.is_none() && self.tags.is_empty()
+        self.releases().next().is_none()
     }
 
     /// Every version with its MD5, to compare with what the database has.
     pub fn versions(&self) -> BTreeSet<String> {
         let formal = self.formal.iter().map(|release| version(FORMAL, &release.md5));
         let beta = self.beta.iter().map(|(release, _)| version(BETA, &release.md5));
+        formal.chain(beta).chain(self.gray_versions()).collect()
+    }
+
+    /// The same for the releases by tags and by labels.
+    pub fn gray_versions(&self) -> impl Iterator<Item = String> {
         let tags = self.tags.iter().map(|(tag, release)| version(&of_tag(tag), &release.md5));
-        formal.chain(beta).chain(tags).collect()
+        tags.chain(self.by_labels.iter().map(|(rule, release)| version(&of_tag(&rule.tag()), &release.md5)))
     }
 
     /// When its newest version was published.
@@ -96,9 +103,26 @@ impl Item {
         self.releases().map(|release| release.modified_ms).max()
     }
 
-    /// The releases by labels.
-    pub fn by_labels(&self) -> impl Iterator<Item = (LabelRule<'_>, &Release)> {
-        self.tags.iter().filter_map(|(tag, release)| Some((LabelRule::of_tag(tag)?, release)))
+    /// The releases by tags and by labels.
+    pub fn grays(&self) -> impl Iterator<Item = &Release> {
+        self.tags.values().chain(self.by_labels.values())
+    }
+
+    /// Whether it has a release by a tag or by labels.
+    pub fn has_grays(&self) -> bool {
+        self.grays().next().is_some()
+    }
+
+    /// The release by labels with this name.
+    pub fn named(&self, name: &str) -> Option<(&LabelRule, &Release)> {
+        self.by_labels.iter().find(|(rule, _)| rule.name == name)
+    }
+
+    /// Which of the releases by tags and by labels this one is.
+    pub(super) fn gray_kind_of(&self, release: &Release) -> Option<Kind> {
+        let tag = self.tags.iter().find(|(_, known)| std::ptr::eq(*known, release));
+        let rule = self.by_labels.iter().find(|(_, known)| std::ptr::eq(*known, release));
+        tag.map(|(tag, _)| Kind::Tag(tag.clone())).or(rule.map(|(rule, _)| Kind::Labels(rule.clone())))
     }
 
     pub(super) fn beta_for(&self, address: &str) -> Option<&Release> {
@@ -117,7 +141,7 @@ impl Item {
         }
         let labels = &labels.with_tag(reader.preferred_tag);
         of_tag(labels.get(labels::TAG)).or_else(|| {
-            let release = labels::first_match(self.by_labels(), reader.address, labels).or(self.formal.as_ref());
+            let release = self.first_match(reader.address, labels).or(self.formal.as_ref());
             release.map(|release| (Kind::Formal, release))
         })
     }
@@ -139,21 +163,18 @@ impl Item {
     }
 
     pub(super) fn releases(&self) -> impl Iterator<Item = &Release> {
-        self.formal.iter().chain(self.beta.iter().map(|(release, _)| release)).chain(self.tags.values())
+        self.formal.iter().chain(self.beta.iter().map(|(release, _)| release)).chain(self.grays())
     }
 
     pub(super) fn releases_mut(&mut self) -> impl Iterator<Item = &mut Release> {
         let beta = self.beta.as_mut().map(|(release, _)| release);
-        self.formal.iter_mut().chain(beta).chain(self.tags.values_mut())
+        self.formal.iter_mut().chain(beta).chain(self.tags.values_mut()).chain(self.by_labels.values_mut())
     }
 
     /// The clients that see something else after a change. As at official nodes, a change of any tag wakes everybody.
     pub(super) fn concerned(&self, next: &Item) -> Option<Concerned> {
         let md5 = |release: &Option<Release>| release.as_ref().map(|release| Arc::clone(&release.md5));
-        let tags = |item: &Item| -> Vec<_> {
-            item.tags.iter().map(|(tag, release)| (tag.clone(), Arc::clone(&release.md5))).collect()
-        };
-        if md5(&self.formal) != md5(&next.formal) || tags(self) != tags(next) {
+        if md5(&self.formal) != md5(&next.formal) || self.gray_versions().ne(next.gray_versions()) {
             return Some(Concerned::All);
         }
         let beta = |item: &Item| item.beta.as_ref().map(|(release, ips)| (Arc::clone(&release.md5), ips.clone()));

@@ -24,6 +24,7 @@ use tracing::debug;
 
 use super::Configs;
 use super::key::ConfigKey;
+use super::notices::Kind;
 use super::releases::Item;
 use super::store::{self, Contents, Stamps};
 
@@ -92,8 +93,8 @@ impl Configs {
     }
 
     /// Reads the contents of a configuration, with that of a tag, and keeps them in memory for the next reader.
-    pub(super) async fn fetch(&self, key: &ConfigKey, tag: Option<&str>) -> Result<Item, DatabaseError> {
-        let item = self.store.read_item(key, Contents::With(tag)).await?;
+    pub(super) async fn fetch(&self, key: &ConfigKey, gray: Option<&Kind>) -> Result<Item, DatabaseError> {
+        let item = self.store.read_item(key, Contents::With(gray)).await?;
         self.cache.fill(key, &item);
         Ok(item)
     }

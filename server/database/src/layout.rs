@@ -235,7 +235,7 @@ impl GrayRule {
         })
     }
 
-    fn on_labels(&self) -> Option<LabelRule<'_>> {
+    fn on_labels(&self) -> Option<LabelRule> {
         LabelRule::of_tag(&self.clients).filter(|_| !self.is_beta())
     }
 
@@ -247,7 +247,7 @@ impl GrayRule {
     /// The column `gray_name`.
     pub fn name(&self) -> String {
         match self.on_labels() {
-            Some(rule) => rule.name.to_owned(),
+            Some(rule) => rule.name,
             None if self.is_beta() => self.kind.clone(),
             None => format!("tag_{}", self.clients),
         }
@@ -258,7 +258,7 @@ impl GrayRule {
         let on_labels = self.on_labels().map(|rule| GrayRule {
             kind: label_rule::TYPE.to_owned(),
             version: rule.version().to_owned(),
-            clients: rule.expression.to_owned(),
+            clients: rule.expression,
             priority: rule.priority,
         });
         serde_json::to_string(on_labels.as_ref().unwrap_or(self)).unwrap_or_default()

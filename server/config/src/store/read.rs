@@ -9,6 +9,8 @@ use tandem_database::{DatabaseError, Row, sql};
 use super::write::placeholders;
 use super::{KEY, Store, damaged, of_key};
 use crate::key::ConfigKey;
+use crate::labels::LabelRule;
+use crate::notices::Kind;
 use crate::releases::{self, Item, Release};
 
 /// Rows without contents that are read at a time.
@@ -54,6 +56,14 @@ pub(super) enum Audience {
     Formal,
     Beta(String),
     Tag(String),
+    Labels(LabelRule),
+}
+
+impl Audience {
+    /// Decodes a stored tag, which may stand for a rule.
+    fn of_tag(tag: String) -> Self {
+        LabelRule::of_tag(&tag).map_or(Audience::Tag(tag), Audience::Labels)
+    }
 }
 
 impl StoredRelease {
@@ -63,10 +73,10 @@ impl StoredRelease {
         let audience = match table {
             FORMAL => Audience::Formal,
             BETA => Audience::Beta(clients),
-            TAG => Audience::Tag(clients),
+            TAG => Audience::of_tag(clients),
             _ => match GrayRule::of_row(&row.text("name")?, &clients) {
                 Some(rule) if rule.is_beta() => Audience::Beta(rule.clients),
-                Some(rule) => Audience::Tag(rule.clients),
+                Some(rule) => Audience::of_tag(rule.clients),
                 None => return Ok(None),
             },
         };
@@ -79,8 +89,8 @@ impl StoredRelease {
 pub(crate) enum Contents<'a> {
     /// None. The sums are those that the database holds.
     None,
-    /// Those of the formal and the beta release, and of the release for this tag.
-    With(Option<&'a str>),
+    /// Those of the formal and the beta release, and of this release by a tag or by labels.
+    With(Option<&'a Kind>),
     /// All are read, and those of tags are kept up to [`KEPT_BYTES_MAX`].
     Fitting,
     All,
@@ -101,7 +111,10 @@ impl Store {
         for listed in self.list_releases(key, contents != Contents::None).await? {
             let is_wanted = match (contents, &listed.audience) {
                 (Contents::None, _) => false,
-                (Contents::With(wanted), Audience::Tag(tag)) => wanted == Some(tag),
+                (Contents::With(wanted), Audience::Tag(tag)) => matches!(wanted, Some(Kind::Tag(its)) if its == tag),
+                (Contents::With(wanted), Audience::Labels(rule)) => {
+                    matches!(wanted, Some(Kind::Labels(its)) if its == rule)
+                }
                 _ => true,
             };
             match is_wanted && matches!(listed.table, TAG | GRAY) {
@@ -139,6 +152,7 @@ impl Store {
             Audience::Formal => (item.file_type, item.formal) = (row.optional("type")?, Some(release)),
             Audience::Beta(clients) => item.beta = Some((release, addresses(&clients))),
             Audience::Tag(tag) => drop(item.tags.insert(tag, release)),
+            Audience::Labels(rule) => drop(item.by_labels.insert(rule, release)),
         }
         Ok(())
     }

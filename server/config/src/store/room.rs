@@ -15,7 +15,6 @@ use super::special::ReleaseRow;
 use super::{KEY, Store, of_key};
 use crate::error::ConfigError;
 use crate::key::ConfigKey;
-use crate::labels::LabelRule;
 
 /// Maximum number of releases by labels, as in Nacos, and of releases by tags.
 const BY_LABELS_MAX: usize = 10;
@@ -23,24 +22,38 @@ const BY_TAGS_MAX: usize = 1_000;
 /// Maximum bytes of the contents of both kinds together.
 const BYTES_MAX: usize = 128 << 20;
 
-/// The name of a release, and whether it is one by labels.
-fn identity(tag: &str) -> (&str, bool) {
-    LabelRule::of_tag(tag).map_or((tag, false), |rule| (rule.name, true))
+/// What tells a release from the others of its configuration: its tag, or the name of its rule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum GrayName<'a> {
+    Tag(&'a str),
+    Labels(&'a str),
+}
+
+impl GrayName<'_> {
+    fn is_by_labels(self) -> bool {
+        matches!(self, GrayName::Labels(_))
+    }
 }
 
 impl Store {
     /// Checks that a configuration has room for this release, in place of the one with its name.
-    pub(super) async fn check_room(&self, key: &ConfigKey, tag: &str, bytes: usize) -> Result<(), ConfigError> {
+    pub(super) async fn check_room(&self, key: &ConfigKey, own: GrayName<'_>, bytes: usize) -> Result<(), ConfigError> {
         let (stored, mut others) = (self.list_releases(key, false).await?, HashMap::new());
         for release in &stored {
-            if let Audience::Tag(tag) = &release.audience {
-                others.insert(identity(tag), release.row.integer("bytes")? as usize);
-            }
+            let name = match &release.audience {
+                Audience::Tag(tag) => GrayName::Tag(tag),
+                Audience::Labels(rule) => GrayName::Labels(&rule.name),
+                Audience::Formal | Audience::Beta(_) => continue,
+            };
+            others.insert(name, release.row.integer("bytes")? as usize);
         }
-        let (own @ (_, is_by_labels), mebibytes) = (identity(tag), BYTES_MAX >> 20);
+        let is_by_labels = own.is_by_labels();
+        let mebibytes = BYTES_MAX >> 20;
         let (max, kind) =
             if is_by_labels { (BY_LABELS_MAX, "gray releases by labels") } else { (BY_TAGS_MAX, "tag releases") };
-        if others.remove(&own).is_none() && others.keys().filter(|other| other.1 == is_by_labels).count() >= max {
+        if others.remove(&own).is_none()
+            && others.keys().filter(|other| other.is_by_labels() == is_by_labels).count() >= max
+        {
             return Err(ConfigError::Illegal(format!("a configuration has at most {max} {kind}")));
         }
         match others.values().sum::<usize>() + bytes <= BYTES_MAX {
@@ -68,9 +81,9 @@ impl Store {
     }
 
     /// The statement that fails as a duplicate if the release in this row exceeds a limit. Counts matter only for a new one.
-    pub(super) fn guard_room(&self, row: &ReleaseRow, tag: &str, is_new: bool) -> Statement {
+    pub(super) fn guard_room(&self, row: &ReleaseRow, own: GrayName<'_>, is_new: bool) -> Statement {
         let (ReleaseRow { table, condition, .. }, (key_column, no_key, _)) = (row, self.key_column(row.table));
-        let (of_kind, max) = match (*table, identity(tag).1) {
+        let (of_kind, max) = match (*table, own.is_by_labels()) {
             (TAG, true) => ("INSTR(tag_id, ' ') > 0", BY_LABELS_MAX),
             (TAG, false) => ("INSTR(tag_id, ' ') = 0", BY_TAGS_MAX),
             (_, true) => ("SUBSTR(gray_name, 1, 4) <> 'tag_'", BY_LABELS_MAX),

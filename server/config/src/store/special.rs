@@ -9,6 +9,7 @@ use tandem_database::layout::{GRAY, GrayRule};
 use tandem_database::{DatabaseError, Row, Statement, Value, sql};
 
 use super::dating::Dating;
+use super::room::GrayName;
 use super::write::{ATTEMPTS, Formal, Source, Special, contested};
 use super::{KEY, Store, of_key};
 use crate::error::ConfigError;
@@ -43,24 +44,26 @@ impl Special {
         match self {
             Special::Beta(addresses) => GrayRule::beta(addresses),
             Special::Tag(tag) => GrayRule::tag(tag),
+            Special::Labels(rule) => GrayRule::tag(&rule.tag()),
         }
     }
 
-    fn on_labels(&self) -> Option<LabelRule<'_>> {
-        if let Special::Tag(tag) = self { LabelRule::of_tag(tag) } else { None }
+    fn on_labels(&self) -> Option<&LabelRule> {
+        if let Special::Labels(rule) = self { Some(rule) } else { None }
     }
 
     /// Its row in the older tables. A configuration has one beta release, and a release for each tag and for each name of
     /// a rule.
     fn older_row(&self, key: &ConfigKey, source: &Source) -> ReleaseRow {
         let (table, column, clients) = match self {
-            Special::Beta(addresses) => ("config_info_beta", "beta_ips", addresses),
-            Special::Tag(tag) => ("config_info_tag", "tag_id", tag),
+            Special::Beta(addresses) => ("config_info_beta", "beta_ips", addresses.clone()),
+            Special::Tag(tag) => ("config_info_tag", "tag_id", tag.clone()),
+            Special::Labels(rule) => ("config_info_tag", "tag_id", rule.tag()),
         };
-        let (condition, value) = match (self, self.on_labels()) {
-            (Special::Beta(_), _) => ("", None),
-            (Special::Tag(_), Some(rule)) => (" AND instr(tag_id, ?) = 1", Some(format!("{} ", rule.name))),
-            (Special::Tag(tag), None) => (" AND tag_id = ?", Some(tag.clone())),
+        let (condition, value) = match self {
+            Special::Beta(_) => ("", None),
+            Special::Labels(rule) => (" AND instr(tag_id, ?) = 1", Some(format!("{} ", rule.name))),
+            Special::Tag(tag) => (" AND tag_id = ?", Some(tag.clone())),
         };
         let (condition, values) = (format!("{KEY}{condition}"), key.parts().into_iter().chain(value).collect());
         ReleaseRow {
@@ -145,9 +148,13 @@ impl Store {
         source: &Source,
     ) -> Result<bool, ConfigError> {
         let (key, is_shared) = (self.normal(key), self.database.is_shared());
-        let tag = if let Special::Tag(tag) = special { Some(tag.as_str()) } else { None };
-        let check_room = async || match tag {
-            Some(tag) => self.check_room(&key, tag, formal.content.len()).await,
+        let gray = match special {
+            Special::Beta(_) => None,
+            Special::Tag(tag) => Some(GrayName::Tag(tag)),
+            Special::Labels(rule) => Some(GrayName::Labels(&rule.name)),
+        };
+        let check_room = async || match gray {
+            Some(gray) => self.check_room(&key, gray, formal.content.len()).await,
             None => Ok(()),
         };
         let _turn = self.turn_for_releases(&key).await;
@@ -162,7 +169,7 @@ impl Store {
             for (row, present) in &rows {
                 // At the embedded database, an update and an insertion take turns.
                 let is_new = present.is_none() && (is_shared || attempt % 2 == 1);
-                transaction.extend(tag.and(self.lock_releases(row)));
+                transaction.extend(gray.and(self.lock_releases(row)));
                 if !is_new {
                     transaction.extend(self.remember_release("U", row, special, present.as_ref(), md5)?);
                     updates.push(transaction.len());
@@ -172,9 +179,9 @@ impl Store {
                     transaction.extend(self.release_creation(row, special, formal));
                     transaction.extend(self.key_of_release(row, formal)?);
                     transaction.extend(self.remember_release("I", row, special, None, None)?);
-                    transaction.extend(tag.and(self.lock_releases(row)));
+                    transaction.extend(gray.and(self.lock_releases(row)));
                 }
-                transaction.extend(tag.map(|tag| self.guard_room(row, tag, is_new)));
+                transaction.extend(gray.map(|gray| self.guard_room(row, gray, is_new)));
             }
             match self.write(std::slice::from_ref(&key), transaction).await {
                 Ok(matched) if updates.iter().any(|at| matched.get(*at) == Some(&0)) => {}

@@ -9,6 +9,7 @@ use super::dating::Dating;
 use super::place::Place;
 use super::{KEY, Store, of_key};
 use crate::key::ConfigKey;
+use crate::labels::LabelRule;
 use crate::releases;
 
 /// Attempts at a write while others create and remove the same configuration.
@@ -60,6 +61,8 @@ pub enum Special {
     Beta(String),
     /// Clients with this tag.
     Tag(String),
+    /// Clients that this rule matches.
+    Labels(LabelRule),
 }
 
 impl Store {

@@ -43,7 +43,7 @@ pub(super) fn heading(visit: &Visit<'_>, key: &ConfigKey) -> Value {
 /// The releases of a configuration, with the contents of those by tags and labels. Most have none, and need no query.
 pub(super) async fn releases(visit: &Visit<'_>, key: &ConfigKey) -> Result<Item, Failure> {
     let cached = visit.host.configs()?.cache.get(key).unwrap_or_default();
-    Ok(if cached.tags.is_empty() { Item::clone(&cached) } else { visit.configs()?.releases(key).await? })
+    Ok(if cached.has_grays() { visit.configs()?.releases(key).await? } else { Item::clone(&cached) })
 }
 
 pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
@@ -118,7 +118,7 @@ pub(super) async fn listeners(visit: &Visit<'_>) -> Outcome {
     let item = configs.cache.get(&key).unwrap_or_default();
     // Official members tell no labels.
     let has_some_release =
-        |it: &Listener| it.labels.iter().next().is_none() && item.tags.values().any(|release| *release.md5 == it.md5);
+        |it: &Listener| it.labels.iter().next().is_none() && item.grays().any(|release| *release.md5 == it.md5);
     let judged =
         found.into_iter().map(|it| (item.md5_for(&it.address, &it.labels) == it.md5 || has_some_release(&it), it));
     // Stale listeners come first.

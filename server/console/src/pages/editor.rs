@@ -82,7 +82,7 @@ impl Draft {
         let (stored, beta) = (store.detail(&key).await?, store.beta(&key).await?);
         let (releases, from) = (config::releases(visit, &key).await?, visit.text("from"));
         let gray_name = from.strip_prefix(EDIT_GRAY).or(from.strip_prefix(PROMOTE_GRAY));
-        let gray = gray_name.and_then(|name| gray::named(&releases, name));
+        let gray = gray_name.and_then(|name| releases.named(name));
         // A release that has ended meanwhile leaves the stored content to start from.
         let (original, data_key) = match (if gray_name.is_some() { "" } else { from }, &stored, &beta) {
             _ if let Some((_, it)) = gray => (gray::content(it), it.data_key.as_deref().unwrap_or_default().to_owned()),
@@ -121,7 +121,7 @@ impl Draft {
     /// The content of the release that a publication replaces. `None` if it creates one.
     fn replaced(&self) -> Option<Cow<'_, str>> {
         match (self.gray.is_given(), self.beta_addresses.is_empty()) {
-            (true, _) => gray::named(&self.releases, &self.gray.name).map(|(_, it)| gray::content(it).into()),
+            (true, _) => self.releases.named(&self.gray.name).map(|(_, it)| gray::content(it).into()),
             (false, false) => self.beta.as_ref().map(|beta| Cow::from(&beta.content)),
             (false, true) => self.stored.as_ref().map(|stored| Cow::from(&stored.content)),
         }
@@ -130,9 +130,10 @@ impl Draft {
     fn base(&self) -> String {
         let (beta, addresses) =
             self.beta.as_ref().map(|it| (&*it.content, it.beta_ips.as_deref().unwrap_or_default())).unwrap_or_default();
-        let grays = self.releases.tags.iter().flat_map(|(rule, release)| [rule.as_str(), &release.md5]);
-        let contents: Vec<_> = [self.stored_content(), beta, addresses].into_iter().chain(grays).collect();
-        match self.stored.is_some() || self.beta.is_some() || !self.releases.tags.is_empty() {
+        let grays = Vec::from_iter(self.releases.gray_versions());
+        let contents: Vec<_> =
+            [self.stored_content(), beta, addresses].into_iter().chain(grays.iter().map(String::as_str)).collect();
+        match self.stored.is_some() || self.beta.is_some() || self.releases.has_grays() {
             true => fingerprint(&contents, &notes_of(self.stored.as_ref())),
             false => String::new(),
         }
@@ -151,7 +152,7 @@ impl Draft {
     /// The editor with the diff, and with the listeners that a rule would reach.
     async fn reviewed(&self, visit: &Visit<'_>) -> Outcome {
         let reach = match (self.gray.rule(visit)?, &self.key) {
-            (Some(rule), Some(key)) => gray::reach(visit, key, &self.releases, rule).await?,
+            (Some(rule), Some(key)) => gray::reach(visit, key, &self.releases, &rule).await?,
             _ => Value::UNDEFINED,
         };
         let (checked, before) = (self.checked(), notes_of(self.stored.as_ref()));
@@ -172,7 +173,7 @@ impl Draft {
         let page = context! {
             review, kind, desc, app, tags, content => &self.content, beta => &self.beta_addresses,
             gray => &self.gray.name, rule => &self.gray.expression, priority => &self.gray.priority,
-            has_grays => !self.releases.tags.is_empty(), ends_gray => visit.text("from").strip_prefix(PROMOTE_GRAY),
+            has_grays => self.releases.has_grays(), ends_gray => visit.text("from").strip_prefix(PROMOTE_GRAY),
             is_conflict => visit.request.is_post && visit.raw("base") != base, base_state => base,
             exists => self.stored.is_some(), has_beta => self.beta.is_some(), is_encrypted => !self.data_key.is_empty(),
             author => self.stored.as_ref().and_then(|it| it.create_user.as_deref().or(it.create_ip.as_deref())),

@@ -28,12 +28,8 @@ impl Typed {
         Typed { name, expression, priority }
     }
 
-    pub(super) fn of(rule: LabelRule<'_>) -> Self {
-        Typed {
-            name: rule.name.to_owned(),
-            expression: rule.expression.to_owned(),
-            priority: rule.priority.to_string(),
-        }
+    pub(super) fn of(rule: &LabelRule) -> Self {
+        Typed { name: rule.name.clone(), expression: rule.expression.clone(), priority: rule.priority.to_string() }
     }
 
     /// Whether the content is meant for some clients only. Half a rule must not publish it for all.
@@ -42,21 +38,16 @@ impl Typed {
     }
 
     /// The checked rule, if one is given.
-    pub(super) fn rule(&self, visit: &Visit<'_>) -> Result<Option<LabelRule<'_>>, Failure> {
+    pub(super) fn rule(&self, visit: &Visit<'_>) -> Result<Option<LabelRule>, Failure> {
         if !self.is_given() {
             return Ok(None);
         }
         let priority = if self.priority.is_empty() { Ok(0) } else { self.priority.parse() };
         let priority = priority.map_err(|_| visit.invalid("A priority is a whole number.", "优先级必须是整数。"))?;
         let rule = LabelRule::new(&self.name, priority, &self.expression);
-        labels::check(rule)?;
+        labels::check(&rule)?;
         Ok(Some(rule))
     }
-}
-
-/// The release by labels with this name.
-pub(super) fn named<'a>(item: &'a Item, name: &str) -> Option<(LabelRule<'a>, &'a Release)> {
-    item.by_labels().find(|(rule, _)| rule.name == name)
 }
 
 pub(super) fn content(release: &Release) -> String {
@@ -66,9 +57,9 @@ pub(super) fn content(release: &Release) -> String {
 /// The first releases by tags, and all by labels, in the order in which they are tried.
 pub(super) fn cards(item: &Item, formal: &str) -> Value {
     let diff = |release| diff::view(formal, &content(release));
-    let tags = item.tags.iter().filter(|(tag, _)| LabelRule::of_tag(tag).is_none()).take(ROWS);
-    let by_labels = item.by_priority().into_iter().map(|(rule, release)| {
-        context! { name => rule.name, rule => rule.expression, priority => rule.priority, diff => diff(release) }
+    let tags = item.tags.iter().take(ROWS);
+    let by_labels = item.by_labels.iter().map(|(rule, release)| {
+        context! { name => &rule.name, rule => &rule.expression, priority => rule.priority, diff => diff(release) }
     });
     tags.map(|(tag, release)| context! { tag, diff => diff(release) }).chain(by_labels).collect()
 }
@@ -78,12 +69,7 @@ pub(super) fn labels_of(listener: &Listener) -> Value {
 }
 
 /// The listeners at all members that a rule would reach.
-pub(super) async fn reach(
-    visit: &Visit<'_>,
-    key: &ConfigKey,
-    item: &Item,
-    rule: LabelRule<'_>,
-) -> Result<Value, Failure> {
+pub(super) async fn reach(visit: &Visit<'_>, key: &ConfigKey, item: &Item, rule: &LabelRule) -> Result<Value, Failure> {
     let all = visit.host.labelled_listeners(key).await?;
     let reached: Vec<_> = all.iter().filter(|listener| item.would_reach(rule, listener)).collect();
     let rows: Value =

@@ -47,7 +47,7 @@ pub(super) async fn listening(visit: &Visit<'_>) -> Outcome {
         // The labels of the client are unknown here, so every release by a tag or by labels counts.
         let item = configs.cache.get(&key).unwrap_or_default();
         let is_current =
-            item.md5_for(address, &Labels::default()) == md5 || item.tags.values().any(|release| *release.md5 == md5);
+            item.md5_for(address, &Labels::default()) == md5 || item.grays().any(|release| *release.md5 == md5);
         visit.may(&key.resource(), Action::Read).then_some((is_current, key, md5))
     });
     // Stale ones come first.

@@ -186,7 +186,7 @@ fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Respo
     match kind {
         Kind::Beta => headers.push(("isBeta", "true".to_owned())),
         Kind::Tag(tag) if !is_tag_wanted => headers.push(("Vipserver-Tag", java::url_encode(&tag))),
-        Kind::Tag(_) | Kind::Formal => {}
+        Kind::Tag(_) | Kind::Labels(_) | Kind::Formal => {}
     }
     headers.push(("Content-MD5", release.md5.to_string()));
     headers.extend(release.data_key.as_ref().map(|key| ("Encrypted-Data-Key", key.replace(['\r', '\n'], ""))));

@@ -35,12 +35,12 @@ struct Gray<'a> {
 }
 
 impl<'a> Gray<'a> {
-    fn of(key: &ConfigKey, (rule, release): (LabelRule<'a>, &'a Release)) -> Self {
+    fn of(key: &ConfigKey, (rule, release): (&'a LabelRule, &'a Release)) -> Self {
         Gray {
             basic: Basic { md5: Some(release.md5.to_string()), modify_time: release.modified_ms, ..Basic::of(0, key) },
             content: String::from_utf8_lossy(release.content.as_deref().unwrap_or_default()).into_owned(),
             encrypted_data_key: release.data_key.as_deref(),
-            gray_name: rule.name,
+            gray_name: &rule.name,
             gray_rule: GrayRule::tag(&rule.tag()).json(),
         }
     }
@@ -68,9 +68,9 @@ async fn read(call: Call<'_>) -> Outcome {
     let key = call.config()?;
     let item = call.configs()?.releases(&key).await?;
     let Some(name) = call.given("grayName") else {
-        return ok(item.by_priority().into_iter().map(|found| Gray::of(&key, found)).collect::<Vec<_>>());
+        return ok(item.by_labels.iter().map(|found| Gray::of(&key, found)).collect::<Vec<_>>());
     };
-    let found = item.by_labels().find(|(rule, _)| rule.name == name);
+    let found = item.named(name);
     ok(Gray::of(&key, found.ok_or_else(|| NOT_FOUND.with_status(404, "Config gray version not found."))?))
 }
 
