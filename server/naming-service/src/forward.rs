@@ -101,8 +101,7 @@ impl NamingService {
                 self.remember_removal(owner, id, key, began);
             }
             if let Some(group) = group {
-                // Boxed, so that other writes need no room for it.
-                Box::pin(group.wait_until_applied()).await;
+                group.wait_until_applied().await;
             }
         }
         Forwarded::Answered(status, body)

@@ -45,8 +45,7 @@ use tandem_distro::Distro;
 use tandem_naming::error::NamingError;
 use tandem_naming::read::Reader;
 use tandem_naming::registry::Registry;
-use tandem_naming::write::consistency::{Consistency, Group, Overriding};
-use tandem_persistent::member::GroupMember;
+use tandem_naming::write::consistency::{Consistency, Group, LocalReplica, Overriding};
 
 /// How long a write may wait while this node loads the lists of its peers. If it were applied to the empty list, the
 /// other members would keep only that instance, and a deregistration would be undone. Official nodes do not listen yet at
@@ -78,7 +77,7 @@ pub struct NamingService {
     compat: Compat,
     /// Maximum bytes by which one request lets the records of a service grow.
     growth_max: usize,
-    group: OnceLock<Arc<GroupMember>>,
+    group: OnceLock<Arc<dyn LocalReplica>>,
     overriding: OnceLock<Arc<dyn Overriding>>,
 }
 
@@ -105,13 +104,12 @@ impl NamingService {
         NamingService { compat, ..self }
     }
 
-    /// Passes persistent writes to this member of the Raft group from now on. Only the first call counts.
-    pub fn join(&self, member: Arc<GroupMember>) {
-        self.write_through(Arc::clone(&member.writer));
-        self.group.get_or_init(|| member);
+    /// Lets forwarded persistent writes wait for this replica from now on. Only the first call counts.
+    pub fn wait_for(&self, replica: Arc<dyn LocalReplica>) {
+        self.group.get_or_init(|| replica);
     }
 
-    /// As [`Self::join`], for any kind of group.
+    /// Passes persistent writes to this group from now on. Only the first call counts.
     pub fn write_through(&self, group: Arc<impl Group + Overriding + 'static>) {
         self.parts.consistency.join(Arc::clone(&group) as _);
         self.overriding.get_or_init(|| group);

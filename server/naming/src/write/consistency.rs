@@ -44,6 +44,15 @@ pub trait Group: std::fmt::Debug + Send + Sync {
     fn switch<'a>(&'a self, entry: &'a str, value: &'a str) -> Answer<'a>;
 }
 
+/// This node's replica of a [`Group`] that other members write to as well.
+pub trait LocalReplica: std::fmt::Debug + Send + Sync {
+    /// Whether the group has a record of the service.
+    fn holds(&self, id: &ServiceId) -> bool;
+
+    /// Waits until all entries that are committed now are applied here, or gives up after a moment.
+    fn wait_until_applied(&self) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
+}
+
 /// The part of a [`Group`] that keeps an operator's changes to instances.
 pub trait Overriding: std::fmt::Debug + Send + Sync {
     /// Changes the overrides at these addresses.

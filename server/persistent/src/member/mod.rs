@@ -39,6 +39,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use prost::Message as _;
 use serde_json::Value;
 use tandem_cluster::callers::Callers;
@@ -51,6 +52,7 @@ use tandem_database::Database;
 use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
+use tandem_naming::write::consistency::LocalReplica;
 use tandem_raft::core::PeerId;
 use tandem_raft::driver::RaftGroup;
 use tandem_raft::format::ENTRY_BYTES_MAX;
@@ -200,17 +202,19 @@ impl GroupMember {
         tracing::info!(leader = ?self.group.status().leader, applied = at, "persistent data is here");
         true
     }
+}
 
-    /// Waits until all entries that are committed now are applied here, but not longer than `APPLIED_MAX`.
-    pub async fn wait_until_applied(&self) {
-        if tokio::time::timeout(APPLIED_MAX, self.group.read()).await.is_err() {
-            tracing::debug!("a write of another member is not applied here yet");
-        }
+impl LocalReplica for GroupMember {
+    fn holds(&self, id: &ServiceId) -> bool {
+        self.writer.holds(id)
     }
 
-    /// Whether the group has a record of the service.
-    pub fn holds(&self, id: &ServiceId) -> bool {
-        self.writer.holds(id)
+    fn wait_until_applied(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            if tokio::time::timeout(APPLIED_MAX, self.group.read()).await.is_err() {
+                tracing::debug!("a write of another member is not applied here yet");
+            }
+        })
     }
 }
 

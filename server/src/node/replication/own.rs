@@ -143,7 +143,8 @@ async fn start_group(node: &Node, stored: Stored, database: &Arc<Database>) -> a
         database,
     };
     let member = GroupMember::start(stored, dependencies, &node.tasks).await?;
-    node.naming.join(Arc::clone(&member));
+    node.naming.write_through(Arc::clone(&member.writer));
+    node.naming.wait_for(Arc::clone(&member) as _);
     let catch_up = Arc::clone(&member).catch_up(Arc::clone(&node.members), Arc::clone(&node.status));
     // The log fills an embedded database.
     let waiting = (!database.is_shared())
