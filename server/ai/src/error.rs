@@ -10,7 +10,6 @@ pub(crate) type Result<T> = std::result::Result<T, AiError>;
 
 /// An official error code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Code {
     /// The HTTP status, which is also the `errorCode` of gRPC.
     pub status: u16,
@@ -41,7 +40,6 @@ impl Code {
 
 /// The error of every function of the registries.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum AiError {
     /// The registry itself refuses, for this cause.
     #[error("{1}")]

@@ -8,7 +8,7 @@ use jiff::civil::DateTime;
 use tandem_text::{SyntaxError, Text, is_invisible};
 
 /// Port of an entry without a port, also on nodes with another port.
-pub const DEFAULT_PORT: u16 = 8848;
+pub(crate) const DEFAULT_PORT: u16 = 8848;
 /// Host names that are looked up at the same time.
 const LOOKUPS_MAX: usize = 16;
 
@@ -88,7 +88,7 @@ fn parse_line(raw: &str) -> Result<Vec<Entry>, ConfError> {
 }
 
 /// The number of the first line with this host, from 1.
-pub fn line_of(text: &str, host: &str) -> Option<usize> {
+pub(crate) fn line_of(text: &str, host: &str) -> Option<usize> {
     let names_it = |line: &str| parse_line(line).is_ok_and(|entries| entries.iter().any(|entry| entry.host == host));
     text.lines().position(names_it).map(|index| index + 1)
 }
@@ -97,7 +97,7 @@ pub fn line_of(text: &str, host: &str) -> Option<usize> {
 ///
 /// # Errors
 /// The first bad entry.
-pub fn parse_list(list: &str) -> Result<Vec<Entry>, ConfError> {
+pub(crate) fn parse_list(list: &str) -> Result<Vec<Entry>, ConfError> {
     list.trim_end_matches(',').split(',').map(|item| parse_entry(item.trim())).collect()
 }
 

@@ -46,7 +46,7 @@ const RAFT_PORT: &str = "raftPort";
 pub(crate) const VERSION: &str = "version";
 /// `extendInfo` key with the time of the last report. In the own entry of a node, the time of the last change of its
 /// properties.
-pub const LAST_REFRESH_TIME: &str = "lastRefreshTime";
+pub(crate) const LAST_REFRESH_TIME: &str = "lastRefreshTime";
 /// Keys whose change official nodes announce to their parts (compat/spec/membership.md §3).
 const BASIC_KEYS: [&str; 9] =
     ["site", "adWeight", RAFT_PORT, "weight", VERSION, TANDEM, TANDEM_STREAM, PHASE, ALL_STREAM];
@@ -131,7 +131,7 @@ impl Member {
     }
 
     /// This node without peers. It needs no unique label, and official nodes add a timestamp when they start.
-    pub fn alone(ip: &str, port: u16, now_ms: i64) -> Self {
+    pub(crate) fn alone(ip: &str, port: u16, now_ms: i64) -> Self {
         let mut own = Self::own(ip, port);
         own.extend_info.remove(TANDEM);
         own.extend_info.insert(LAST_REFRESH_TIME.to_owned(), now_ms.into());

@@ -17,7 +17,6 @@ const TURN: Duration = Duration::from_secs(2);
 
 /// The part of the cluster whose clients this node knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Reach {
     /// At most half of the members, this node included.
     Minority,

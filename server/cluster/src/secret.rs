@@ -15,7 +15,7 @@ use tandem_common::clock::now_ms;
 /// The header with a proof.
 pub const PROOF: &str = "tandem-proof";
 /// How far the time of a proof may be from the clock of its receiver, s.
-pub const VALID_SECONDS: u64 = 300;
+pub(crate) const VALID_SECONDS: u64 = 300;
 
 /// The secret, and the addresses of this node.
 pub struct Secret {

@@ -9,7 +9,7 @@ use super::cache::Cache;
 const AGGREGATES: &str = "com.alibaba.nacos.metadata.aggrIDs";
 
 /// Whether a data id matches a pattern.
-pub fn is_aggregate(cache: &Cache, data_id: &str) -> bool {
+pub(crate) fn is_aggregate(cache: &Cache, data_id: &str) -> bool {
     let content = cache.steering(AGGREGATES);
     content.lines().map(java::trim).any(|pattern| !pattern.is_empty() && matches(pattern, data_id))
 }

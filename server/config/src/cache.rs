@@ -68,7 +68,7 @@ impl Cache {
     }
 
     /// The content of a configuration that steers this service. Each use reads it again, so a change applies at once.
-    pub fn steering(&self, data_id: &str) -> String {
+    pub(crate) fn steering(&self, data_id: &str) -> String {
         let item = self.get(&ConfigKey::new(data_id, STEERING_GROUP, ""));
         let content = item.and_then(|item| item.formal.as_ref()?.content.clone()).unwrap_or_default();
         String::from_utf8_lossy(content.get(..STEERING_BYTES_MAX).unwrap_or(&content)).into_owned()

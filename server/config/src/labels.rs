@@ -74,7 +74,6 @@ impl Labels {
 
 /// A client that waits for changes of a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Listener {
     /// Its address.
     pub address: String,

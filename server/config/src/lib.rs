@@ -6,20 +6,20 @@
 //!
 //! # Layout
 //! - [`permitted`]: the service for one user; every adapter enters here
-//! - [`key`], [`validate`], [`aggregates`], [`file_type`]: names, rules and types
+//! - [`key`], [`validate`], `aggregates`, [`file_type`]: names, rules and types
 //! - [`namespaces`]: the list of namespaces
 //! - [`publish`]: what clients publish
 //! - [`store`]: the official tables
 //! - [`releases`]: formal, beta and tag, and which one a client gets; [`labels`]: gray releases by labels
 //! - [`cache`]: all releases in memory
-//! - [`polls`], [`probe`], [`poll_time`]: clients that wait for changes
+//! - `polls`, [`probe`], [`poll_time`]: clients that wait for changes
 //! - `change`: a write with what follows it; [`notices`]: tells other members
 //! - `sync`: finds changes without a message
 //! - `retention`: deletes old versions
 //! - [`transfer`], [`archive`]: many configurations at once
 //! - here: what all endpoints share
 
-pub mod aggregates;
+mod aggregates;
 pub mod archive;
 pub mod cache;
 mod change;
@@ -31,7 +31,7 @@ pub mod namespaces;
 pub mod notices;
 pub mod permitted;
 pub mod poll_time;
-pub mod polls;
+mod polls;
 pub mod probe;
 pub mod publish;
 pub mod releases;

@@ -51,7 +51,7 @@ pub trait Messenger: Send + Sync {
 }
 
 /// The notices under way. A change of what a member is being told of costs no further notice.
-pub struct Notices {
+pub(crate) struct Notices {
     members: Arc<Members>,
     client: Arc<PeerClient>,
     pub(crate) messenger: OnceLock<Arc<dyn Messenger>>,
@@ -68,12 +68,12 @@ impl std::fmt::Debug for Notices {
 
 impl Notices {
     /// To these members.
-    pub fn new(members: Arc<Members>, client: Arc<PeerClient>, tasks: Tasks) -> Arc<Self> {
+    pub(crate) fn new(members: Arc<Members>, client: Arc<PeerClient>, tasks: Tasks) -> Arc<Self> {
         Arc::new(Notices { members, client, messenger: OnceLock::new(), tasks, under_way: Mutex::default() })
     }
 
     /// Tells every other member of a change at this time (ms since the epoch), however long that takes.
-    pub fn tell(self: &Arc<Self>, key: &ConfigKey, kind: &Kind, modified_ms: i64) {
+    pub(crate) fn tell(self: &Arc<Self>, key: &ConfigKey, kind: &Kind, modified_ms: i64) {
         for member in self.members.peers() {
             let notice = Notice { member: member.address, key: key.clone(), kind: kind.clone() };
             let mut under_way = self.under_way.lock();

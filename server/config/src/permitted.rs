@@ -23,7 +23,6 @@ use super::{Configs, Served};
 
 /// Why a request of a user was not served.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum AccessError {
     /// The user lacks the permission.
     #[error(transparent)]

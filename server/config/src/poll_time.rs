@@ -6,7 +6,7 @@
 //! | `isFixedPolling=true` | after 10 s or `fixedPollingInertval`, whatever changes |
 //!
 //! Both times can be changed in the configuration `com.alibaba.nacos.meta.switch`. A poll whose client has an outdated
-//! version is answered at once, see [`super::polls`].
+//! version is answered at once, see `super::polls`.
 
 use std::time::Duration;
 

@@ -65,9 +65,9 @@ pub enum Concerned {
 }
 
 /// Name of the formal version among [`Item::versions`].
-pub const FORMAL: &str = "formal";
+pub(crate) const FORMAL: &str = "formal";
 /// Name of the beta release there.
-pub const BETA: &str = "beta";
+pub(crate) const BETA: &str = "beta";
 
 /// Name of the release for a tag there.
 pub fn of_tag(tag: &str) -> String {
@@ -86,7 +86,7 @@ impl Item {
     }
 
     /// Every version with its MD5, to compare with what the database has.
-    pub fn versions(&self) -> BTreeSet<String> {
+    pub(crate) fn versions(&self) -> BTreeSet<String> {
         let formal = self.formal.iter().map(|release| version(FORMAL, &release.md5));
         let beta = self.beta.iter().map(|(release, _)| version(BETA, &release.md5));
         formal.chain(beta).chain(self.gray_versions()).collect()

@@ -6,7 +6,7 @@ use tandem_common::java;
 use super::error::ConfigError;
 
 /// Most bytes of a content.
-pub const CONTENT_MAX: usize = tandem_common::limits::CONTENT_BYTES_MAX;
+pub(crate) const CONTENT_MAX: usize = tandem_common::limits::CONTENT_BYTES_MAX;
 /// Most characters of a data id or group. MySQL takes 255, the official embedded database more.
 const NAME_MAX: usize = 512;
 
@@ -76,7 +76,7 @@ pub fn content(content: &str) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// The message for a content beyond [`CONTENT_MAX`], which begins as the official one.
+/// The message for a content beyond `CONTENT_MAX`, which begins as the official one.
 pub fn too_large() -> String {
     format!("invalid content, over {CONTENT_MAX} bytes ({} MiB)", CONTENT_MAX >> 20)
 }

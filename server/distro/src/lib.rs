@@ -5,14 +5,14 @@
 //!   moment ago
 //! - [`receive`]: lists and questions from peers
 //! - `merge`: decides how a received list changes the local one
-//! - [`verify`]: checks every 5 s that all peers have the owned lists; `compare`: what a peer does when they differ
+//! - `verify`: checks every 5 s that all peers have the owned lists; `compare`: what a peer does when they differ
 //! - [`load`]: fetches all lists at start
-//! - [`stream`]: sends only what changed, between Tandem nodes
-//! - [`clients`]: replicates connected clients, which need no owner
+//! - `stream`: sends only what changed, between Tandem nodes
+//! - `clients`: replicates connected clients, which need no owner
 //! - `pace`: when the next message to a peer may be sent
 //! - `ownership_transfer`: transfers lists to their new owner after the ring changed
 //! - [`from_strangers`]: pushes from callers that may not be members
-//! - [`health_sync`]: health of persistent instances
+//! - `health_sync`: health of persistent instances
 //! - [`subscribers`]: subscribers at the other members
 //! - `answer_beats`: answers beats in place of the owner; [`forward_writes`]: forwards the others, and writes of
 //!   instances, in batches
@@ -40,21 +40,21 @@ use tokio::time::Instant;
 
 mod answer_beats;
 mod cancel_when_peer_returns;
-pub mod clients;
+mod clients;
 mod compare;
 pub mod forward_writes;
 pub mod from_strangers;
-pub mod health_sync;
+mod health_sync;
 pub mod load;
 mod merge;
 mod one_call_per_peer;
 mod ownership_transfer;
 mod pace;
 pub mod receive;
-pub mod stream;
+mod stream;
 pub mod subscribers;
 pub mod sync;
-pub mod verify;
+mod verify;
 
 /// How long a peer's changes wait for the lists that are being loaded. Less than the peer waits for an answer.
 const CHANGES_WAIT_MAX: Duration = Duration::from_secs(3);

@@ -9,7 +9,7 @@
 //! | another Tandem node | any other | `Copy` | stays | ours | stays removed |
 //!
 //! The tests read this table. An instance that we removed always returns with a beat after the removal
-//! ([`tandem_naming::model::removals`]). Official nodes replace their list with any list they receive
+//! (`tandem_naming::model::removals`). Official nodes replace their list with any list they receive
 //! (compat/spec/distro.md §8.1), so there a late or wrong list removes registrations or restores removed ones. Tandem
 //! nodes send their removals with the list, so merging gives the same result in any order.
 

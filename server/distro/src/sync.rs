@@ -4,7 +4,7 @@
 //! peer has its own task with a queue of one entry per service, so the queue stays small however long the peer is down.
 //! A single change is sent immediately. Where changes keep coming, those that arrive within a few milliseconds, or while a
 //! request is in progress, share the next one. A list is read at the moment of sending. Tandem peers get the changes only
-//! ([`super::stream`]), others get whole lists.
+//! (`super::stream`), others get whole lists.
 
 use std::collections::{BTreeMap, HashSet};
 use std::pin::pin;

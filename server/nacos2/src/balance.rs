@@ -14,7 +14,6 @@ pub(crate) const RELOAD_REQUEST: &str = "ServerReloadRequest";
 /// The load of a member. All its figures are texts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LoadMetrics {
     /// Its gRPC clients.
     pub sdk_con_count: String,

@@ -11,7 +11,6 @@ const METADATA_BYTES_MAX: usize = 64 * 1024;
 
 /// A received message.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Received {
     /// The simple name of its Java class.
     pub kind: String,

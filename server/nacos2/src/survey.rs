@@ -44,7 +44,6 @@ pub(crate) const REACH_MAX: Duration = Duration::from_millis(500);
 
 /// A cluster of Nacos 2.x or 3.x.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Cluster {
     /// The version that this node reports in it.
     pub version: Version,
@@ -55,7 +54,6 @@ pub struct Cluster {
 
 /// A member that has responded.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Seen {
     /// Its HTTP address.
     pub address: String,

@@ -133,7 +133,7 @@ impl NamingService {
     /// Replaces all fields of an instance. Unless it `must_exist`, an unknown one is registered.
     ///
     /// # Errors
-    /// As [`Self::patch`] and [`Self::update_here`].
+    /// As [`Self::patch`] and `Self::update_here`.
     pub async fn replace_here(&self, id: &ServiceId, instance: Instance, must_exist: bool) -> Result<(), Rejection> {
         let key = instance.key();
         if self.is_layered(id, &key) {

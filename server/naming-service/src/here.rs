@@ -42,7 +42,7 @@ impl NamingService {
     ///
     /// # Errors
     /// As [`Self::register_here`], and when the service or the address is unknown.
-    pub async fn update_here(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
+    pub(crate) async fn update_here(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
         let service = self.parts.registry.get(id).ok_or_else(|| {
             NamingError::invalid(format!("service not found, namespace: {}, service: {}", id.namespace, id.name))
         })?;

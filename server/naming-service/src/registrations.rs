@@ -100,7 +100,7 @@ impl NamingService {
     ///
     /// # Errors
     /// As [`Self::register`].
-    pub async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
+    pub(crate) async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
         self.started().await?;
         let (rules, owner) = (self.rules(), self.other_owner(&id.name));
         let Some(connection) = given.connection().filter(|_| self.takes_typed(&rules, owner.as_deref())) else {

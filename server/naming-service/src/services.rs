@@ -22,7 +22,6 @@ use crate::{NamingService, Parts};
 
 /// The Nacos generation that sets the rules for a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Rules {
     /// Nacos 1.4.
     V1,
@@ -32,7 +31,6 @@ pub enum Rules {
 
 /// Why a service was not written. Each protocol renders the kinds in its own way.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ServiceError {
     /// A service of this name exists.
     #[error("the service exists")]

@@ -60,7 +60,7 @@ impl NamingService {
 
     /// Notes the heartbeat of a known instance, if this node owns the service or may respond in place of its owner.
     /// Returns false if the heartbeat needs [`Self::beat`].
-    pub fn beat_at_once(&self, id: &ServiceId, key: InstanceKey) -> bool {
+    pub(crate) fn beat_at_once(&self, id: &ServiceId, key: InstanceKey) -> bool {
         match self.other_owner(&id.name) {
             Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), key).is_some(),
             None => self.beat_here(id, &key).is_some(),

@@ -39,7 +39,7 @@ pub struct Change {
 
 impl Change {
     /// Whether only health flags changed.
-    pub fn is_health_alone(self) -> bool {
+    pub(crate) fn is_health_alone(self) -> bool {
         self == Change { health: true, ..Change::default() }
     }
 

@@ -166,7 +166,7 @@ impl JsonBuffer {
     }
 
     /// Writes a string or `null`.
-    pub fn string_or_null(&mut self, text: Option<&str>) -> &mut Self {
+    pub(crate) fn string_or_null(&mut self, text: Option<&str>) -> &mut Self {
         match text {
             Some(text) => self.string(text),
             None => self.raw("null"),
@@ -205,7 +205,7 @@ impl JsonBuffer {
     }
 
     /// Writes a float in Java's form.
-    pub fn float(&mut self, value: f32) -> &mut Self {
+    pub(crate) fn float(&mut self, value: f32) -> &mut Self {
         let text = java::float_text(value);
         if value.is_finite() { self.raw(&text) } else { self.string(&text) }
     }
@@ -246,7 +246,7 @@ impl JsonBuffer {
     }
 
     /// Writes an object of strings, or `null`.
-    pub fn metadata_or_null(&mut self, metadata: Option<&Metadata>) -> &mut Self {
+    pub(crate) fn metadata_or_null(&mut self, metadata: Option<&Metadata>) -> &mut Self {
         match metadata {
             Some(metadata) => self.metadata(metadata),
             None => self.raw("null"),

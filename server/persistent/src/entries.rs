@@ -25,7 +25,7 @@ pub const TRANSACTION: &str = "tandem.transaction";
 pub const NEEDS: &str = "tandem.format";
 /// Key in the `extendInfo` of a request with the key and the value of a record that official members must not get, as a JSON
 /// array. The value `null` removes the record.
-pub const RECORD: &str = "tandem.record";
+pub(crate) const RECORD: &str = "tandem.record";
 /// As [`RECORD`], with an array of such records. Either all of them are removed, or none.
 pub(crate) const RECORDS: &str = "tandem.records";
 /// Key in the `extendInfo` of a request that changes one instance of a list: a JSON array of the list's key, the
@@ -40,7 +40,7 @@ pub(crate) const TANDEM_ENTRIES: Format = 3;
 pub(crate) const SMALL_CHANGES: Format = 4;
 
 /// Maximum bytes of an entry that official members and formats 1 and 2 take.
-pub const SMALL_BYTES_MAX: usize = 3 * 1024 * 1024;
+pub(crate) const SMALL_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// Longest file name of common file systems. Official members store each key in a file of its name.
 const KEY_BYTES_MAX: usize = 255;
 
@@ -66,7 +66,7 @@ pub enum Poison {
 ///
 /// # Errors
 /// The reason why they cannot.
-pub fn check_id(id: &ServiceId) -> Result<(), Poison> {
+pub(crate) fn check_id(id: &ServiceId) -> Result<(), Poison> {
     let namespace = &id.namespace;
     let legal = |c: char| c.is_ascii_graphic() && !matches!(c, '/' | '\\' | '#');
     let is_folder = !namespace.is_empty() && !matches!(&**namespace, "." | "..") && namespace.chars().all(legal);
@@ -140,7 +140,7 @@ impl Entry {
     }
 
     /// Removes a service's persistent instances.
-    pub fn remove_list(id: &ServiceId) -> Self {
+    pub(crate) fn remove_list(id: &ServiceId) -> Self {
         Entry { key: list_key(id), value: String::new(), operation: "Delete" }
     }
 
@@ -220,7 +220,7 @@ pub fn check() -> WriteRequest {
 }
 
 /// The data format that a member needs for a request.
-pub fn format_of(request: &WriteRequest) -> Format {
+pub(crate) fn format_of(request: &WriteRequest) -> Format {
     match request.extend_info.get(NEEDS) {
         Some(number) => number.parse().unwrap_or(Format::MAX),
         None if request.extend_info.contains_key(TRANSACTION) => 2,

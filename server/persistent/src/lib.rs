@@ -10,8 +10,8 @@
 //! - [`backup`]: all data in one file
 //! - [`cluster_id`]: which cluster a folder belongs to
 //! - [`entries`]: entries for the log, and what must never get into it
-//! - [`plan`]: the log entries that a write needs
-//! - [`persisted`]: the part of a service that the group keeps
+//! - `plan`: the log entries that a write needs
+//! - `persisted`: the part of a service that the group keeps
 //! - [`locks`]: the rules for the locks of clients
 //! - [`member`]: this node as a member of Raft groups: their files, their port, the voters
 //! - [`messages`]: Nacos' own messages on the port of the group
@@ -25,8 +25,8 @@ pub mod entries;
 pub mod locks;
 pub mod member;
 pub mod messages;
-pub mod persisted;
-pub mod plan;
+mod persisted;
+mod plan;
 pub mod replica;
 pub mod state;
 pub mod writer;

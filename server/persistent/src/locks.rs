@@ -14,7 +14,6 @@ pub const KEY_BYTES_MAX: usize = 512;
 
 /// What a client does with a lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LockOperation {
     /// Takes a lock that is free or has expired, until this time in milliseconds since the epoch.
     Acquire(i64),

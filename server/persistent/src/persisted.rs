@@ -34,7 +34,7 @@ impl Persisted {
     }
 
     /// Whether both are equal. `NaN` equals itself here.
-    pub fn equals(&self, other: &Persisted) -> bool {
+    pub(crate) fn equals(&self, other: &Persisted) -> bool {
         let same = |one: &Instance, other: &Instance| {
             let no_numbers = one.weight.is_nan() && other.weight.is_nan();
             one == other

@@ -14,7 +14,7 @@ use super::persisted::Persisted;
 
 /// The entries of a write, and what the group holds after them.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub(crate) struct Plan {
     /// Log entries in the order of their commit; empty when the group needs no change.
     pub entries: Vec<Entry>,
     /// The state of the group afterwards; `None` when the service is removed.
@@ -27,7 +27,7 @@ pub struct Plan {
 
 /// A copy of a service on which writes run one after the other.
 #[derive(Debug)]
-pub struct Scratch {
+pub(crate) struct Scratch {
     id: ServiceId,
     registry: Registry,
     start: Option<ServiceState>,
@@ -36,7 +36,7 @@ pub struct Scratch {
 
 impl Scratch {
     /// Combines the state of the group (`before`) with the ephemeral instances of this node (`here`).
-    pub fn new(id: &ServiceId, here: Option<ServiceState>, before: Option<Persisted>) -> Self {
+    pub(crate) fn new(id: &ServiceId, here: Option<ServiceState>, before: Option<Persisted>) -> Self {
         let registry = Registry::new();
         let start = start_of(id, here, before.as_ref());
         if let Some(state) = start.clone() {
@@ -49,7 +49,7 @@ impl Scratch {
     ///
     /// # Errors
     /// When the write is refused.
-    pub fn run(&self, write: &Write<'_>) -> Result<(), NamingError> {
+    pub(crate) fn run(&self, write: &Write<'_>) -> Result<(), NamingError> {
         write(&self.registry, &Consistency::permitting())
     }
 
@@ -57,7 +57,7 @@ impl Scratch {
     ///
     /// # Errors
     /// When the entries would damage official members.
-    pub fn plan(&self, subject: Subject) -> Result<Plan, Poison> {
+    pub(crate) fn plan(&self, subject: Subject) -> Result<Plan, Poison> {
         let (id, before) = (&self.id, self.before.as_ref());
         let Some(service) = self.registry.get(id) else {
             let entries = before.map(|_| Entry::remove(id)).into_iter().collect();
@@ -92,7 +92,7 @@ impl Scratch {
 
 /// The part of a write that the group does not replicate.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Local {
+pub(crate) struct Local {
     /// New, changed and removed (`None`) ephemeral instances.
     pub ephemeral: Vec<(InstanceKey, Option<Instance>)>,
     /// Health of persistent instances that was set by hand. Members keep their own view of health when they apply a
@@ -107,7 +107,7 @@ pub struct Local {
 /// Properties of the hash tables in which official nodes keep a service. They decide the order of listings, and records
 /// do not contain them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Listing {
+pub(crate) struct Listing {
     /// As [`ServiceState::linked_clusters`].
     pub linked_clusters: bool,
     /// As [`ServiceState::held`], of the persistent instances.
@@ -118,7 +118,7 @@ pub struct Listing {
 
 impl Local {
     /// Whether there is nothing to apply.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.ephemeral.is_empty() && self.health.is_empty() && self.clusters.is_empty() && self.listing.is_none()
     }
 

@@ -14,7 +14,7 @@ const ACTUATOR: &str = "application/vnd.spring-boot.actuator.v2+json;charset=UTF
 
 /// An `Accept` header. It is read only when an answer needs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Accept<'a>(pub &'a str);
+pub(crate) struct Accept<'a>(pub &'a str);
 
 /// One type that a client accepts.
 struct Range<'a> {
@@ -29,7 +29,7 @@ struct Range<'a> {
 const JDK_DEFAULT: &str = "text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2";
 
 /// The `Accept` header of a request, its lines joined. A value that is not ASCII is not a media type.
-pub fn header(headers: &Headers) -> String {
+pub(crate) fn header(headers: &Headers) -> String {
     let mut lines = headers.get_all("accept").map(|line| headers::ascii(line).unwrap_or("?"));
     let first = lines.next().unwrap_or_default().to_owned();
     lines.fold(first, |joined, line| joined + "," + line)
@@ -37,7 +37,7 @@ pub fn header(headers: &Headers) -> String {
 
 impl<'a> Accept<'a> {
     /// The content type of a controller's text, which has whatever type the client asks for. `None` means status 406.
-    pub fn of_text(self) -> Option<Cow<'static, str>> {
+    pub(crate) fn of_text(self) -> Option<Cow<'static, str>> {
         self.choose(TEXT, |kind| match kind {
             "*/*" | "text/*" | "application/octet-stream" => Some("text/plain"),
             "application/*" => Some("application/json"),
@@ -46,7 +46,7 @@ impl<'a> Accept<'a> {
     }
 
     /// The content type of JSON. `None` if the client does not accept JSON.
-    pub fn of_json(self) -> Option<Cow<'static, str>> {
+    pub(crate) fn of_json(self) -> Option<Cow<'static, str>> {
         if self.0 == JDK_DEFAULT {
             return Some(JSON.into());
         }
@@ -60,7 +60,7 @@ impl<'a> Accept<'a> {
     }
 
     /// The content type of the actuator's answers. Spring Boot has a type of its own for them.
-    pub fn of_actuator(self) -> Option<Cow<'static, str>> {
+    pub(crate) fn of_actuator(self) -> Option<Cow<'static, str>> {
         self.choose(ACTUATOR, |kind| match kind {
             "*/*" | "application/*+json" => Some("application/vnd.spring-boot.actuator.v2+json"),
             "application/*" => Some("application/json"),
@@ -71,7 +71,7 @@ impl<'a> Accept<'a> {
     }
 
     /// Whether errors are sent as an HTML page.
-    pub fn prefers_html(self) -> bool {
+    pub(crate) fn prefers_html(self) -> bool {
         self.ranges().is_some_and(|ranges| ranges.iter().any(|it| matches!(it.kind.as_str(), "text/html" | "text/*")))
     }
 

@@ -15,7 +15,7 @@ const MAX_AGE: &str = "18000";
 
 /// Whether the request comes from another origin than this server. A page that a proxy serves over TLS has another origin
 /// than a port without.
-pub fn is_cross_origin(request: &Request) -> bool {
+pub(crate) fn is_cross_origin(request: &Request) -> bool {
     let (origin, (scheme, port)) =
         (request.header("origin"), if request.is_https { ("https://", ":443") } else { ("http://", ":80") });
     let host = origin.strip_prefix(scheme).map(|rest| rest.split('/').next().unwrap_or_default());
@@ -29,7 +29,7 @@ fn without<'a>(port: &str, host: &'a str) -> &'a str {
 
 /// The answer to a preflight request, or `None` for other requests. The status is 501 on the naming API and 200
 /// elsewhere (compat/spec/config-auth-console.md).
-pub fn preflight(request: &Request, naming: bool) -> Option<Response> {
+pub(crate) fn preflight(request: &Request, naming: bool) -> Option<Response> {
     const METHOD: &str = "access-control-request-method";
     if request.method != Method::OPTIONS || !["origin", METHOD].iter().all(|name| request.headers.get(name).is_some()) {
         return None;
@@ -61,7 +61,7 @@ pub fn preflight(request: &Request, naming: bool) -> Option<Response> {
 }
 
 /// The answer to `OPTIONS` outside the naming API: the methods of the path.
-pub fn options(methods: &[&str]) -> Response {
+pub(crate) fn options(methods: &[&str]) -> Response {
     let mut allow: Vec<&str> = Vec::new();
     for method in ["GET", "POST", "PUT", "PATCH", "DELETE"] {
         if methods.contains(&method) {
@@ -78,7 +78,7 @@ pub fn options(methods: &[&str]) -> Response {
 }
 
 /// Adds the headers without which a page of another origin cannot read the answer.
-pub fn decorate(request: &Request, response: &mut Response) {
+pub(crate) fn decorate(request: &Request, response: &mut Response) {
     if is_cross_origin(request) {
         let headers = std::mem::take(&mut response.headers);
         add_vary(response);

@@ -7,15 +7,15 @@ use super::content_type::Accept;
 use super::response::{ApiError, JSON, Response};
 
 /// Content type of Tomcat's own pages. It is in lower case, unlike that of Spring.
-pub const TOMCAT_HTML: &str = "text/html;charset=utf-8";
+pub(crate) const TOMCAT_HTML: &str = "text/html;charset=utf-8";
 
 /// The standard phrase of a status.
-pub fn reason(status: u16) -> &'static str {
+pub(crate) fn reason(status: u16) -> &'static str {
     http::StatusCode::from_u16(status).ok().and_then(|status| status.canonical_reason()).unwrap_or("None")
 }
 
 /// The error page of Tomcat.
-pub fn tomcat(status: u16) -> Response {
+pub(crate) fn tomcat(status: u16) -> Response {
     let reason = reason(status);
     let body = format!(
         "<!doctype html><html lang=\"en\"><head><title>HTTP Status {status} – {reason}</title><style \
@@ -45,7 +45,7 @@ struct ErrorObject<'a> {
 }
 
 /// The error of Spring Boot: an object, a page if the client prefers one, or status 406 if it accepts neither.
-pub fn spring(status: u16, message: &str, path: &str, accept: Accept<'_>) -> Response {
+pub(crate) fn spring(status: u16, message: &str, path: &str, accept: Accept<'_>) -> Response {
     if accept.prefers_html() {
         return whitelabel(status, message);
     }
@@ -54,7 +54,7 @@ pub fn spring(status: u16, message: &str, path: &str, accept: Accept<'_>) -> Res
 }
 
 /// The answer of `/error` when there was no error.
-pub fn without_error() -> Response {
+pub(crate) fn without_error() -> Response {
     object(999, "None", "No message available", None, 500)
 }
 
@@ -89,7 +89,7 @@ fn whitelabel(status: u16, message: &str) -> Response {
 }
 
 /// The answer for a client that accepts none of the possible types.
-pub fn not_acceptable(accept: Accept<'_>) -> Response {
+pub(crate) fn not_acceptable(accept: Accept<'_>) -> Response {
     match accept.of_text() {
         None => empty(406),
         Some(_) => of_error(&ApiError::internal("Could not find acceptable representation"), accept),
@@ -97,12 +97,12 @@ pub fn not_acceptable(accept: Accept<'_>) -> Response {
 }
 
 /// The answer to an error of a controller: its status and the `caused: …;` chain, in an accepted type.
-pub fn of_error(error: &ApiError, accept: Accept<'_>) -> Response {
+pub(crate) fn of_error(error: &ApiError, accept: Accept<'_>) -> Response {
     let Some(content_type) = accept.of_text() else { return empty(406) };
     Response { status: error.status, content_type: Some(content_type), ..Response::text(error.body()) }
 }
 
 /// An answer that consists only of a status.
-pub fn empty(status: u16) -> Response {
+pub(crate) fn empty(status: u16) -> Response {
     Response { status, ..Response::default() }
 }

@@ -10,7 +10,7 @@ use super::form;
 use super::response::Response;
 
 /// The decoded and normalised path of a target, or Tomcat's refusal.
-pub fn path<'a>(method: &Method, raw_path: &'a str) -> Result<Cow<'a, str>, Response> {
+pub(crate) fn path<'a>(method: &Method, raw_path: &'a str) -> Result<Cow<'a, str>, Response> {
     if raw_path == "*" && method.as_str().eq_ignore_ascii_case("OPTIONS") {
         let mut allowed = error_page::empty(200);
         allowed.headers.push(("allow", "GET, HEAD, POST, PUT, DELETE, OPTIONS".to_owned()));
@@ -58,7 +58,7 @@ fn normalized(raw_path: &str) -> Option<Cow<'_, str>> {
 }
 
 /// Tomcat refuses `TRACE` below the context path, before it reads the parameters.
-pub fn trace(method: &Method) -> Option<Response> {
+pub(crate) fn trace(method: &Method) -> Option<Response> {
     method.as_str().eq_ignore_ascii_case("TRACE").then(|| {
         let mut page = error_page::tomcat(405);
         page.headers.insert(0, ("allow", "HEAD, DELETE, POST, GET, OPTIONS, PUT".to_owned()));
@@ -67,7 +67,7 @@ pub fn trace(method: &Method) -> Option<Response> {
 }
 
 /// Requests that Spring's `StrictHttpFirewall` blocks, after the parameters were read.
-pub fn spring(method: &Method, raw_path: &str, accept: Accept<'_>) -> Option<Response> {
+pub(crate) fn spring(method: &Method, raw_path: &str, accept: Accept<'_>) -> Option<Response> {
     const MALICIOUS: [&str; 6] = [";", "%3b", "%3B", "%2e", "%2E", "%25"];
     let refused = |message: &str| Some(error_page::spring(500, message, raw_path, accept));
     if !is_plain(raw_path) {

@@ -15,14 +15,14 @@ const USUAL: usize = 16;
 
 /// All names and values in the order sent, with repeated names, up to a limit. Parsing takes linear time for any input.
 #[derive(Debug)]
-pub struct Pairs {
+pub(crate) struct Pairs {
     sent: Vec<Param>,
     max: usize,
 }
 
 impl Pairs {
     /// Reads at most `max` parameters and ignores the rest without an error, as Tomcat does (`maxParameterCount`).
-    pub fn at_most(max: usize) -> Self {
+    pub(crate) fn at_most(max: usize) -> Self {
         Pairs { sent: Vec::with_capacity(USUAL), max }
     }
 
@@ -31,7 +31,7 @@ impl Pairs {
     }
 
     /// Adds `a=b&c=d`. A pair with a broken percent sequence is dropped.
-    pub fn add_urlencoded(&mut self, text: &[u8]) {
+    pub(crate) fn add_urlencoded(&mut self, text: &[u8]) {
         for pair in text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             if self.is_full() {
                 return;
@@ -54,7 +54,7 @@ impl Pairs {
     ///
     /// # Errors
     /// The message for a broken percent sequence, which refuses the whole request. `POST` forms only lose the pair.
-    pub fn add_spring_form(&mut self, body: &[u8], charset: Charset) -> Result<(), String> {
+    pub(crate) fn add_spring_form(&mut self, body: &[u8], charset: Charset) -> Result<(), String> {
         for pair in charset.decode(body).split('&').map(java::trim).filter(|pair| !pair.is_empty()) {
             if self.is_full() {
                 return Ok(());
@@ -66,7 +66,7 @@ impl Pairs {
     }
 
     /// Adds the text fields of a `multipart/form-data` body. Files are ignored.
-    pub fn add_multipart(&mut self, boundary: &str, body: &[u8]) {
+    pub(crate) fn add_multipart(&mut self, boundary: &str, body: &[u8]) {
         let delimiter = format!("--{boundary}");
         let mut delimiters = memmem::find_iter(body, delimiter.as_bytes()).peekable();
         while let Some(at) = delimiters.next()
@@ -80,18 +80,18 @@ impl Pairs {
     }
 
     /// Bytes of the longest value.
-    pub fn longest(&self) -> usize {
+    pub(crate) fn longest(&self) -> usize {
         self.sent.iter().map(|param| param.value.len()).max().unwrap_or_default()
     }
 
     /// The first value of this name.
-    pub fn first(&self, name: &str) -> Option<&str> {
+    pub(crate) fn first(&self, name: &str) -> Option<&str> {
         self.sent.iter().find(|param| param.name == name).map(|param| param.value.as_str())
     }
 
     /// Chooses one value per name. On the naming API it is the first in the Java hash order of the distinct values
     /// (`by_hash`), elsewhere the first that was sent.
-    pub fn into_params(self, by_hash: bool) -> Params {
+    pub(crate) fn into_params(self, by_hash: bool) -> Params {
         /// Up to this many parameters, comparing all names takes less time than hashing each.
         const FEW: usize = 32;
         let is_first = |(at, param): (usize, &Param)| self.sent.iter().take(at).all(|known| known.name != param.name);
@@ -128,16 +128,16 @@ impl Pairs {
 
 /// A `Content-Type` header.
 #[derive(Debug, Clone, Copy)]
-pub struct ContentType<'a>(pub &'a str);
+pub(crate) struct ContentType<'a>(pub &'a str);
 
 impl<'a> ContentType<'a> {
     /// Type and subtype as sent. Tomcat compares them case-sensitively, Spring does not.
-    pub fn media(self) -> &'a str {
+    pub(crate) fn media(self) -> &'a str {
         self.0.split(';').next().unwrap_or_default().trim()
     }
 
     /// The last value of a parameter, without quotes.
-    pub fn parameter(self, name: &str) -> Option<&'a str> {
+    pub(crate) fn parameter(self, name: &str) -> Option<&'a str> {
         let pairs = self.0.split(';').skip(1).filter_map(|parameter| parameter.split_once('='));
         let value = pairs.filter(|(known, _)| known.trim().eq_ignore_ascii_case(name)).last()?.1.trim();
         let quoted = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
@@ -145,13 +145,13 @@ impl<'a> ContentType<'a> {
     }
 
     /// The charset, or UTF-8 if none is named. `None` if it is unknown: Spring cannot read the type then.
-    pub fn charset(self) -> Option<Charset> {
+    pub(crate) fn charset(self) -> Option<Charset> {
         self.parameter("charset").map_or(Some(Charset::Utf8), Charset::named)
     }
 }
 
 /// The content of the file in this field of a `multipart/form-data` body.
-pub fn file<'a>(content_type: &str, body: &'a [u8], name: &str) -> Option<&'a [u8]> {
+pub(crate) fn file<'a>(content_type: &str, body: &'a [u8], name: &str) -> Option<&'a [u8]> {
     let delimiter = format!("--{}", ContentType(content_type).parameter("boundary")?);
     let starts: Vec<_> = memmem::find_iter(body, delimiter.as_bytes()).collect();
     starts.windows(2).find_map(|part| {
@@ -176,7 +176,7 @@ fn text_field(part: &[u8]) -> Option<Param> {
 }
 
 /// Percent decoding. Returns `None` if a sequence is broken, and U+FFFD for bytes that are not UTF-8.
-pub fn decode(text: &[u8], plus_is_space: bool) -> Option<SmolStr> {
+pub(crate) fn decode(text: &[u8], plus_is_space: bool) -> Option<SmolStr> {
     let mut bytes: Cow<'_, [u8]> = Cow::Borrowed(text);
     if text.iter().any(|byte| *byte == b'%' || (plus_is_space && *byte == b'+')) {
         let mut decoded = Vec::with_capacity(text.len());

@@ -48,10 +48,10 @@ static VIEWS_DIFFER: Seldom = Seldom::every(Duration::from_secs(1));
 
 /// The result of the filter.
 #[derive(Debug)]
-pub enum Filtered {
+pub(crate) enum Filtered {
     /// This node serves the request itself.
     Here,
-    /// The request was forwarded, and this node executes it as well. The answer must go through [`as_forwarded`].
+    /// The request was forwarded, and this node executes it as well. The answer must go through `as_forwarded`.
     AlsoHere,
     /// The owner's answer, or the reason why there is none.
     Answered(Response),
@@ -188,7 +188,7 @@ fn own_parameters(request: &Request) -> v1::Params {
 
 /// Converts the answer of this node to the form of a forwarded answer, for a request that was forwarded and executed
 /// here.
-pub fn as_forwarded(response: Response) -> Response {
+pub(crate) fn as_forwarded(response: Response) -> Response {
     answer(response.status, response.body)
 }
 

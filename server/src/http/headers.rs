@@ -51,7 +51,7 @@ impl Headers {
     }
 
     /// All values of a header.
-    pub fn get_all(&self, name: &str) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn get_all(&self, name: &str) -> impl Iterator<Item = &[u8]> {
         let is_named = |field: &&Field| {
             field.name.len() == name.len() && self.part(&field.name).eq_ignore_ascii_case(name.as_bytes())
         };

@@ -38,7 +38,7 @@ impl Params {
     }
 
     /// A text bound by Spring, untrimmed. A missing parameter is a 500, an empty one is a value.
-    pub fn spring_required(&self, name: &str) -> Result<&str, ApiError> {
+    pub(crate) fn spring_required(&self, name: &str) -> Result<&str, ApiError> {
         self.get_joined(name)
             .ok_or_else(|| ApiError::internal(format!("Required String parameter '{name}' is not present")))
     }
@@ -46,24 +46,24 @@ impl Params {
     /// As [`Params::spring_required`], for names of users. A name that is sent several times counts once, because the
     /// console adds the name of its user to every request (alibaba/nacos#7750). Different names are joined, as by
     /// official nodes.
-    pub fn spring_once(&self, name: &str) -> Result<&str, ApiError> {
+    pub(crate) fn spring_once(&self, name: &str) -> Result<&str, ApiError> {
         let joined = self.spring_required(name)?;
         let first = self.get(name).unwrap_or_default();
         Ok(if joined.split(',').all(|one| one == first) { first } else { joined })
     }
 
     /// Number and size of a page.
-    pub fn spring_page(&self) -> Result<(i32, i32), ApiError> {
+    pub(crate) fn spring_page(&self) -> Result<(i32, i32), ApiError> {
         Ok((self.spring_required_int("pageNo")?, self.spring_required_int("pageSize")?))
     }
 
     /// A text bound by Spring with a default for absent and empty.
-    pub fn spring_optional<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
+    pub(crate) fn spring_optional<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
         self.get_joined(name).filter(|value| !value.is_empty()).unwrap_or(default)
     }
 
     /// A number bound by Spring to a primitive. `None` for a missing parameter.
-    pub fn spring_int(&self, name: &str) -> Result<Option<i32>, ApiError> {
+    pub(crate) fn spring_int(&self, name: &str) -> Result<Option<i32>, ApiError> {
         let parse = |text: &str| {
             let compact = compact(text);
             java::decode_int(&compact).ok_or_else(|| format!("For input string: \"{compact}\""))
@@ -72,21 +72,21 @@ impl Params {
     }
 
     /// A required number bound by Spring.
-    pub fn spring_required_int(&self, name: &str) -> Result<i32, ApiError> {
+    pub(crate) fn spring_required_int(&self, name: &str) -> Result<i32, ApiError> {
         let absent = || ApiError::internal(format!("Required int parameter '{name}' is not present"));
         self.spring_int(name)?.ok_or_else(absent)
     }
 
     /// A number bound by Spring to an object of a Java class, such as `java.lang.Long`; `None` when it is absent or
     /// empty.
-    pub fn spring_number(&self, name: &str, class: &str) -> Result<Option<i64>, ApiError> {
+    pub(crate) fn spring_number(&self, name: &str, class: &str) -> Result<Option<i64>, ApiError> {
         let Some(param) = self.find(name).filter(|param| !param.value.is_empty()) else { return Ok(None) };
         converted(param, (class, NO_NUMBER), |text| java::parse_long(&compact(text))).map(Some)
     }
 
     /// Numbers bound by Spring to a list: one text with commas, or one number in each of several values. `None` when the
     /// parameter is absent. Empty elements are left out.
-    pub fn spring_numbers(&self, name: &str) -> Result<Option<Vec<i64>>, ApiError> {
+    pub(crate) fn spring_numbers(&self, name: &str) -> Result<Option<Vec<i64>>, ApiError> {
         let Some(param) = self.find(name) else { return Ok(None) };
         let (from, elements): (_, Vec<&str>) = match &param.several {
             None => (TEXT, param.value.split(',').collect()),
@@ -105,14 +105,14 @@ impl Params {
     }
 
     /// A float bound by Spring.
-    pub fn spring_float(&self, name: &str, default: f32) -> Result<f32, ApiError> {
+    pub(crate) fn spring_float(&self, name: &str, default: f32) -> Result<f32, ApiError> {
         let is_given = |param: &&Param| !param.value.is_empty() || param.several.is_some();
         let Some(param) = self.find(name).filter(is_given) else { return Ok(default) };
         converted(param, ("float", NO_NUMBER), |text| java::parse_float(&compact(text)))
     }
 
     /// A boolean bound by Spring. A missing parameter is false.
-    pub fn spring_bool(&self, name: &str) -> Result<bool, ApiError> {
+    pub(crate) fn spring_bool(&self, name: &str) -> Result<bool, ApiError> {
         let Some(param) = self.find(name) else { return Ok(false) };
         converted(param, ("boolean", "java.lang.IllegalArgumentException"), |text| {
             match text.trim().to_ascii_lowercase().as_str() {
@@ -152,7 +152,7 @@ fn refused(from: &str, (to, exception): (&str, &str), inner: &str) -> ApiError {
 }
 
 /// The error for a missing primitive bound by Spring.
-pub fn absent_primitive(name: &str) -> ApiError {
+pub(crate) fn absent_primitive(name: &str) -> ApiError {
     ApiError::internal(format!(
         "Optional int parameter '{name}' is present but cannot be translated into a null value due to being declared \
          as a primitive type. Consider declaring it as object wrapper for the corresponding primitive type."

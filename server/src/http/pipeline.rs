@@ -2,10 +2,10 @@
 //! §1):
 //! 1. `admit`: Tomcat's rules, the firewall, and the parameters
 //! 2. `traffic`: limited URLs, and requests that the status of the node does not allow ([`tandem_cluster::readiness`])
-//! 3. `find`: the route; cross-origin requests are answered before it ([`cors`])
+//! 3. `find`: the route; cross-origin requests are answered before it (`cors`)
 //! 4. `retired` and `later::v1`: what depends on the version of Nacos that the node stands in for
 //! 5. [`guard`]: the caller, and the permission when callers must log in
-//! 6. [`forward`]: writes to a service go to its owner
+//! 6. `forward`: writes to a service go to its owner
 //! 7. the controller, and the content type of its answer (`negotiate`)
 
 use std::net::SocketAddr;

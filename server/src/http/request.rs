@@ -50,7 +50,7 @@ impl Request {
     /// The client's address, which configurations go by: what a proxy in a private network says, else where the
     /// connection came from. Official nodes believe such headers whoever sends them (compat/spec/config-auth-console.md
     /// §1, S-11).
-    pub fn client_address(&self) -> String {
+    pub(crate) fn client_address(&self) -> String {
         let forwarded = self.header("x-forwarded-for").split(',').next().unwrap_or_default().trim();
         client_address(self.peer.ip(), if forwarded.is_empty() { self.header("x-real-ip").trim() } else { forwarded })
     }
@@ -63,7 +63,7 @@ impl Request {
 }
 
 /// The address of a client that connects from `peer` and is said to be `told`, which counts in private networks only.
-pub fn client_address(peer: IpAddr, told: &str) -> String {
+pub(crate) fn client_address(peer: IpAddr, told: &str) -> String {
     /// Longest text of an address that the official tables hold.
     const ADDRESS_MAX: usize = 50;
     match is_private(peer) && (1..=ADDRESS_MAX).contains(&told.len()) {
@@ -131,7 +131,7 @@ impl Params {
     }
 
     /// As [`Params::get`], but with several values joined by commas, as Spring binds them to a text.
-    pub fn get_joined(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get_joined(&self, name: &str) -> Option<&str> {
         self.find(name).map(Param::joined)
     }
 

@@ -59,7 +59,7 @@ impl Response {
     }
 
     /// An answer with JSON that is already written.
-    pub fn json_text(body: impl Into<Bytes>) -> Self {
+    pub(crate) fn json_text(body: impl Into<Bytes>) -> Self {
         let content_type = Some(JSON.into());
         Response { status: 200, content_type, body: body.into(), chunked: true, ..Response::default() }
     }
@@ -76,7 +76,7 @@ impl Response {
     }
 
     /// An answer that comes later.
-    pub fn later(answer: impl Future<Output = Response> + Send + 'static) -> Self {
+    pub(crate) fn later(answer: impl Future<Output = Response> + Send + 'static) -> Self {
         Response { status: 200, later: Some(Later(Box::new(Mutex::new(Box::pin(answer))))), ..Response::default() }
     }
 

@@ -10,7 +10,7 @@ use super::response::{ApiError, Response};
 
 /// Code, message and data. Missing ones are written as `null`.
 #[derive(Debug, Serialize)]
-pub struct RestResult<T> {
+pub(crate) struct RestResult<T> {
     /// 200, or what went wrong.
     pub code: u32,
     /// For people.
@@ -23,7 +23,7 @@ pub struct RestResult<T> {
 ///
 /// # Errors
 /// Data that cannot be written as JSON.
-pub fn success<T: Serialize>(data: T) -> Result<Response, ApiError> {
+pub(crate) fn success<T: Serialize>(data: T) -> Result<Response, ApiError> {
     Response::json(&RestResult { code: 200, message: None, data: Some(data) })
 }
 
@@ -31,7 +31,7 @@ pub fn success<T: Serialize>(data: T) -> Result<Response, ApiError> {
 ///
 /// # Errors
 /// Never.
-pub fn done() -> Result<Response, ApiError> {
+pub(crate) fn done() -> Result<Response, ApiError> {
     Response::json(&RestResult::<()> { code: 200, message: None, data: None })
 }
 
@@ -39,7 +39,7 @@ pub fn done() -> Result<Response, ApiError> {
 ///
 /// # Errors
 /// None in practice.
-pub fn said(message: impl Into<String>) -> Result<Response, ApiError> {
+pub(crate) fn said(message: impl Into<String>) -> Result<Response, ApiError> {
     Response::json(&RestResult::<()> { code: 200, message: Some(message.into()), data: None })
 }
 
@@ -47,7 +47,7 @@ pub fn said(message: impl Into<String>) -> Result<Response, ApiError> {
 ///
 /// # Errors
 /// None in practice.
-pub fn failed(code: u32, message: impl Into<String>) -> Result<Response, ApiError> {
+pub(crate) fn failed(code: u32, message: impl Into<String>) -> Result<Response, ApiError> {
     Response::json(&RestResult::<()> { code, message: Some(message.into()), data: None })
 }
 
@@ -55,7 +55,12 @@ pub fn failed(code: u32, message: impl Into<String>) -> Result<Response, ApiErro
 ///
 /// # Errors
 /// Data that cannot be written as JSON.
-pub fn with_status<T: Serialize>(status: u16, code: u32, message: &str, data: Option<T>) -> Result<Response, ApiError> {
+pub(crate) fn with_status<T: Serialize>(
+    status: u16,
+    code: u32,
+    message: &str,
+    data: Option<T>,
+) -> Result<Response, ApiError> {
     let answer = Response::json(&RestResult { code, message: Some(message.to_owned()), data })?;
     Ok(Response { status, ..answer })
 }
@@ -64,7 +69,7 @@ pub fn with_status<T: Serialize>(status: u16, code: u32, message: &str, data: Op
 ///
 /// # Errors
 /// The errors of Spring.
-pub fn body<T: for<'de> Jackson<'de>>(request: &Request, signature: &str) -> Result<T, ApiError> {
+pub(crate) fn body<T: for<'de> Jackson<'de>>(request: &Request, signature: &str) -> Result<T, ApiError> {
     let content_type = request.header("content-type");
     let media = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     if !(media == "application/json" || (media.starts_with("application/") && media.ends_with("+json"))) {

@@ -55,7 +55,7 @@ pub enum Family {
 
 impl Family {
     /// The family whose official filters see a path. They run before routing, so also for paths without a route.
-    pub fn by_filters(path: &str) -> Self {
+    pub(crate) fn by_filters(path: &str) -> Self {
         match path.strip_prefix("/v1/ns") {
             Some(rest) if rest.is_empty() || rest.starts_with('/') => Family::NamingV1,
             _ if path.starts_with("/v1/cs/") => Family::ConfigV1,
@@ -113,17 +113,17 @@ impl Route {
     }
 
     /// A route that the owner of the service answers.
-    pub const fn forwarded(method: &'static str, path: &'static str, handler: Handler) -> Self {
+    pub(crate) const fn forwarded(method: &'static str, path: &'static str, handler: Handler) -> Self {
         Route { forwarded: true, ..Route::local(method, path, handler) }
     }
 
     /// The same route, for this kind of write.
-    pub const fn doing(self, kind: Kind) -> Self {
+    pub(crate) const fn doing(self, kind: Kind) -> Self {
         Route { write: Some(kind), ..self }
     }
 
     /// The same route for these callers.
-    pub const fn meant_for(self, caller: Caller) -> Self {
+    pub(crate) const fn meant_for(self, caller: Caller) -> Self {
         Route { caller, ..self }
     }
 
@@ -138,12 +138,12 @@ impl Route {
     }
 
     /// The same, as a part of the API of SDKs.
-    pub const fn for_sdks(self) -> Self {
+    pub(crate) const fn for_sdks(self) -> Self {
         Route { is_for_sdks: true, ..self }
     }
 
     /// The same, made of everything that the node holds.
-    pub const fn reading_all(self) -> Self {
+    pub(crate) const fn reading_all(self) -> Self {
         Route { reads_all: true, ..self }
     }
 }
@@ -218,18 +218,22 @@ impl Router {
     }
 
     /// The methods of a path.
-    pub fn methods(&self, path: &str) -> Vec<&'static str> {
+    pub(crate) fn methods(&self, path: &str) -> Vec<&'static str> {
         self.paths.get(path).into_iter().flatten().map(|route| route.method).collect()
     }
 
     /// Whether the path is for messages of members. These contain whole lists, while clients send one instance at a
     /// time.
-    pub fn is_for_members(&self, path: &str) -> bool {
+    pub(crate) fn is_for_members(&self, path: &str) -> bool {
         self.paths.get(path).into_iter().flatten().any(|route| route.caller == Caller::Member)
     }
 
     /// Finds an endpoint with parameters in its path, and returns their names and values.
-    pub fn find_template<'a>(&self, method: &str, path: &'a str) -> Option<(Route, Vec<(&'static str, &'a str)>)> {
+    pub(crate) fn find_template<'a>(
+        &self,
+        method: &str,
+        path: &'a str,
+    ) -> Option<(Route, Vec<(&'static str, &'a str)>)> {
         self.templates.iter().filter(|route| route.method == method).find_map(|route| {
             let (mut parts, mut bound) = (path.split('/'), Vec::new());
             for expected in route.path.split('/') {

@@ -12,7 +12,7 @@ const PIECE_BYTES: usize = 256 * 1024;
 const PIECES: usize = 4;
 
 /// The pieces of a body. An error breaks it off.
-pub type Pieces = mpsc::Receiver<io::Result<Bytes>>;
+pub(crate) type Pieces = mpsc::Receiver<io::Result<Bytes>>;
 
 /// A request body that still arrives. The connection reads it only as its controller does, so after the permission
 /// was checked.

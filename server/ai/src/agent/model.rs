@@ -10,7 +10,6 @@ use crate::json::Object;
 /// `AgentCardBasicInfo`: the part of a card that lists show.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Profile {
     pub protocol_version: String,
     pub name: String,
@@ -23,7 +22,6 @@ pub struct Profile {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Capabilities {
     pub streaming: Option<bool>,
     pub push_notifications: Option<bool>,
@@ -32,7 +30,6 @@ pub struct Capabilities {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Extension {
     pub uri: Option<String>,
     pub description: Option<String>,
@@ -42,7 +39,6 @@ pub struct Extension {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Skill {
     pub id: Option<String>,
     pub name: Option<String>,
@@ -56,7 +52,6 @@ pub struct Skill {
 /// `AgentCard`: one version of an agent, as its publisher sends it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Card {
     #[serde(flatten)]
     pub profile: Profile,
@@ -74,14 +69,12 @@ pub struct Card {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Interface {
     pub url: String,
     pub transport: String,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Provider {
     pub organization: Option<String>,
     pub url: Option<String>,
@@ -90,7 +83,6 @@ pub struct Provider {
 /// `AgentCardDetailInfo`: a card as it is stored and served.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Detail {
     #[serde(flatten)]
     pub card: Card,
@@ -111,7 +103,6 @@ impl Document for Detail {
 /// `AgentCardVersionInfo`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Summary {
     #[serde(flatten)]
     pub profile: Profile,
@@ -131,7 +122,6 @@ impl Document for Summary {
 /// `AgentVersionDetail`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Version {
     pub version: String,
     pub created_at: String,
@@ -142,7 +132,6 @@ pub struct Version {
 /// `AgentEndpoint`: where a client serves a version.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Endpoint {
     pub transport: Option<String>,
     pub address: String,

@@ -13,7 +13,6 @@ const TAG: &str = "nacos.internal.config=mcp";
 /// `McpServerBasicInfo`: the specification of one version.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Server {
     pub id: String,
     pub name: String,
@@ -61,7 +60,6 @@ impl Server {
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-#[non_exhaustive]
 pub enum Capability {
     Tool,
     Prompt,
@@ -69,7 +67,6 @@ pub enum Capability {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Repository {
     pub url: Option<String>,
     pub source: Option<String>,
@@ -79,7 +76,6 @@ pub struct Repository {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Package {
     pub registry_type: Option<String>,
     pub registry_base_url: Option<String>,
@@ -95,7 +91,6 @@ pub struct Package {
 /// `ServerVersionDetail`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Version {
     pub version: String,
     pub release_date: Option<String>,
@@ -105,7 +100,6 @@ pub struct Version {
 /// `McpServerRemoteServiceConfig`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RemoteServer {
     pub service_ref: Option<ServiceRef>,
     pub export_path: Option<String>,
@@ -115,7 +109,6 @@ pub struct RemoteServer {
 /// The service whose instances are endpoints.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ServiceRef {
     pub namespace_id: String,
     pub group_name: String,
@@ -126,7 +119,6 @@ pub struct ServiceRef {
 /// `FrontEndpointConfig`: where clients reach the server, for example at a gateway.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct FrontEndpoint {
     pub r#type: Option<String>,
     pub protocol: Option<String>,
@@ -139,7 +131,6 @@ pub struct FrontEndpoint {
 /// `McpEndpointSpec`: one address (`DIRECT`), or a service (`REF`).
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct EndpointSpec {
     pub r#type: String,
     pub data: Object,
@@ -147,7 +138,6 @@ pub struct EndpointSpec {
 
 /// `McpEndpointInfo`.
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct Endpoint {
     pub protocol: Option<String>,
     pub address: String,
@@ -159,7 +149,6 @@ pub struct Endpoint {
 /// `McpToolSpecification`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Tools {
     pub specification_type: Option<String>,
     pub encrypt_data: Option<Object>,
@@ -178,7 +167,6 @@ impl Document for Tools {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Tool {
     pub name: Option<String>,
     pub description: Option<String>,
@@ -187,7 +175,6 @@ pub struct Tool {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ToolMeta {
     pub invoke_context: Option<Object>,
     pub enabled: bool,
@@ -202,7 +189,6 @@ impl Default for ToolMeta {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct SecurityScheme {
     pub id: Option<String>,
     pub r#type: Option<String>,
@@ -215,7 +201,6 @@ pub struct SecurityScheme {
 /// `McpServerVersionInfo`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Summary {
     #[serde(flatten)]
     pub server: Server,
@@ -251,7 +236,6 @@ impl Document for StoredServer {
 /// `McpServerDetailInfo`: a version with its tools and its present endpoints.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Detail {
     #[serde(flatten)]
     pub server: Server,

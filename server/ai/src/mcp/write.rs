@@ -18,7 +18,6 @@ use crate::{Registries, check_room, date_of};
 
 /// A version of a server, as its publisher sends it.
 #[derive(Debug, Clone, Default, Deserialize)]
-#[non_exhaustive]
 pub struct Release {
     /// Its specification.
     #[serde(rename = "serverSpecification", default)]

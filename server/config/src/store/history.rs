@@ -181,7 +181,7 @@ impl Store {
     ///
     /// # Errors
     /// Those of the database.
-    pub async fn last_change(&self) -> Result<i64, DatabaseError> {
+    pub(crate) async fn last_change(&self) -> Result<i64, DatabaseError> {
         number(&self.database.query(sql("SELECT max(nid) AS latest FROM his_config_info")).await?, "latest")
     }
 
@@ -189,7 +189,7 @@ impl Store {
     ///
     /// # Errors
     /// Those of the database.
-    pub async fn clean_history(&self, before_ms: i64) -> Result<(), DatabaseError> {
+    pub(crate) async fn clean_history(&self, before_ms: i64) -> Result<(), DatabaseError> {
         while !self.database.is_untouched() {
             let text = "SELECT nid FROM his_config_info WHERE gmt_modified < FROM_MILLIS(?) ORDER BY nid LIMIT ?";
             let old = self.database.query(sql(text).bind(before_ms).bind(CLEAN_MAX)).await?;

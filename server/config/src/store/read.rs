@@ -221,14 +221,6 @@ impl Store {
         Ok(Some(release))
     }
 
-    /// [`Item::versions`] of every configuration, by the sums that the database holds.
-    ///
-    /// # Errors
-    /// Errors of the database.
-    pub async fn versions(&self) -> Result<HashMap<ConfigKey, BTreeSet<String>>, DatabaseError> {
-        Ok(self.stamps().await?.into_iter().map(|(key, stamps)| (key, stamps.versions())).collect())
-    }
-
     /// The stamps of every configuration.
     pub(crate) async fn stamps(&self) -> Result<HashMap<ConfigKey, Stamps>, DatabaseError> {
         let (mut all, layout) = (HashMap::<_, Stamps>::new(), self.layout());

@@ -24,7 +24,7 @@
 //!
 //! Trust is the same as in plain Distro (`super::merge`): changes from a node that does not own the service are
 //! answered as behind, and the whole list that follows is merged. For that purpose each entry also names recent
-//! removals ([`tandem_naming::model::removals`]) with the last beat that they cover. To ask whether two lists are
+//! removals (`tandem_naming::model::removals`) with the last beat that they cover. To ask whether two lists are
 //! equal, a node sends a change from the list to itself, whoever owns the service (`super::ownership_transfer`). A
 //! former owner adds since when it received the beats of the clients ([`tandem_naming::expiry::beat_grace`]), and the
 //! last beats.

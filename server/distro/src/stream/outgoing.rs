@@ -25,7 +25,7 @@ struct SentList {
     next_change: u64,
     /// When the list was read.
     at: Instant,
-    /// Number of the next removal to send, see [`tandem_naming::model::removals`].
+    /// Number of the next removal to send, see `tandem_naming::model::removals`.
     removals: u64,
 }
 

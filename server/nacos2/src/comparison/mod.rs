@@ -25,7 +25,6 @@ use crate::survey::{Cluster, Seen};
 
 /// What a difference leads to, the mildest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Effect {
     /// The operator should know of it.
     Warning,
@@ -37,7 +36,6 @@ pub enum Effect {
 
 /// A difference between this node and its members.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Difference {
     /// What differs.
     pub topic: Topic,

@@ -24,7 +24,6 @@ const KEEPS_TALKING: Duration = Duration::from_secs(2);
 
 /// Why a connection ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Ending {
     /// The connection is closed, so the instances are removed. Those of a client that was sent away stay for a moment.
     Gone,

@@ -282,7 +282,6 @@ impl Clients {
 
 /// The state of a copy after a [`Part`].
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Receipt {
     /// The next part must begin after this revision.
     pub revision: u64,

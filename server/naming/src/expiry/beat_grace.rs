@@ -44,7 +44,7 @@ impl BeatGrace {
     }
 
     /// The same for an instance that had sent no beat for `silent` ms when this node took over.
-    pub fn since_if_silent(&self, silent: i64, now: i64) -> i64 {
+    pub(crate) fn since_if_silent(&self, silent: i64, now: i64) -> i64 {
         self.since(now).min(self.taken_at.saturating_sub(silent))
     }
 

@@ -46,7 +46,6 @@ impl Settings {
 
 /// A service as the cleaner has found it empty.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Emptiness {
     /// The runs before this one that found it the same.
     pub runs: u32,

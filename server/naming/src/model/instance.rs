@@ -15,9 +15,9 @@ pub const DEFAULT_CLUSTER: &str = "DEFAULT";
 /// Metadata key: time between two beats, ms. The answer to a beat repeats it to the client.
 pub const HEART_BEAT_INTERVAL: &str = "preserved.heart.beat.interval";
 /// Metadata key: time without a beat until the instance is unhealthy, ms.
-pub const HEART_BEAT_TIMEOUT: &str = "preserved.heart.beat.timeout";
+pub(crate) const HEART_BEAT_TIMEOUT: &str = "preserved.heart.beat.timeout";
 /// Metadata key: time without a beat until the instance is removed, ms.
-pub const IP_DELETE_TIMEOUT: &str = "preserved.ip.delete.timeout";
+pub(crate) const IP_DELETE_TIMEOUT: &str = "preserved.ip.delete.timeout";
 /// Metadata key: generator of the instance id, `simple` or `snowflake`.
 pub const INSTANCE_ID_GENERATOR: &str = "preserved.instance.id.generator";
 
@@ -219,7 +219,7 @@ impl Instance {
     }
 
     /// The metadata value of this key as ms, if it consists of digits. Otherwise `default`.
-    pub fn meta_millis(&self, key: &str, default: i64) -> i64 {
+    pub(crate) fn meta_millis(&self, key: &str, default: i64) -> i64 {
         self.meta(key)
             .filter(|text| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()))
             .and_then(|text| text.parse().ok())

@@ -6,7 +6,7 @@
 //! - `service`: a service with its clusters and its two lists of instances; `service_id`: its identity
 //! - `instances`: a list of instances, which knows what changed
 //! - [`fingerprint`], [`checksum`]: equality of records and lists, for Tandem and for official nodes
-//! - [`removals`]: instances that were removed lately, so that an older list does not restore them
+//! - `removals`: instances that were removed lately, so that an older list does not restore them
 //! - [`validate`]: valid names, addresses and weights
 //! - [`metadata`], [`selector`], [`health_checker`]: their texts in requests
 
@@ -18,16 +18,16 @@ mod instances;
 pub mod metadata;
 pub mod origin;
 mod overrides;
-pub mod removals;
+pub(crate) mod removals;
 pub mod selector;
 mod service;
 mod service_id;
 pub mod validate;
 
 pub use instance::{
-    DEFAULT_CLUSTER, HEART_BEAT_INTERVAL, HEART_BEAT_TIMEOUT, INSTANCE_ID_GENERATOR, IP_DELETE_TIMEOUT, Instance,
-    InstanceId, InstanceKey, USUAL_ID,
+    DEFAULT_CLUSTER, HEART_BEAT_INTERVAL, INSTANCE_ID_GENERATOR, Instance, InstanceId, InstanceKey, USUAL_ID,
 };
+pub(crate) use instance::{HEART_BEAT_TIMEOUT, IP_DELETE_TIMEOUT};
 pub use instances::{Difference, Instances};
 pub use metadata::Metadata;
 pub use origin::Origin;

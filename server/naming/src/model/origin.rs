@@ -42,7 +42,7 @@ impl Instance {
     }
 
     /// Whether its connection registered the instance as unhealthy.
-    pub fn stays_unhealthy(&self) -> bool {
+    pub(crate) fn stays_unhealthy(&self) -> bool {
         self.origin.as_ref().is_some_and(|origin| origin.stays_unhealthy)
     }
 
@@ -65,7 +65,7 @@ impl Instance {
     }
 
     /// Joins registrations of one address into a record. `None` without any.
-    pub fn of_registrations(all: Vec<Instance>) -> Option<Instance> {
+    pub(crate) fn of_registrations(all: Vec<Instance>) -> Option<Instance> {
         let mut all = all.into_iter().take(REGISTRATIONS_MAX).map(|one| one.with_twins(Vec::new()));
         let first = all.next()?;
         // Only the record has heartbeats.

@@ -91,7 +91,6 @@ impl Default for OverrideRecord {
 
 /// A field of an [`Override`] that can be left to the client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the fields of `Override`")]
 pub enum Field {
     Weight,

@@ -73,7 +73,7 @@ impl Removals {
     }
 
     /// Forgets removals that are older than `REMEMBERED_MS`.
-    pub fn forget_old(&mut self, now: i64) {
+    pub(crate) fn forget_old(&mut self, now: i64) {
         self.removed.retain(|_, known| now - known.at < REMEMBERED_MS);
     }
 
@@ -101,11 +101,11 @@ impl Removals {
 /// Removals of services that do not exist here: they were empty and removed, or unknown when an instance left. A peer
 /// that missed the removal may still offer the instance.
 #[derive(Debug, Default)]
-pub struct Absent(IndexMap<ServiceId, (Removals, i64)>);
+pub(crate) struct Absent(IndexMap<ServiceId, (Removals, i64)>);
 
 impl Absent {
     /// Remembers the removals until the service exists again. `now` in ms since the epoch.
-    pub fn keep(&mut self, id: &ServiceId, removals: Removals, now: i64) {
+    pub(crate) fn keep(&mut self, id: &ServiceId, removals: Removals, now: i64) {
         while self.0.first().is_some_and(|(_, (_, at))| self.is_full() || now - at >= REMEMBERED_MS) {
             self.0.shift_remove_index(0);
         }
@@ -121,14 +121,14 @@ impl Absent {
     }
 
     /// Remembers one more removal.
-    pub fn record(&mut self, id: &ServiceId, key: InstanceKey, now: i64) {
+    pub(crate) fn record(&mut self, id: &ServiceId, key: InstanceKey, now: i64) {
         let mut removals = self.take(id);
         removals.record(key, now, now);
         self.keep(id, removals, now);
     }
 
     /// Whether this removal is remembered.
-    pub fn remembers(&self, id: &ServiceId, key: &InstanceKey) -> bool {
+    pub(crate) fn remembers(&self, id: &ServiceId, key: &InstanceKey) -> bool {
         self.0.get(id).is_some_and(|(removals, _)| removals.removed.contains_key(key))
     }
 
@@ -138,7 +138,7 @@ impl Absent {
     }
 
     /// Returns the removals to a service that exists again.
-    pub fn take(&mut self, id: &ServiceId) -> Removals {
+    pub(crate) fn take(&mut self, id: &ServiceId) -> Removals {
         self.0.shift_remove(id).map(|(removals, _)| removals).unwrap_or_default()
     }
 }

@@ -12,7 +12,7 @@ use crate::json::{self, JsonBuffer, Text};
 
 /// A selector in a request, for a service or for a list of services.
 #[derive(Debug, Default)]
-pub struct SelectorParameter {
+pub(crate) struct SelectorParameter {
     /// `none`, `label` or `unknown`.
     pub kind: Text,
     /// Its expression.

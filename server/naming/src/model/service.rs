@@ -92,7 +92,7 @@ impl Service {
     }
 
     /// The checksum that lists show. `view` must be the view of this service.
-    pub fn shown_checksum(&self, view: &ServiceView) -> String {
+    pub(crate) fn shown_checksum(&self, view: &ServiceView) -> String {
         self.shown_checksum.lock().clone().unwrap_or_else(|| view.checksum.clone())
     }
 
@@ -251,7 +251,7 @@ impl ServiceState {
     }
 
     /// The protect threshold by the rules of Nacos 2.x, which protects only services that an operator has set up.
-    pub fn protection(&self) -> Option<f32> {
+    pub(crate) fn protection(&self) -> Option<f32> {
         (self.declared_ephemeral.is_some() || self.protect_threshold > 0.0).then(|| self.protect_threshold.max(0.0))
     }
 

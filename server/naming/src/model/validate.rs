@@ -28,7 +28,7 @@ const METADATA_ENTRIES_MAX: usize = 10_000;
 /// The largest weight.
 pub const WEIGHT_MAX: f64 = 10_000.0;
 /// The smallest weight except zero. Smaller weights are raised to it.
-pub const WEIGHT_MIN: f64 = 0.01;
+pub(crate) const WEIGHT_MIN: f64 = 0.01;
 
 /// The group and the name, if the text has both.
 pub fn split_group(grouped: &str) -> Option<(&str, &str)> {
@@ -174,7 +174,7 @@ pub fn stored_weight(weight: f64) -> f64 {
 }
 
 /// Parses an IPv4 address as Java's resolver does: one to four numbers, of which the last fills the remaining bytes.
-pub fn ipv4(text: &str) -> Option<Ipv4Addr> {
+pub(crate) fn ipv4(text: &str) -> Option<Ipv4Addr> {
     let parts: Vec<&str> = text.split('.').collect();
     let (last, first) = parts.split_last().filter(|(_, first)| text.len() <= 15 && first.len() <= 3)?;
     let number = |part: &str, max: u32| {

@@ -82,7 +82,7 @@ impl Subscribers {
     }
 
     /// Tells whether packets can be sent to IPv6 addresses.
-    pub fn reach_ipv6(&self, reached: bool) {
+    pub(crate) fn reach_ipv6(&self, reached: bool) {
         self.reaches_ipv6.store(reached, Ordering::Relaxed);
     }
 

@@ -30,7 +30,7 @@ pub fn catalog_service(service: &Service) -> Vec<u8> {
 }
 
 /// Writes a cluster, as `catalog/service` shows it and as the record of a service contains it.
-pub fn catalog_cluster(json: &mut JsonBuffer, service: &str, name: &str, cluster: &Cluster, empty: bool) {
+pub(crate) fn catalog_cluster(json: &mut JsonBuffer, service: &str, name: &str, cluster: &Cluster, empty: bool) {
     json.value(&CatalogCluster::of(service, name, cluster, empty));
 }
 

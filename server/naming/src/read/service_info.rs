@@ -44,14 +44,14 @@ impl InfoQuery<'_> {
 }
 
 /// The clusters in a text with commas, as a test of their names. A text without any names all.
-pub fn cluster_filter(clusters: &str) -> impl Fn(&str) -> bool {
+pub(crate) fn cluster_filter(clusters: &str) -> impl Fn(&str) -> bool {
     let named: HashSet<_> =
         if java::is_blank(clusters) { HashSet::new() } else { java::split(clusters, ",").into_iter().collect() };
     move |name| named.is_empty() || named.contains(name)
 }
 
 /// Whether all instances of a list with this health must be shown as healthy.
-pub fn is_protected(protection: Option<f32>, health: impl ExactSizeIterator<Item = bool>) -> bool {
+pub(crate) fn is_protected(protection: Option<f32>, health: impl ExactSizeIterator<Item = bool>) -> bool {
     let count = health.len();
     protection.is_some_and(|threshold| health.filter(|healthy| *healthy).count() as f32 / count as f32 <= threshold)
 }

@@ -26,7 +26,7 @@ pub struct ServiceView {
     pub bare_name: String,
     /// Share of healthy instances at or below which all are shown as healthy.
     pub protect_threshold: f32,
-    /// The same by the rules of Nacos 2.x ([`ServiceState::protection`]).
+    /// The same by the rules of Nacos 2.x (`ServiceState::protection`).
     pub protection: Option<f32>,
     /// Whether the service may be listed. Only a replicated record can set it to false.
     pub enabled: bool,
@@ -163,7 +163,7 @@ pub fn instances_in_order(state: &ServiceState) -> Vec<(&str, Vec<&Instance>)> {
 }
 
 /// As [`instances_in_order`], with the instances that readers see ([`ServiceState::shown`]).
-pub fn shown_in_order(state: &ServiceState) -> Vec<(&str, Vec<Cow<'_, Instance>>)> {
+pub(crate) fn shown_in_order(state: &ServiceState) -> Vec<(&str, Vec<Cow<'_, Instance>>)> {
     let clusters = instances_in_order(state).into_iter();
     clusters.map(|(name, records)| (name, records.into_iter().flat_map(|it| state.shown(it)).collect())).collect()
 }
@@ -171,7 +171,7 @@ pub fn shown_in_order(state: &ServiceState) -> Vec<(&str, Vec<Cow<'_, Instance>>
 /// The instances of one kind in the order of their datum, which matters for instances with the same address. It is the
 /// order of a Java hash table that the last write filled with their identities. The table starts small and never
 /// shrinks.
-pub fn list_in_order(state: &ServiceState, ephemeral: bool) -> Vec<&Instance> {
+pub(crate) fn list_in_order(state: &ServiceState, ephemeral: bool) -> Vec<&Instance> {
     let mut instances: Vec<&Instance> = state.instances(ephemeral).values().collect();
     let held = instances.len().max(state.held[usize::from(ephemeral)]);
     let mut capacity = 1usize;

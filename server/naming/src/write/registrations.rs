@@ -8,7 +8,7 @@
 //! | of another connection, with other data | both are listed | replaced |
 //!
 //! Heartbeats name an address and no connection. While several connections share an address, their nodes therefore repeat
-//! the registrations instead. One that is not repeated for [`RENEWAL_MS`] was held at a node that has died.
+//! the registrations instead. One that is not repeated for `RENEWAL_MS` was held at a node that has died.
 
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
@@ -21,7 +21,7 @@ use crate::model::{Instance, InstanceKey, ServiceId, ServiceState, validate};
 use crate::registry::Registry;
 
 /// How long the registration of a connection that shares its address counts without a repetition, ms.
-pub const RENEWAL_MS: i64 = 15_000;
+pub(crate) const RENEWAL_MS: i64 = 15_000;
 
 /// Replaces what one client has at one address. All of `given` must have that address and an origin.
 ///

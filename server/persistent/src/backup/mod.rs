@@ -3,11 +3,11 @@
 //!
 //! # Layout
 //! - [`mod@file`]: the format of the file
-//! - [`contents`]: what it holds
+//! - `contents`: what it holds
 //! - [`restore`]: seeds a node
 //! - here: reads a running node or a stopped folder
 
-pub mod contents;
+pub(crate) mod contents;
 pub mod file;
 pub mod restore;
 

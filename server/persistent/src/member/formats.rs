@@ -23,7 +23,7 @@ pub fn announce(members: &Members) {
 
 /// Knows the formats of the members.
 #[derive(Debug)]
-pub struct Formats {
+pub(crate) struct Formats {
     members: Arc<Members>,
     replica: Arc<Replica>,
     has_founded: AtomicBool,

@@ -187,7 +187,7 @@ impl RaftHost {
     }
 
     /// Whether [`Self::begin_serving`] has succeeded.
-    pub fn has_served(&self) -> bool {
+    pub(crate) fn has_served(&self) -> bool {
         self.has_served.get().is_some()
     }
 

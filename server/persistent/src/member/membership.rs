@@ -49,7 +49,7 @@ const IGNORED_FOR: u32 = 3;
 const STEP_DOWN_PERIOD: Duration = Duration::from_secs(60);
 
 /// The leader of a group that another listed member names, unless it is `me`.
-pub async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
+pub(super) async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, listed: &[PeerId]) -> Option<PeerId> {
     let others = listed.iter().filter(|peer| *peer != me);
     let asked = join_all(others.map(|peer| client.leader(peer.endpoint(), group, ASK_TIMEOUT))).await;
     let named = asked.into_iter().filter_map(|answer| PeerId::parse(&answer.ok()??));

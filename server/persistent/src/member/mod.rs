@@ -62,7 +62,6 @@ use tokio::time::Instant;
 pub use self::carry_over::carry_over;
 use self::formats::Formats;
 pub use self::host::{GroupParts, HostedState, RaftHost, has_raft_host};
-pub use self::membership::named_leader;
 use self::naming_group::NamingGroup;
 pub use self::stored::Stored;
 pub use self::stored::reload_if_damaged;

@@ -6,7 +6,7 @@
 //! | an entry cannot be applied, as on a full disk | tries again until it can |
 //! | the working copy of the database is damaged | makes it anew from snapshot and log |
 //! | the newest snapshot is damaged | makes it again from the one before and the log |
-//! | neither helps | tells [`Replica::lost_history`], and takes the next snapshot from the working copy |
+//! | neither helps | tells `Replica::lost_history`, and takes the next snapshot from the working copy |
 //!
 //! # Layout
 //! - [`digest`]: the hash of a state
@@ -99,17 +99,17 @@ impl Replica {
     }
 
     /// Whether the log has data for an embedded database. Blocks.
-    pub fn has_transactions(&self) -> bool {
+    pub(crate) fn has_transactions(&self) -> bool {
         self.state.lock().has_transactions
     }
 
     /// Why no entries are applied at the moment.
-    pub fn stalled(&self) -> Option<String> {
+    pub(crate) fn stalled(&self) -> Option<String> {
         self.stalled.lock().clone()
     }
 
     /// Why the state cannot be made from snapshots and log any more.
-    pub fn lost_history(&self) -> Option<String> {
+    pub(crate) fn lost_history(&self) -> Option<String> {
         self.lost_history.lock().clone()
     }
 
@@ -119,7 +119,7 @@ impl Replica {
     }
 
     /// Whether [`Replica::mend`] has work.
-    pub fn is_damaged(&self) -> bool {
+    pub(crate) fn is_damaged(&self) -> bool {
         self.database.as_ref().is_some_and(|database| database.damage().is_some())
     }
 
@@ -182,7 +182,7 @@ impl Replica {
 
     /// Verifies what the next start and other members will need: the newest snapshot, which is made again if it is
     /// damaged, and the log after it. Blocks.
-    pub fn verify_files(&self) {
+    pub(crate) fn verify_files(&self) {
         let _archiving = self.archiving.lock();
         let Ok(meta) = self.log.load().map(|stored| stored.snapshot) else { return };
         let (index, applied) = (meta.last_included_index, self.state.lock().applied);

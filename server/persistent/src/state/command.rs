@@ -85,7 +85,7 @@ pub enum Skipped {
 
 /// An entry that this program understands.
 #[derive(Debug)]
-pub struct Understood {
+pub(crate) struct Understood {
     /// The data format that it needs.
     pub format: Format,
     /// Its effect, or why it has none on any member.
@@ -94,7 +94,7 @@ pub struct Understood {
 
 impl Understood {
     /// The transaction of the embedded database, if the entry is one.
-    pub fn transaction(&self) -> Option<&Transaction> {
+    pub(crate) fn transaction(&self) -> Option<&Transaction> {
         match &self.command {
             Ok(Command::Transaction(transaction)) => Some(transaction),
             _ => None,
@@ -105,7 +105,7 @@ impl Understood {
     ///
     /// # Errors
     /// [`StoreError::Newer`] if it must be neither applied nor skipped.
-    pub fn read(index: Index, data: &[u8]) -> Result<Self, StoreError> {
+    pub(crate) fn read(index: Index, data: &[u8]) -> Result<Self, StoreError> {
         let request = WriteRequest::decode(data).map_err(|error| Skipped::NoRequest(error.to_string()));
         let format = request.as_ref().map_or(1, format_of);
         match request.and_then(|request| Command::of(&request)) {
@@ -234,7 +234,7 @@ pub fn read_keys(data: &[u8]) -> Result<Vec<Bytes>, Skipped> {
 }
 
 /// The answer to a `ReadRequest`: the existing keys and their values.
-pub fn read_answer(found: &[(Bytes, Bytes)]) -> Vec<u8> {
+pub(crate) fn read_answer(found: &[(Bytes, Bytes)]) -> Vec<u8> {
     let texts = |of: fn(&(Bytes, Bytes)) -> &Bytes| -> Vec<String> {
         found.iter().map(|pair| STANDARD.encode(of(pair))).collect()
     };

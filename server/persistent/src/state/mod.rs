@@ -220,7 +220,7 @@ impl NamingState {
 
     /// The same with an embedded database.
     #[must_use]
-    pub fn with_database(self, database: Arc<Database>) -> Self {
+    pub(crate) fn with_database(self, database: Arc<Database>) -> Self {
         NamingState { database: Some(database), ..self }
     }
 

@@ -26,7 +26,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The group, the connections to other members, and the member list.
 #[derive(Debug)]
-pub struct GroupConsensus {
+pub(crate) struct GroupConsensus {
     /// This node's member of the group.
     pub group: Arc<RaftGroup>,
     /// Connections to other members.

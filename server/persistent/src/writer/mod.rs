@@ -2,11 +2,11 @@
 //!
 //! A log entry holds whole records, as official followers send them (compat/spec/jraft.md §7). Two nodes that change
 //! one service at the same time would therefore undo each other's changes. A Tandem leader prevents that with a
-//! compare-and-swap: it takes a record only if the one that the write was planned from is still current ([`EXPECTED`]),
+//! compare-and-swap: it takes a record only if the one that the write was planned from is still current (`EXPECTED`),
 //! and the other node plans its write again. An official leader does not check this.
 //!
 //! # Layout
-//! - [`consensus`]: access to the group
+//! - `consensus`: access to the group
 //! - `write_attempt`: one attempt of a write
 //! - `write_batch`: simultaneous writes to one service, committed as one
 //! - `single_instances`: writes that cost one instance, and not its whole list
@@ -16,7 +16,7 @@
 //! - `overrides`: an operator's changes to instances, their health included
 //! - `transactions`: changes of the embedded database
 
-pub mod consensus;
+pub(crate) mod consensus;
 pub(crate) mod locks;
 pub(crate) mod notes;
 mod overrides;
@@ -54,9 +54,9 @@ use super::state::NamingData;
 
 /// Key in the `extendInfo` of a write: the fingerprint of the records that the write was planned from. Official members
 /// ignore it.
-pub const EXPECTED: &str = "tandem.expected";
+pub(crate) const EXPECTED: &str = "tandem.expected";
 /// Answer of a Tandem leader when those records have changed.
-pub const CHANGED_MEANWHILE: &str = "changed meanwhile";
+pub(crate) const CHANGED_MEANWHILE: &str = "changed meanwhile";
 /// How the answer of a Tandem leader begins that keeps a write out of the log for good.
 const REFUSED: &str = "the change is refused";
 

@@ -27,7 +27,7 @@ impl Writer {
     ///
     /// # Errors
     /// When the result is too large, or the group does not commit it.
-    pub async fn edit_overrides(
+    pub(crate) async fn edit_overrides(
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],
@@ -70,7 +70,7 @@ impl Writer {
     ///
     /// # Errors
     /// When the group does not commit it.
-    pub async fn remove_overrides(
+    pub(crate) async fn remove_overrides(
         &self,
         id: &ServiceId,
         is_over: &(dyn Fn(&InstanceKey, &Override) -> bool + Sync),
@@ -127,7 +127,7 @@ impl Writer {
     ///
     /// # Errors
     /// When the result is too large, or the group does not commit it.
-    pub async fn change_overrides(
+    pub(crate) async fn change_overrides(
         &self,
         id: &ServiceId,
         change: &(dyn Fn(&mut Overrides) + Sync),

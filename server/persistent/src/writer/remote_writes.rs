@@ -89,7 +89,7 @@ impl Writer {
     }
 
     /// Handles a read of another member without a log entry, which would stop official followers.
-    pub async fn on_read(&self, request: ReadRequest) -> Response {
+    pub(crate) async fn on_read(&self, request: ReadRequest) -> Response {
         if request.group != GROUP {
             return failed(format!("Could not find the corresponding Raft Group : {}", request.group));
         }

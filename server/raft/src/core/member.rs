@@ -148,7 +148,7 @@ impl Member {
     }
 
     /// Handles one input at `now_ms` and returns the actions to perform. `store` is only read.
-    pub fn step(&mut self, now_ms: u64, input: Input, store: &dyn Store) -> Vec<Output> {
+    pub(crate) fn step(&mut self, now_ms: u64, input: Input, store: &dyn Store) -> Vec<Output> {
         // If the clock jumps back, deadlines must not move.
         self.now_ms = self.now_ms.max(now_ms);
         if self.stopped {
@@ -272,7 +272,7 @@ impl Member {
     }
 
     /// Time of the next [`Input::Tick`], ms.
-    pub fn next_tick_ms(&self) -> u64 {
+    pub(crate) fn next_tick_ms(&self) -> u64 {
         match &self.part {
             Part::Leader(leadership) => leadership.next_tick_ms(),
             Part::Follower { .. } | Part::Candidate { .. } => self.election_due_ms,
@@ -296,32 +296,33 @@ impl Member {
 
     /// Whether the member started without a log and has not received all committed entries. Such a member votes only
     /// for members without a log.
-    pub fn is_newcomer(&self) -> bool {
+    pub(crate) fn is_newcomer(&self) -> bool {
         self.hard.newcomer
     }
 
     /// The last entry that is committed, as far as this member knows.
-    pub fn commit_index(&self) -> Index {
+    pub(crate) fn commit_index(&self) -> Index {
         self.commit
     }
 
     /// The last entry in the latest snapshot. 0 if there is no snapshot.
-    pub fn snapshot_index(&self) -> Index {
+    pub(crate) fn snapshot_index(&self) -> Index {
         self.log.snapshot().last_included_index
     }
 
     /// The first and the last entry of the log.
-    pub fn log_range(&self) -> (Index, Index) {
+    #[cfg(test)]
+    pub(crate) fn log_range(&self) -> (Index, Index) {
         (self.log.first(), self.log.last())
     }
 
     /// The metadata of a snapshot at `index`. `None` if that entry is compacted or missing.
-    pub fn snapshot_meta(&self, index: Index) -> Option<SnapshotMeta> {
+    pub(crate) fn snapshot_meta(&self, index: Index) -> Option<SnapshotMeta> {
         self.log.snapshot_meta(index)
     }
 
     /// Whether the answer to this call still matters.
-    pub fn awaits(&self, call: CallId) -> bool {
+    pub(crate) fn awaits(&self, call: CallId) -> bool {
         self.calls.contains_key(&call)
     }
 

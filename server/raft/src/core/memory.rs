@@ -9,7 +9,7 @@ use super::types::{Entry, Index, Term};
 
 /// Log, term and vote in memory.
 #[derive(Debug)]
-pub struct MemoryStore {
+pub(crate) struct MemoryStore {
     inner: Mutex<(Stored, Vec<Entry>)>,
     /// Whether writes fail, as on a full disk.
     pub full: AtomicBool,

@@ -167,21 +167,21 @@ impl RaftError {
     /// The peer or the caller has no permission.
     pub const EPERM: i32 = 1008;
     /// Another operation is in progress.
-    pub const EBUSY: i32 = 1009;
+    pub(crate) const EBUSY: i32 = 1009;
     /// There is no such peer, group or file.
-    pub const ENOENT: i32 = 1012;
+    pub(crate) const ENOENT: i32 = 1012;
     /// The disk failed.
-    pub const EIO: i32 = 1014;
+    pub(crate) const EIO: i32 = 1014;
     /// Invalid request.
-    pub const EINVAL: i32 = 1015;
+    pub(crate) const EINVAL: i32 = 1015;
     /// Timeout.
     pub const ERAFTTIMEDOUT: i32 = 10001;
     /// The state machine stopped.
-    pub const ESTATEMACHINE: i32 = 10002;
+    pub(crate) const ESTATEMACHINE: i32 = 10002;
     /// A new peer did not receive the log in time.
-    pub const ECATCHUP: i32 = 10003;
+    pub(crate) const ECATCHUP: i32 = 10003;
     /// The member is stopping.
-    pub const ESHUTDOWN: i32 = 10006;
+    pub(crate) const ESHUTDOWN: i32 = 10006;
 
     /// An error with this code and description.
     pub fn new(code: i32, message: impl Into<String>) -> Self {
@@ -212,7 +212,7 @@ pub enum MembershipChange {
 
 /// An event for a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Input {
+pub(crate) enum Input {
     /// Time has passed.
     Tick,
     /// A peer sent a request. The answer is an [`Output::Reply`].
@@ -259,13 +259,13 @@ pub enum Proposed {
 /// An action that the driver must perform. Outputs must be processed in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
-    /// Makes these changes durable, after all earlier ones. Then comes an [`Input::Persisted`].
+    /// Makes these changes durable, after all earlier ones. Then comes an `Input::Persisted`.
     Persist(Ticket, Vec<Change>),
     /// Answers the call of a peer, once all changes up to the ticket are durable.
     Reply(CallId, Response, Ticket),
     /// Calls a peer, once all changes up to the ticket are durable. Calls to one peer must be sent in this order.
     Call {
-        /// The id for [`Input::Answer`].
+        /// The id for `Input::Answer`.
         id: CallId,
         /// The peer.
         to: PeerId,
@@ -286,7 +286,7 @@ pub enum Output {
     Read(Token, Result<Index, RaftError>),
     /// The result of a transfer or a change of voters.
     Done(Token, Result<(), RaftError>),
-    /// Fetches and loads a snapshot from the leader. Then comes an [`Input::SnapshotInstalled`]. No entry is applied
+    /// Fetches and loads a snapshot from the leader. Then comes an `Input::SnapshotInstalled`. No entry is applied
     /// before.
     InstallSnapshot {
         /// Metadata of the snapshot.

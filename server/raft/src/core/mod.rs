@@ -17,7 +17,7 @@ mod leader;
 mod log;
 pub mod member;
 mod membership;
-pub mod memory;
+pub(crate) mod memory;
 pub mod message;
 mod newcomer;
 pub mod options;

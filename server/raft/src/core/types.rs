@@ -125,7 +125,7 @@ pub struct Entry {
 
 impl Entry {
     /// Bytes of its data.
-    pub fn data_len(&self) -> usize {
+    pub(crate) fn data_len(&self) -> usize {
         match &self.payload {
             Payload::Data(data) => data.len(),
             Payload::NoOp | Payload::Configuration(_) => 0,

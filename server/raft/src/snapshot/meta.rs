@@ -77,11 +77,11 @@ struct UserFileMeta {
 
 /// The record of a snapshot's files.
 #[derive(Debug, Clone, PartialEq)]
-pub struct FilesMeta(FilesPb);
+pub(crate) struct FilesMeta(FilesPb);
 
 /// Why a record cannot be parsed.
 #[derive(Debug, thiserror::Error)]
-pub enum Unreadable {
+pub(crate) enum Unreadable {
     /// The framing is wrong.
     #[error("not a record of a snapshot")]
     Framing,
@@ -95,7 +95,7 @@ pub enum Unreadable {
 
 impl FilesMeta {
     /// Creates the record of a snapshot from its files and their checksums.
-    pub fn new(meta: &SnapshotMeta, files: &[(&str, &str)]) -> Self {
+    pub(crate) fn new(meta: &SnapshotMeta, files: &[(&str, &str)]) -> Self {
         let texts = |peers: &[PeerId]| peers.iter().map(ToString::to_string).collect();
         let configuration = &meta.configuration;
         let snapshot = SnapshotMetaPb {
@@ -122,14 +122,14 @@ impl FilesMeta {
 
     /// The same with the format of its files, and with a checksum of itself.
     #[must_use]
-    pub fn in_format(self, format: Format) -> Self {
+    pub(crate) fn in_format(self, format: Format) -> Self {
         let mut record = FilesMeta(FilesPb { format: Some(format), checksum: Some(0), ..self.0 });
         record.0.checksum = Some(own_checksum(&record.to_wire()));
         record
     }
 
     /// The format of the files. `None` for official members and for formats 1 and 2.
-    pub fn format(&self) -> Option<Format> {
+    pub(crate) fn format(&self) -> Option<Format> {
         self.0.format
     }
 
@@ -137,7 +137,7 @@ impl FilesMeta {
     ///
     /// # Errors
     /// If it cannot be parsed.
-    pub fn from_wire(bytes: &[u8]) -> Result<Self, Unreadable> {
+    pub(crate) fn from_wire(bytes: &[u8]) -> Result<Self, Unreadable> {
         let record = FilesPb::decode(bytes)?;
         match record.checksum == record.format.map(|_| own_checksum(bytes)) {
             true => Ok(FilesMeta(record)),
@@ -149,7 +149,7 @@ impl FilesMeta {
     ///
     /// # Errors
     /// If it cannot be parsed.
-    pub fn from_disk(bytes: &[u8]) -> Result<Self, Unreadable> {
+    pub(crate) fn from_disk(bytes: &[u8]) -> Result<Self, Unreadable> {
         let (name, rest) = framed(bytes).ok_or(Unreadable::Framing)?;
         let (message, rest) = framed(rest).ok_or(Unreadable::Framing)?;
         if name != TYPE_NAME || !rest.is_empty() {
@@ -159,12 +159,12 @@ impl FilesMeta {
     }
 
     /// The form in messages.
-    pub fn to_wire(&self) -> Vec<u8> {
+    pub(crate) fn to_wire(&self) -> Vec<u8> {
         self.0.encode_to_vec()
     }
 
     /// The form on disk.
-    pub fn to_disk(&self) -> Vec<u8> {
+    pub(crate) fn to_disk(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for part in [TYPE_NAME, &self.to_wire()] {
             bytes.extend_from_slice(&u32::try_from(part.len()).unwrap_or(u32::MAX).to_be_bytes());
@@ -177,7 +177,7 @@ impl FilesMeta {
     ///
     /// # Errors
     /// If that part is missing or impossible.
-    pub fn snapshot(&self) -> Result<SnapshotMeta, StoreError> {
+    pub(crate) fn snapshot(&self) -> Result<SnapshotMeta, StoreError> {
         let damaged = |what: &str| StoreError::Damaged(format!("the record of a snapshot has {what}"));
         let meta = self.0.meta.as_ref().ok_or_else(|| damaged("no place in the log"))?;
         let number = |number: i64| u64::try_from(number).map_err(|_| damaged("a negative place in the log"));
@@ -197,7 +197,7 @@ impl FilesMeta {
     }
 
     /// The files of the snapshot, with their checksums where recorded.
-    pub fn files(&self) -> impl Iterator<Item = (&str, Option<String>)> {
+    pub(crate) fn files(&self) -> impl Iterator<Item = (&str, Option<String>)> {
         self.0.files.iter().map(|file| {
             let user = file.meta.as_ref().and_then(|meta| meta.user_meta.as_deref());
             let user = user.and_then(|json| serde_json::from_slice::<UserMeta>(json).ok());

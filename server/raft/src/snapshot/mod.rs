@@ -2,13 +2,13 @@
 //! checksums (compat/spec/jraft.md §5).
 //!
 //! # Layout
-//! - [`meta`]: the record of names and checksums
+//! - `meta`: the record of names and checksums
 //! - `receive`: receives a snapshot from the leader
 //!
 //! A snapshot is written to a temporary folder, which is then renamed. Incomplete ones are removed at the start.
 //! `driver::compaction` decides when one is made, and what remains of the log.
 
-pub mod meta;
+pub(crate) mod meta;
 mod receive;
 
 use std::fs::{self, File};

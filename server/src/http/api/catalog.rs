@@ -19,7 +19,7 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/v1/ns/catalog/services", services).reads(Resource::Services).reading_all(),
         Route::local("GET", "/v1/ns/catalog/service", service).reads(Resource::Service),

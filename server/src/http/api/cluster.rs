@@ -17,7 +17,7 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![Route::local("PUT", "/v1/ns/cluster", update).writes(Resource::Service)]
 }
 

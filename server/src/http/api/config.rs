@@ -32,7 +32,7 @@ pub(super) const NOT_CACHED: [(&str, &str); 3] =
     [("Pragma", "no-cache"), ("Expires", "Thu, 01 Jan 1970 00:00:00 GMT"), ("Cache-Control", "no-cache,no-store")];
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/v1/cs/configs", read).reads(Resource::Config),
         Route::local("POST", "/v1/cs/configs", publish).writes(Resource::Config),
@@ -221,7 +221,7 @@ impl Node {
     ///
     /// # Errors
     /// While all turns are taken.
-    pub fn large_transfer(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+    pub(crate) fn large_transfer(&self) -> Result<OwnedSemaphorePermit, ApiError> {
         let busy = |_| ApiError { status: 503, causes: vec!["too many large transfers at once; try again".to_owned()] };
         Arc::clone(&self.large_requests.transfers).try_acquire_owned().map_err(busy)
     }

@@ -10,7 +10,7 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/v1/console/health/readiness", readiness),
         Route::local("GET", "/v1/console/health/liveness", liveness),

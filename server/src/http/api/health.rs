@@ -13,11 +13,11 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 /// The path that an official filter derives from `health/checkers`. It passes the filter, but no controller has it.
-pub const UNREACHABLE: &str = "/v1/ns/healthcheckers";
+pub(crate) const UNREACHABLE: &str = "/v1/ns/healthcheckers";
 
 /// The endpoints. In official nodes `health/checkers` cannot be reached, because a filter knows it by another path than
 /// the dispatcher.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         // Official nodes find no name for what these change, so that nobody may do it.
         Route::forwarded("PUT", "/v1/ns/health", update).writes(Resource::Named("")),

@@ -24,7 +24,7 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 /// The endpoints, also under the legacy prefix.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::forwarded("POST", INSTANCE, register).doing(Kind::Register).writes(Resource::Service),
         Route::forwarded("PUT", INSTANCE, update).doing(Kind::Update).writes(Resource::Service),
@@ -160,13 +160,13 @@ fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 
 pub(in crate::http) fn edit(params: &Params) -> Result<Edit, NamingError> {
     let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
-    let mut edit = Edit::default();
-    edit.metadata = given("metadata").map(|text| metadata::parse(&text)).transpose()?;
-    edit.app = given("app").map(Into::into);
-    edit.weight = given("weight").map(|text| double(&text)).transpose()?;
-    edit.healthy = given("healthy").map(|text| java::lang_bool(&text));
-    edit.enabled = given("enabled").map(|text| java::lang_bool(&text));
-    Ok(edit)
+    Ok(Edit {
+        metadata: given("metadata").map(|text| metadata::parse(&text)).transpose()?,
+        app: given("app").map(Into::into),
+        weight: given("weight").map(|text| double(&text)).transpose()?,
+        healthy: given("healthy").map(|text| java::lang_bool(&text)),
+        enabled: given("enabled").map(|text| java::lang_bool(&text)),
+    })
 }
 
 fn deregister<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {

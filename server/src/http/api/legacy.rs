@@ -8,7 +8,7 @@ use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
 /// The endpoints. Official nodes guard none of these.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/v1/ns/api/srvIPXT", instance_list::srv_ipxt).reads(Resource::LegacyService),
         Route::forwarded("GET", "/v1/ns/api/clientBeat", instance_beat::client_beat)

@@ -14,30 +14,30 @@
 
 use super::routes::{Family, Route};
 
-pub mod catalog;
-pub mod cluster;
-pub mod config;
+pub(crate) mod catalog;
+pub(crate) mod cluster;
+pub(crate) mod config;
 mod config_history;
 mod config_list;
 pub(super) mod config_listener;
 pub(super) mod config_transfer;
 mod config_upload;
-pub mod console;
-pub mod health;
-pub mod instance;
+pub(crate) mod console;
+pub(crate) mod health;
+pub(crate) mod instance;
 pub(super) mod instance_beat;
 pub(super) mod instance_list;
 pub(super) mod instance_metadata;
-pub mod legacy;
-pub mod namespaces;
-pub mod roles;
-pub mod service;
+pub(crate) mod legacy;
+pub(crate) mod namespaces;
+pub(crate) mod roles;
+pub(crate) mod service;
 pub(super) mod service_list;
 mod subscribers;
-pub mod users;
+pub(crate) mod users;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     [
         Family::NamingV1.of([
             instance::routes(),

@@ -23,7 +23,7 @@ const ABSENT: &str = "Cannot invoke \"com.alibaba.nacos.config.server.model.Tena
                       \"tenantInfo\" is null";
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", PATH, read),
         Route::local("POST", PATH, create).writes(NAMESPACES),

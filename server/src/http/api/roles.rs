@@ -17,7 +17,7 @@ const ROLES: Resource = Resource::Named("console/roles");
 const PERMISSIONS: Resource = Resource::Named("console/permissions");
 
 /// The endpoints. Without logins, operators call them from their addresses.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     [
         Route::local("GET", "/v1/auth/roles", list).reads(ROLES),
         Route::local("GET", "/v1/auth/roles/search", search).reads(ROLES),

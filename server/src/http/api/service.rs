@@ -20,7 +20,7 @@ use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("POST", "/v1/ns/service", create).writes(Resource::Service),
         Route::local("DELETE", "/v1/ns/service", remove).writes(Resource::Service),

@@ -21,7 +21,7 @@ use crate::node::Node;
 const USERS: Resource = Resource::Named("console/users");
 
 /// The endpoints, under both prefixes. Without logins, operators manage users from their addresses.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     macro_rules! both {
         ($($method:literal $path:literal $handler:ident),* $(,)?) => {
             [$(

@@ -53,12 +53,12 @@ pub struct Malformed;
 
 impl Transfer {
     /// A body with this length.
-    pub fn sized(bytes: u64) -> Self {
+    pub(crate) fn sized(bytes: u64) -> Self {
         Transfer { place: Place::Sized(bytes), ignored: 0 }
     }
 
     /// A body in chunks.
-    pub fn chunked() -> Self {
+    pub(crate) fn chunked() -> Self {
         Transfer { place: Place::Size { digits: 0, size: 0 }, ignored: 0 }
     }
 

@@ -62,7 +62,7 @@ impl Head {
     }
 
     /// Whether the client waits for `100 Continue` before it sends the body.
-    pub fn expects_continue(&self) -> bool {
+    pub(crate) fn expects_continue(&self) -> bool {
         self.version == Version::HTTP_11 && self.headers.get("expect").is_some()
     }
 

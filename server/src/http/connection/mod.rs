@@ -3,13 +3,13 @@
 //!
 //! # Layout
 //! - [`head`]: request line and headers
-//! - [`body`]: lengths and chunks
+//! - `body`: lengths and chunks
 //! - `answer`: status line, headers and framing of answers
 //! - `streamed`: bodies that are too large for memory
 //! - this file: the connection, with its timeouts and its memory
 
 mod answer;
-pub mod body;
+pub(crate) mod body;
 pub mod head;
 mod streamed;
 

@@ -73,9 +73,11 @@ impl<'a> Call<'a> {
         const REFUSAL: &str = "serverSpecification or toolSpecification is invalid. Can't be parsed.";
         self.node.naming.check_parameter(Parameter::McpName, self.text("mcpName"))?;
         self.field("serverSpecification", "McpServerBasicInfo")?;
-        let mut release = mcp::Release::default();
-        release.server = self.document("serverSpecification", REFUSAL)?.unwrap_or_default();
-        release.tools = self.document("toolSpecification", REFUSAL)?;
+        let mut release = mcp::Release {
+            server: self.document("serverSpecification", REFUSAL)?.unwrap_or_default(),
+            tools: self.document("toolSpecification", REFUSAL)?,
+            endpoint: None,
+        };
         if release.server.name.is_empty() {
             self.text("mcpName").clone_into(&mut release.server.name);
         }

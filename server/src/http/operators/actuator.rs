@@ -19,7 +19,7 @@ use crate::node::Node;
 const PROMETHEUS: &str = "text/plain; version=0.0.4;charset=utf-8";
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/actuator", links),
         Route::local("GET", "/actuator/health", health),

@@ -15,10 +15,10 @@ use crate::http::streams::Download;
 use crate::node::Node;
 
 /// The path of the endpoint.
-pub const PATH: &str = "/v1/core/ops/backup";
+pub(crate) const PATH: &str = "/v1/core/ops/backup";
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![Route::local("GET", PATH, backup).meant_for(Caller::Operator).writes(Resource::Named(resource::ADMIN))]
 }
 

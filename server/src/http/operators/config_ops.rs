@@ -11,7 +11,7 @@ use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/v1/cs/health", health),
         Route::local("POST", "/v1/cs/ops/localCache", local_cache).meant_for(Caller::Operator),

@@ -17,7 +17,7 @@ use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("GET", "/v1/core/cluster/self", own),
         Route::local("GET", "/v1/core/cluster/nodes", nodes),

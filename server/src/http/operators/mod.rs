@@ -12,16 +12,16 @@
 
 use super::routes::{Family, Route};
 
-pub mod actuator;
-pub mod backup;
-pub mod config_ops;
-pub mod core_cluster;
+pub(crate) mod actuator;
+pub(crate) mod backup;
+pub(crate) mod config_ops;
+pub(crate) mod core_cluster;
 pub(crate) mod host_load;
-pub mod operator;
-pub mod status_page;
+pub(crate) mod operator;
+pub(crate) mod status_page;
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     [
         Family::NamingV1.of([operator::routes()]),
         Family::ConfigV1.of([config_ops::routes()]),

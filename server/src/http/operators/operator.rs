@@ -14,7 +14,7 @@ use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
 
 /// The endpoints, under both prefixes. Everybody may use those that only read or have no effect.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     macro_rules! both {
         ($($method:literal $path:literal $handler:ident),* $(,)?) => {
             vec![$(

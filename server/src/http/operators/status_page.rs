@@ -31,7 +31,7 @@ const STYLE: &str = include_str!("status_page.css");
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'";
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     ["/", "/index.html"].map(|path| Route::local("GET", path, page).reads(Resource::Everything).reading_all()).to_vec()
 }
 

@@ -9,7 +9,7 @@ use crate::http::routes::{Answer, Family, Route};
 use crate::node::Node;
 
 /// The endpoints, under both prefixes. The second prefix lies outside the naming filters.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     macro_rules! both {
         ($($method:literal $path:literal),* $(,)?) => {
             vec![$(

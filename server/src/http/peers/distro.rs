@@ -25,7 +25,7 @@ const SYNC_CHECKSUM: &str = "syncChecksum(java.lang.String,java.util.Map<java.la
 const GET: &str = "get(java.lang.String) throws java.lang.Exception";
 
 /// The endpoints. Everybody may read, because clients can list the same instances.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::local("PUT", "/v1/ns/distro/datum", put_datum).meant_for(Caller::Member),
         Route::local("PUT", "/v1/ns/distro/checksum", put_checksum).meant_for(Caller::Member),

@@ -1,5 +1,5 @@
 //! `POST service/status`: the checksums of a member's services, by which official members exchange health
-//! (compat/spec/naming-api.md §9.9, [`tandem_distro::health_sync`]).
+//! (compat/spec/naming-api.md §9.9, `tandem_distro::health_sync`).
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ struct Report {
 bean!(Report = Report::default(); "clientIP" => client_ip, "statuses" => statuses);
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![Route::local("POST", "/v1/ns/service/status", status).meant_for(Caller::Member)]
 }
 

@@ -1,22 +1,22 @@
 //! Endpoints for members. Other callers are answered as well, because an official member behind address translation
 //! looks like one. Their messages count only if the member concerned confirms them
-//! ([`Caller::Member`](super::routes::Caller::Member)).
+//! (`Caller::Member`).
 //!
 //! # Layout
-//! - [`distro`]: `DistroController`, instance lists and their checksums
+//! - `distro`: `DistroController`, instance lists and their checksums
 //! - `tandem`: changes and beats of other Tandem nodes
-//! - [`report`]: what a member says of itself
-//! - [`config`]: changes of configurations in a shared database
-//! - [`health_report`]: health of persistent instances
-//! - [`before_jraft`]: `RaftController`, the consensus protocol before 1.4
+//! - `report`: what a member says of itself
+//! - `config`: changes of configurations in a shared database
+//! - `health_report`: health of persistent instances
+//! - `before_jraft`: `RaftController`, the consensus protocol before 1.4
 
 use super::routes::{Family, Route};
 
-pub mod before_jraft;
+pub(crate) mod before_jraft;
 pub mod config;
-pub mod distro;
-pub mod health_report;
-pub mod report;
+pub(crate) mod distro;
+pub(crate) mod health_report;
+pub(crate) mod report;
 mod tandem;
 
 /// The endpoints.

@@ -27,7 +27,7 @@ const SIGNATURE: &str = "public com.alibaba.nacos.common.model.RestResult<java.l
                          cluster.Member)";
 
 /// The endpoints.
-pub fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     vec![Route::local("POST", "/v1/core/cluster/report", report).meant_for(Caller::Member)]
 }
 
