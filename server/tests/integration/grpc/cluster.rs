@@ -90,7 +90,11 @@ async fn moves_with_its_client(peer: Peer) {
     let url =
         format!("http://{}/nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.9&port=1", second.settings.address());
     assert_eq!(reqwest::Client::new().delete(url).send().await.unwrap().status(), 200);
-    assert_eq!(ports(second, &name), [1]);
+    match peer {
+        Peer::Tandem => assert_eq!(ports(second, &name), [1]),
+        // By the rules of 1.4 the removal takes effect, and the stand-in registers the instance again.
+        Peer::Official => soon("back", async || ports(second, &name) == [1]).await,
+    }
     // The client moves to the other member before this one notices.
     let moved = Client::start(second.settings.grpc_port().unwrap()).await;
     moved.done("InstanceRequest", registration(&name, 1)).await;
