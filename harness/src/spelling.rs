@@ -1,9 +1,7 @@
 //! Finds the nearest known spelling of an unknown word.
 
-pub use tandem_cli::sentence;
-
 /// The known word that `wrong` was most likely meant to be; nothing when none is near.
-pub fn nearest<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn nearest<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let wrong = wrong.to_lowercase();
     // At most one error in three letters: beyond that a hint misleads more often than it helps.
     let slips_max = wrong.chars().count().div_ceil(3).min(4);
@@ -16,12 +14,12 @@ pub fn nearest<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
 }
 
 /// `; did you mean "…"?` or an empty text, to end a sentence about an unknown word.
-pub fn hint<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn hint<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     nearest(wrong, known).map(|word| format!("; did you mean {word:?}?")).unwrap_or_default()
 }
 
 /// An error of serde about an unknown field or variant, with the nearest of those it names as expected.
-pub fn with_hint(error: impl std::fmt::Display) -> anyhow::Error {
+pub(crate) fn with_hint(error: impl std::fmt::Display) -> anyhow::Error {
     let text = error.to_string();
     let message = text.trim_end();
     // "unknown field `at_mst`, expected one of `what`, `at_most`": every second piece stands between backticks.
@@ -49,7 +47,7 @@ mod tests {
                 .arg(clap::Arg::new("profile").long("profile").value_parser(["quick", "full"]))
                 .arg(clap::Arg::new("dir").required(true))
         };
-        let told = |words: &[&str]| sentence(&command().try_get_matches_from(words).unwrap_err());
+        let told = |words: &[&str]| tandem_cli::sentence(&command().try_get_matches_from(words).unwrap_err());
         assert_eq!(
             told(&["x", "--profil", "quick"]),
             "unexpected argument '--profil' found; did you mean '--profile'?"

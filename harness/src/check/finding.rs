@@ -54,7 +54,7 @@ named! {
 
 impl Check {
     /// The check with the given name.
-    pub fn of_name(name: &str) -> Option<Self> {
+    pub(crate) fn of_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
     }
 
@@ -65,7 +65,7 @@ impl Check {
 
     /// Whether a scenario that names no checks demands this check. The other checks are measurements until a scenario
     /// names them.
-    pub fn is_default(self) -> bool {
+    pub(crate) fn is_default(self) -> bool {
         !matches!(self, Check::Availability | Check::SyncLatency | Check::LinearizableReads | Check::WritePause)
     }
 }
@@ -124,7 +124,7 @@ impl Figure {
     }
 
     /// Median, 99th percentile and largest value; `None` without values.
-    pub fn quantiles(&self) -> Option<[f64; 3]> {
+    pub(crate) fn quantiles(&self) -> Option<[f64; 3]> {
         let mut values = self.values.clone();
         values.sort_by(f64::total_cmp);
         let at = |share: f64| values.get(((values.len() as f64 * share).ceil() as usize).max(1) - 1).copied();
@@ -200,7 +200,7 @@ impl Finding {
     }
 
     /// Whether there are no problems except missing answers of official nodes in a mixed cluster.
-    pub fn is_but_silence(&self) -> bool {
+    pub(crate) fn is_but_silence(&self) -> bool {
         self.count == 0 && self.of_silence == self.unknown.len()
     }
 

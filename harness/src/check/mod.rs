@@ -39,7 +39,6 @@ mod zombie;
 
 pub use finding::{Check, Evidence, Figure, Finding, Verdict, Violation};
 pub(crate) use replacement::RENEWAL;
-pub use visibility::Visible;
 
 use history_index::HistoryIndex;
 
@@ -100,12 +99,6 @@ pub fn judge(events: &[Event]) -> Option<Judgement> {
         samples: curves::samples(&history),
         verdict,
     })
-}
-
-/// How long every change took until each node except the acknowledging one showed it, according to the looks. The
-/// result is empty when the history has no header.
-pub fn visible(events: &[Event]) -> Vec<Visible> {
-    HistoryIndex::new(events).map(|it| visibility::visible(&it)).unwrap_or_default()
 }
 
 fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {

@@ -7,13 +7,13 @@ use crate::results::{Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolati
 
 impl Judgement {
     /// Time from the heal until the last node agreed; `None` when a node did not agree or was not observed.
-    pub fn recovery_us(&self) -> Option<Us> {
+    pub(crate) fn recovery_us(&self) -> Option<Us> {
         let agreed = self.finding(Check::Agreement)?.figures.iter().filter(|it| it.what == agreement::AGREED);
         (agreed.count() == self.header.nodes.len()).then(|| self.longest(agreement::AGREED)).flatten()
     }
 
     /// Time from the heal to the end, if agreement was demanded but a node never agreed.
-    pub fn unrecovered_us(&self) -> Option<Us> {
+    pub(crate) fn unrecovered_us(&self) -> Option<Us> {
         self.finding(Check::Agreement).filter(|it| it.is_demanded)?;
         self.longest(agreement::WATCHED)
     }

@@ -7,7 +7,7 @@ use crate::history::{Phase, Us};
 
 /// A change as seen at another node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Visible {
+struct Visible {
     /// Number of the instance.
     pub instance: u32,
     /// Whether the change is a registration; otherwise it is a deregistration.
@@ -25,7 +25,7 @@ pub struct Visible {
 
 /// Measures every registration and deregistration at every node except the acknowledging one, according to the looks.
 /// The resolution is the time between two looks at a service of a node.
-pub(super) fn visible(history: &HistoryIndex<'_>) -> Vec<Visible> {
+fn visible(history: &HistoryIndex<'_>) -> Vec<Visible> {
     let mut all = Vec::new();
     for (index, lifetime) in history.lifetimes.iter().enumerate() {
         let instance = index as u32;

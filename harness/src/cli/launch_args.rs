@@ -19,7 +19,7 @@ pub(super) const SETUP_HELP: &str = "Give each cluster a database, with some of 
 
 /// Flags of every subcommand that launches targets.
 #[derive(Debug, Clone, Args)]
-pub struct LaunchArgs {
+pub(crate) struct LaunchArgs {
     /// Unpacked official distribution to start `nacos` nodes from
     #[arg(long, value_name = "DIR")]
     pub nacos_home: Option<PathBuf>,
@@ -48,7 +48,7 @@ pub struct LaunchArgs {
 
 /// Where real Nacos comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Reference {
+pub(crate) enum Reference {
     /// Docker when an engine answers, else Maven
     Auto,
     /// The official image
@@ -59,7 +59,7 @@ pub enum Reference {
 
 /// Mode of a target of one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum SingleMode {
+pub(crate) enum SingleMode {
     /// Without peers
     Standalone,
     /// A cluster of one
@@ -77,7 +77,7 @@ impl LaunchArgs {
     }
 
     /// The options these flags stand for, with progress on standard error.
-    pub fn options(&self) -> LaunchOptions {
+    pub(crate) fn options(&self) -> LaunchOptions {
         LaunchOptions {
             work_dir: self.work_dir.clone(),
             single_mode: match self.mode {

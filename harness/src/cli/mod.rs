@@ -41,7 +41,7 @@ use crate::cluster::network;
 use crate::cluster::secrets;
 use crate::experiment::load::workers;
 
-pub use launch_args::LaunchArgs;
+pub(crate) use launch_args::LaunchArgs;
 
 /// Exit code for a run that could not take place.
 const COULD_NOT_RUN: u8 = 2;

@@ -8,7 +8,7 @@ use crate::client::tls::Tls;
 use crate::client::{Access, Api, Credentials, Protocol};
 
 /// The namespace in which the harness works at a running cluster, unless the user names one.
-pub const OWN_NAMESPACE: &str = "tandem-harness";
+pub(crate) const OWN_NAMESPACE: &str = "tandem-harness";
 
 /// Name and password of the administrator of a new server.
 pub(super) const FIRST_USER: &str = "nacos";
@@ -16,7 +16,7 @@ pub(super) const FIRST_USER: &str = "nacos";
 const OWN_ADMINISTRATOR: (&str, &str) = ("rehearsal", "$2a$10$Qm9vdHN0cmFwUmVoZWFycuBg.Zvp74CsV.izwUFWCJRlrNuLfy7Mm");
 
 /// The switch for authentication in every version.
-pub const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
+pub(crate) const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
 
 /// The switches for logins that are on by default from Nacos 3.0 on.
 pub(crate) const OPERATORS_LOG_IN: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
@@ -69,7 +69,7 @@ pub struct AccessOptions {
 
 impl AccessOptions {
     /// Has every second client of a scenario over gRPC speak HTTP v1.
-    pub fn add_http_clients(&mut self) {
+    pub(crate) fn add_http_clients(&mut self) {
         self.has_http_clients = true;
     }
 

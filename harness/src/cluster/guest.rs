@@ -41,7 +41,7 @@ const ABSENT: [u16; 4] = [404, 405, 410, 501];
 /// The kinds of data, in the order of their removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Sort {
+pub(crate) enum Sort {
     /// A service with its instances.
     Service,
     /// A configuration.
@@ -52,7 +52,7 @@ pub enum Sort {
 
 /// A service, a configuration or a namespace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Item {
+pub(crate) struct Item {
     /// Its kind.
     pub sort: Sort,
     /// Id of the namespace; empty for the default one.
@@ -65,7 +65,7 @@ pub struct Item {
 
 /// The result of a removal.
 #[derive(Debug, Default)]
-pub struct Swept {
+pub(crate) struct Swept {
     /// Number of items that are gone.
     pub removed: usize,
     /// The items that remain.
@@ -73,7 +73,7 @@ pub struct Swept {
 }
 
 /// Whether a benchmark or a scenario gave this name: `t`, the 14 digits of its start, and a hyphen.
-pub fn is_of_a_run(name: &str) -> bool {
+pub(crate) fn is_of_a_run(name: &str) -> bool {
     static TAG: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"^t20[0-9]{12}-").ok());
     TAG.as_ref().is_some_and(|it| it.is_match(name))
 }
@@ -83,7 +83,7 @@ pub fn is_of_a_run(name: &str) -> bool {
 ///
 /// # Errors
 /// When a node does not answer.
-pub async fn sweep_runs(nodes: &[Node], namespace: &str, is_chosen: impl Fn(&str) -> bool) -> Result<Swept> {
+pub(crate) async fn sweep_runs(nodes: &[Node], namespace: &str, is_chosen: impl Fn(&str) -> bool) -> Result<Swept> {
     let mut all = Swept::default();
     for guest in nodes.iter().map(Guest::at) {
         let list = async || {
@@ -100,13 +100,13 @@ pub async fn sweep_runs(nodes: &[Node], namespace: &str, is_chosen: impl Fn(&str
 
 /// The harness at one node of a running cluster.
 #[derive(Debug)]
-pub struct Guest(NacosClient);
+pub(crate) struct Guest(NacosClient);
 
 type Params<'a> = [(&'a str, &'a str)];
 
 impl Guest {
     /// A guest with the node's credentials.
-    pub fn at(node: &Node) -> Self {
+    pub(crate) fn at(node: &Node) -> Self {
         Self(node.client())
     }
 
@@ -114,7 +114,7 @@ impl Guest {
     ///
     /// # Errors
     /// When the node does not answer, or lets this user list no services.
-    pub async fn everything(&self, namespaces: &BTreeSet<String>) -> Result<BTreeSet<Item>> {
+    pub(crate) async fn everything(&self, namespaces: &BTreeSet<String>) -> Result<BTreeSet<Item>> {
         let listed = self.either(Method::GET, ["/v1/console/namespaces", "/v3/admin/core/namespace/list"], &[]).await?;
         let mut items = BTreeSet::new();
         for it in
@@ -134,7 +134,7 @@ impl Guest {
     ///
     /// # Errors
     /// As for [`Self::everything`].
-    pub async fn in_namespace(&self, namespace: &str, data_ids: &str) -> Result<BTreeSet<Item>> {
+    pub(crate) async fn in_namespace(&self, namespace: &str, data_ids: &str) -> Result<BTreeSet<Item>> {
         let item = |sort, group: &str, name: &str| Item {
             sort,
             namespace: namespace.to_owned(),
@@ -170,7 +170,7 @@ impl Guest {
     ///
     /// # Errors
     /// When the node does not answer.
-    pub async fn sweep(&self, list: impl AsyncFn() -> Result<BTreeSet<Item>>) -> Result<Swept> {
+    pub(crate) async fn sweep(&self, list: impl AsyncFn() -> Result<BTreeSet<Item>>) -> Result<Swept> {
         let mut left = list().await?;
         let found = left.len();
         for pass in 0..PASSES {

@@ -177,7 +177,7 @@ async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>)
 ///
 /// # Errors
 /// When a version is not available.
-pub async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<()> {
+pub(crate) async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<()> {
     for group in &spec.groups {
         if let Some(kubernetes) = options.kubernetes.as_ref().filter(|_| spec.urls().is_none()) {
             kubernetes.image_of(&group.kind)?;

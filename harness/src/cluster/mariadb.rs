@@ -17,7 +17,7 @@ use super::{LaunchOptions, dump, java, launch};
 use crate::cluster::guard::Guard;
 
 /// The property that chooses the database of a node.
-pub const PLATFORM: &str = "spring.datasource.platform";
+pub(crate) const PLATFORM: &str = "spring.datasource.platform";
 
 /// Time in which the server must accept connections.
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -34,7 +34,7 @@ const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE ut
 
 /// A running database server on a free port. It ends when dropped.
 #[derive(Debug)]
-pub struct MariaDb {
+pub(crate) struct MariaDb {
     address: SocketAddr,
     // Dropped in this order: the process before its files.
     process: Running,
@@ -48,7 +48,7 @@ impl MariaDb {
     }
 
     /// Whether this machine has the server.
-    pub fn is_installed() -> bool {
+    pub(crate) fn is_installed() -> bool {
         program("mariadbd").is_ok()
     }
 
@@ -56,7 +56,7 @@ impl MariaDb {
     ///
     /// # Errors
     /// When it is not installed or does not start.
-    pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
+    pub(crate) async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
         let database = Self::start_with(String::new(), None, options).await?;
         let schema = options.setup.clone().and_then(|setup| setup.schema);
         if options.access.authenticates && schema.is_some_and(|version| version.starts_with("3.")) {

@@ -25,13 +25,13 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use tempfile::TempDir;
 
-pub mod access;
+pub(crate) mod access;
 mod control;
 pub(crate) mod docker;
 mod dump;
 mod former;
-pub mod guard;
-pub mod guest;
+pub(crate) mod guard;
+pub(crate) mod guest;
 mod hang;
 mod interrupt;
 pub(crate) mod java;
@@ -39,26 +39,26 @@ pub mod kubernetes;
 mod launch;
 mod local;
 mod log_mark;
-pub mod mariadb;
+pub(crate) mod mariadb;
 pub(crate) mod nacos;
 pub(crate) mod nacos2;
 pub mod nemesis;
 pub mod network;
-pub mod options;
+pub(crate) mod options;
 pub(crate) mod ports;
 pub(crate) mod process;
 pub(crate) mod procfs;
-pub mod progress;
+pub(crate) mod progress;
 mod ready;
 mod reconfigure;
-pub mod recorder;
+pub(crate) mod recorder;
 pub(crate) mod reference;
-pub mod remote;
+pub(crate) mod remote;
 pub(crate) mod ring;
 mod rnacos;
 mod runtime;
 mod seat;
-pub mod secrets;
+pub(crate) mod secrets;
 pub(crate) mod setup;
 pub mod spec;
 mod swap;
@@ -66,12 +66,14 @@ mod tandem;
 mod wait;
 
 pub(crate) use hang::HangWatch;
-pub use interrupt::interrupted;
+pub(crate) use interrupt::interrupted;
+pub(crate) use launch::check_versions;
 pub(crate) use launch::missing_tools;
-pub use launch::{check_versions, launch, obtain};
+pub use launch::{launch, obtain};
 pub(crate) use log_mark::LogMark;
 pub use options::{LaunchOptions, Mode, Network, ReferenceChoice};
-pub use progress::{Progress, Silent, stderr_progress};
+pub(crate) use progress::stderr_progress;
+pub use progress::{Progress, Silent};
 pub use reference::cache_dir;
 #[cfg(test)]
 pub(crate) use remote::remote_node;
@@ -164,7 +166,7 @@ impl Node {
     }
 
     /// Whether the node serves clients that speak gRPC. Official servers do so from 2.0 on.
-    pub fn serves_grpc(&self) -> bool {
+    pub(crate) fn serves_grpc(&self) -> bool {
         match self.kind {
             NodeKind::Tandem | NodeKind::Url => true,
             _ => !spec::is_first_generation(self.version.trim_start_matches('v')),
@@ -215,7 +217,7 @@ fn is_of_jraft(version: &str) -> bool {
 
 impl Cluster {
     /// The description of the cluster in the results.
-    pub fn described(&self) -> Target {
+    pub(crate) fn described(&self) -> Target {
         let node = |it: &Node| TargetNode {
             kind: it.kind.name().to_owned(),
             version: it.version.clone(),
@@ -270,7 +272,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the cluster was not launched with [`LaunchOptions::record`].
-    pub fn recorder(&self) -> anyhow::Result<&Recorder> {
+    pub(crate) fn recorder(&self) -> anyhow::Result<&Recorder> {
         self.recorder.as_ref().with_context(|| format!("what the members of {} say is not recorded", self.target))
     }
 
@@ -291,7 +293,7 @@ impl Cluster {
     }
 
     /// Whether the nodes are pods that the harness started.
-    pub fn is_on_kubernetes(&self) -> bool {
+    pub(crate) fn is_on_kubernetes(&self) -> bool {
         self.namespace.is_some() && self.can(0, Capability::Control).is_ok()
     }
 

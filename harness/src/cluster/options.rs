@@ -19,7 +19,7 @@ use super::spec::TargetSpec;
 
 /// Default time limit for a start. The slowest observed start took 110 s, on a machine with load 40
 /// (`compat/spec/reference-targets.md` §6).
-pub const READY_TIMEOUT: Duration = Duration::from_secs(180);
+pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The property with the delay of a push, in ms, from Nacos 2.0 on.
 pub(crate) const PUSH_DELAY: &str = "nacos.naming.push.pushTaskDelay";

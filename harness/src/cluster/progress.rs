@@ -34,14 +34,14 @@ impl Progress for Silent {
 }
 
 /// Progress messages on standard error: a spinner on a terminal, otherwise plain lines.
-pub fn stderr_progress() -> Arc<dyn Progress> {
+pub(crate) fn stderr_progress() -> Arc<dyn Progress> {
     use std::io::IsTerminal;
     if std::io::stderr().is_terminal() { Arc::new(Spinner::new()) } else { Arc::new(PlainLines::default()) }
 }
 
 /// A status line at the bottom of a terminal.
 #[derive(Debug)]
-pub struct Spinner {
+pub(crate) struct Spinner {
     bar: ProgressBar,
 }
 
@@ -89,7 +89,7 @@ impl Drop for Spinner {
 
 /// Plain lines for logs and pipes. A repeated status is printed once, and at most one status every two seconds.
 #[derive(Debug, Default)]
-pub struct PlainLines {
+pub(crate) struct PlainLines {
     last: Mutex<Option<(Instant, String)>>,
 }
 

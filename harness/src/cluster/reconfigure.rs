@@ -38,7 +38,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the node is not ours, or the file cannot be written.
-    pub async fn touch_members(&self, i: usize) -> anyhow::Result<()> {
+    pub(crate) async fn touch_members(&self, i: usize) -> anyhow::Result<()> {
         let runtime = self.runtimes.get(i).with_context(|| format!("{} has no node {i}", self.target))?;
         runtime.write_members(&format!("# written again\n{}", lines(&self.members))).await
     }
@@ -74,15 +74,10 @@ impl Cluster {
     }
 
     /// Stops a node, and starts another kind of server with the same address and an empty folder. Does not wait until
-    /// the cluster is ready; see [`Self::wait_ready`].
+    /// the cluster is ready; see [`Self::wait_ready`]. Returns when the old node had ended.
     ///
     /// # Errors
     /// When the node is not ours, or no such server can be started.
-    pub async fn replace_node(&mut self, i: usize, kind: &Kind, options: &LaunchOptions) -> anyhow::Result<()> {
-        self.replace_by_empty(i, kind, options).await.map(drop)
-    }
-
-    /// The same. Returns when the old node had ended.
     pub(super) async fn replace_by_empty(
         &mut self,
         i: usize,
@@ -120,7 +115,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the nodes are not ours, or there is no such server.
-    pub async fn prepare_upgrade(&mut self, options: &LaunchOptions) -> anyhow::Result<()> {
+    pub(crate) async fn prepare_upgrade(&mut self, options: &LaunchOptions) -> anyhow::Result<()> {
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         if let Launcher::Tandem(tandem) = find_one(&Kind::Tandem, options, &guard).await?.as_ref() {
             self.upgrade = Some(tandem.clone());
@@ -133,7 +128,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When the node runs no former commit, or [`Self::prepare_upgrade`] was not called.
-    pub async fn upgrade_node(&mut self, i: usize) -> anyhow::Result<()> {
+    pub(crate) async fn upgrade_node(&mut self, i: usize) -> anyhow::Result<()> {
         let tandem = self.upgrade.clone().context("no upgrade was prepared")?;
         ensure!(self.node(i)?.is_former, "node {i} of {} runs no former commit", self.target);
         self.stop_node(i).await?;

@@ -36,7 +36,7 @@ pub(super) async fn join(spec: &TargetSpec, urls: &[String], options: &LaunchOpt
 ///
 /// # Errors
 /// When a node cannot be reached, has a certificate that is not trusted, or refuses the credentials.
-pub async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>> {
+pub(crate) async fn reach(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>> {
     let mut nodes = nodes(urls, options)?;
     for node in &mut nodes {
         greet(node).await?;
@@ -99,7 +99,7 @@ async fn is_console(node: &Node) -> bool {
 /// Whether today's official client would speak gRPC to every node of a target. Running nodes are asked. Containers and
 /// former commits count as nodes without gRPC, because only their start would tell. So does r-nacos, whose gRPC port the
 /// harness puts where members have theirs.
-pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
+pub(crate) async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
     if let Some(urls) = spec.urls() {
         let Ok(nodes) = nodes(urls, &options.access) else { return false };
         let connected = join_all(nodes.iter().map(|it| Connection::with_stream(&it.address, &it.access))).await;

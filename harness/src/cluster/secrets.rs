@@ -8,7 +8,7 @@ use percent_encoding::percent_decode_str;
 use regex::Regex;
 
 /// A user and, if the URL has one, the password.
-pub type UserInfo = (String, Option<String>);
+pub(crate) type UserInfo = (String, Option<String>);
 
 /// Parts of the names of properties whose values are secret.
 const SECRET_PROPERTIES: [&str; 4] = ["password", "secret", "identity.value", "db.url"];
@@ -22,7 +22,7 @@ static URL_START: LazyLock<Option<Regex>> =
 
 /// Removes `USER:PASSWORD@` from the URLs in a command line. Returns the other words, and the users by `HOST[:PORT]`.
 /// The password ends at the last `@` of its URL, so it needs no escaping; `%XX` is decoded.
-pub fn take_out(words: impl IntoIterator<Item = OsString>) -> (Vec<OsString>, BTreeMap<String, UserInfo>) {
+pub(crate) fn take_out(words: impl IntoIterator<Item = OsString>) -> (Vec<OsString>, BTreeMap<String, UserInfo>) {
     let mut users = BTreeMap::new();
     let mut after_property = false;
     let clean = |word: OsString| {
@@ -58,7 +58,7 @@ fn without_users(word: &str, users: &mut BTreeMap<String, UserInfo>) -> String {
 }
 
 /// A command line for a report: a user from a URL becomes `--user`, and secret properties are masked.
-pub fn shown(words: impl IntoIterator<Item = OsString>) -> String {
+pub(crate) fn shown(words: impl IntoIterator<Item = OsString>) -> String {
     let (words, users) = take_out(words);
     let masked = |word: &OsString| {
         let word = word.to_string_lossy();

@@ -20,14 +20,14 @@ use crate::client::Protocol;
 use crate::spelling;
 
 /// Most nodes of one group: more would not fit a machine, and a typing slip must not start a thousand servers.
-pub const GROUP_NODES_MAX: usize = 64;
+pub(crate) const GROUP_NODES_MAX: usize = 64;
 
 /// The suffixes that name a protocol.
 const PROTOCOLS: [(&str, Protocol); 4] =
     [("grpc", Protocol::Grpc), ("v1", Protocol::V1), ("v2", Protocol::V2), ("v3", Protocol::V3)];
 
 /// The suffix of [`TargetSpec::is_tuned`].
-pub const TUNED: &str = "tuned";
+pub(crate) const TUNED: &str = "tuned";
 
 /// A cluster to measure, as written on the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -130,17 +130,17 @@ impl TargetSpec {
     }
 
     /// A cluster of these groups.
-    pub fn of_groups(groups: Vec<Group>) -> Self {
+    pub(crate) fn of_groups(groups: Vec<Group>) -> Self {
         Self { groups, protocol: None, is_tuned: false }
     }
 
     /// Number of nodes of the whole cluster.
-    pub fn node_count(&self) -> usize {
+    pub(crate) fn node_count(&self) -> usize {
         self.groups.iter().map(|group| group.nodes()).sum()
     }
 
     /// The kind of each node, in node order; the kind of every node of a `url:` group is that group's.
-    pub fn node_kinds(&self) -> impl Iterator<Item = &Kind> {
+    pub(crate) fn node_kinds(&self) -> impl Iterator<Item = &Kind> {
         self.groups.iter().flat_map(|group| std::iter::repeat_n(&group.kind, group.nodes()))
     }
 
@@ -153,17 +153,17 @@ impl TargetSpec {
     }
 
     /// Whether every node is this project's own.
-    pub fn is_all_tandem(&self) -> bool {
+    pub(crate) fn is_all_tandem(&self) -> bool {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Tandem | Kind::Former(_)))
     }
 
     /// Whether a node runs the server of a former commit.
-    pub fn has_former(&self) -> bool {
+    pub(crate) fn has_former(&self) -> bool {
         self.node_kinds().any(|kind| matches!(kind, Kind::Former(_)))
     }
 
     /// Whether every node can be started as a process of this machine.
-    pub fn is_of_processes(&self) -> bool {
+    pub(crate) fn is_of_processes(&self) -> bool {
         self.node_kinds().all(|kind| matches!(kind, Kind::Tandem | Kind::Former(_) | Kind::Nacos(_) | Kind::Rnacos(_)))
     }
 
@@ -171,7 +171,7 @@ impl TargetSpec {
     ///
     /// # Errors
     /// When they cannot; the message is the reason.
-    pub fn check_members(&self) -> Result<(), String> {
+    pub(crate) fn check_members(&self) -> Result<(), String> {
         let (apart, official): (Vec<_>, Vec<_>) = self.node_kinds().partition(|kind| matches!(kind, Kind::Rnacos(_)));
         match (apart.first(), official.first()) {
             (Some(apart), Some(official)) => {
@@ -182,7 +182,7 @@ impl TargetSpec {
     }
 
     /// Whether every node is real Nacos started by us as a process.
-    pub fn is_all_nacos(&self) -> bool {
+    pub(crate) fn is_all_nacos(&self) -> bool {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Nacos(_)))
     }
 
@@ -193,13 +193,13 @@ impl TargetSpec {
 }
 
 /// Whether a version of Nacos is before 2.0.
-pub fn is_first_generation(version: &str) -> bool {
+pub(crate) fn is_first_generation(version: &str) -> bool {
     version.starts_with("1.")
 }
 
 impl Kind {
     /// Whether this is real Nacos before 2.0, as the default version is.
-    pub fn is_nacos_1(&self) -> bool {
+    pub(crate) fn is_nacos_1(&self) -> bool {
         matches!(self, Self::Nacos(version) if version.as_deref().is_none_or(is_first_generation))
     }
 }

@@ -22,7 +22,7 @@ const FLOOR_MIN: Duration = Duration::from_secs(6);
 
 /// Limits of steps.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Limits {
+pub(crate) struct Limits {
     /// Limits of steps that can be shortened.
     pub elastic: Duration,
     /// Limits of steps of a fixed size.
@@ -31,12 +31,12 @@ pub struct Limits {
 
 impl Limits {
     /// A step that can be shortened.
-    pub fn elastic(limit: Duration) -> Self {
+    pub(crate) fn elastic(limit: Duration) -> Self {
         Self { elastic: limit, ..Self::default() }
     }
 
     /// A step of a fixed size.
-    pub fn fixed(limit: Duration) -> Self {
+    pub(crate) fn fixed(limit: Duration) -> Self {
         Self { fixed: limit, ..Self::default() }
     }
 }
@@ -51,7 +51,7 @@ impl Add for Limits {
 
 /// The time of one round.
 #[derive(Debug, Clone, Copy)]
-pub struct RoundTime {
+pub(crate) struct RoundTime {
     end: Instant,
     /// Limits of the remaining steps, including the next one.
     left: Limits,
@@ -59,13 +59,13 @@ pub struct RoundTime {
 
 impl RoundTime {
     /// Begins a round. `rounds_left` includes this round.
-    pub fn begin(now: Instant, run_end: Instant, rounds_left: usize, limits: Limits) -> Self {
+    pub(crate) fn begin(now: Instant, run_end: Instant, rounds_left: usize, limits: Limits) -> Self {
         let left = run_end.saturating_duration_since(now).saturating_sub(RESERVE);
         Self { end: now + left / rounds_left.max(1) as u32, left: limits }
     }
 
     /// The deadline of the next step, which has the limit `step`.
-    pub fn next_deadline(&mut self, now: Instant, step: Limits) -> Instant {
+    pub(crate) fn next_deadline(&mut self, now: Instant, step: Limits) -> Instant {
         let mut allowed = step.fixed;
         if !step.elastic.is_zero() {
             let elastic = self.end.saturating_duration_since(now).saturating_sub(self.left.fixed);

@@ -17,7 +17,7 @@ use crate::spelling;
 /// A file of expectations.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Expectations {
+pub(crate) struct Expectations {
     /// All of them.
     pub expect: Vec<Expectation>,
 }
@@ -25,7 +25,7 @@ pub struct Expectations {
 /// One expectation.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Expectation {
+pub(crate) struct Expectation {
     /// The sentence a reader sees.
     pub what: String,
     /// Where the figure stands in the results.
@@ -40,7 +40,7 @@ pub struct Expectation {
 /// Where a figure stands in the results.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Figure {
+pub(crate) enum Figure {
     /// A statistic of one measurement.
     Measurement {
         /// Target as written on the command line.
@@ -83,7 +83,7 @@ pub enum Figure {
 /// Some API cases of a target.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Cases {
+pub(crate) struct Cases {
     /// Target as written in the conformance cases.
     pub target: String,
     /// Areas; all when empty.
@@ -98,7 +98,7 @@ pub struct Cases {
 
 /// The verdict on one expectation.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Judged {
+pub(crate) struct Judged {
     /// Its sentence.
     pub what: String,
     /// The figure, if the run holds it.
@@ -115,7 +115,7 @@ pub struct Judged {
 
 impl Expectations {
     /// Reads a TOML file.
-    pub fn load(path: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn load(path: &Path) -> anyhow::Result<Self> {
         let text = Text::read(path)
             .and_then(|text| Ok(text.into_toml()?))
             .with_context(|| format!("cannot read expectations {}", path.display()))?;
@@ -132,7 +132,7 @@ impl Expectations {
     }
 
     /// Judges a run.
-    pub fn judge(&self, results: &Results) -> Vec<Judged> {
+    pub(crate) fn judge(&self, results: &Results) -> Vec<Judged> {
         self.expect.iter().map(|one| one.judge(results)).collect()
     }
 }

@@ -9,16 +9,16 @@
 //! - `rehearsal`: the replacement of nodes at a copy of an operator's cluster
 //! - [`profile`]: the amount of each experiment in a run; [`expect`]: expectations on a run, for use as a gate
 
-pub mod allowance;
+pub(crate) mod allowance;
 mod estimate;
-pub mod expect;
-pub mod parts;
-pub mod profile;
-pub mod ratios;
-pub mod record;
+pub(crate) mod expect;
+pub(crate) mod parts;
+pub(crate) mod profile;
+pub(crate) mod ratios;
+pub(crate) mod record;
 pub(crate) mod rehearsal;
-pub mod rows;
-pub mod scenarios;
+pub(crate) mod rows;
+pub(crate) mod scenarios;
 mod visit;
 
 use std::path::PathBuf;
@@ -41,12 +41,12 @@ use crate::report;
 use crate::results::Results;
 use crate::scenario::Scenario;
 use allowance::{Limits, RoundTime};
-pub use parts::Parts;
+pub(crate) use parts::Parts;
 use record::Record;
 
 /// What to run.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub(crate) struct Plan {
     /// Unique name of the run.
     pub id: String,
     /// The targets in the order of the command line.
@@ -67,7 +67,7 @@ pub struct Plan {
 
 /// How a run ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub(crate) enum Ending {
     /// Everything was visited.
     Complete,
     /// The user stopped it; the record holds what there was.

@@ -12,7 +12,7 @@ use crate::conformance::session::{Outcome, Session, subject_kinds};
 
 /// How the targets of a run are started, and the folder with the API cases.
 #[derive(Clone)]
-pub struct Parts {
+pub(crate) struct Parts {
     /// How targets are launched.
     pub options: LaunchOptions,
     /// Folder with `cases`, `recordings` and `DIFFERENCES.md`.
@@ -42,7 +42,7 @@ impl Parts {
     ///
     /// # Errors
     /// When something is missing; the error says what would help.
-    pub async fn launch(&self, target: &TargetSpec, quick_java: bool) -> Result<Cluster> {
+    pub(crate) async fn launch(&self, target: &TargetSpec, quick_java: bool) -> Result<Cluster> {
         let mut options = LaunchOptions { quick_java, ..self.options.clone() };
         if !target.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_))) {
             options.open_to_operators();
@@ -52,7 +52,7 @@ impl Parts {
     }
 
     /// The reason why no instance expires at a cluster, if so.
-    pub fn keeps_all(&self, cluster: &Cluster) -> Option<&'static str> {
+    pub(crate) fn keeps_all(&self, cluster: &Cluster) -> Option<&'static str> {
         let has_one_time = cluster.nodes.iter().any(|it| it.kind == NodeKind::Rnacos);
         (has_one_time && self.options.keep_instances.is_some()).then_some(
             "the server has one expiry time for all instances, which is long while latencies are measured; `tandem bench \
@@ -64,7 +64,7 @@ impl Parts {
     ///
     /// # Errors
     /// When a node cannot be stopped or a log cannot be copied.
-    pub async fn shut_down(&self, cluster: Cluster, logs: Option<&Path>) -> Result<()> {
+    pub(crate) async fn shut_down(&self, cluster: Cluster, logs: Option<&Path>) -> Result<()> {
         if let Some(logs) = logs {
             cluster.keep_logs(&cluster.logs_below(logs)).await?;
         }

@@ -18,7 +18,7 @@ use crate::results::OVERVIEW;
 
 /// A plan for one run.
 #[derive(Debug, Clone)]
-pub struct Profile {
+pub(crate) struct Profile {
     /// `overview`, `quick`, `warm`, `standard`, `full`, or the name of a single-experiment command.
     pub name: String,
     /// How often every target is visited; a ratio needs three.
@@ -46,7 +46,7 @@ pub struct Profile {
 /// An experiment at a target. The order keeps experiments from disturbing later ones: single changes come
 /// first, and the burst last.
 #[derive(Debug, Clone)]
-pub struct Planned {
+pub(crate) struct Planned {
     /// The experiment with its size.
     pub experiment: Arc<dyn Experiment>,
     /// The time limit in one round, including set-up and clean-up.
@@ -57,7 +57,7 @@ pub struct Planned {
 
 impl Planned {
     /// Plans an experiment for every round.
-    pub fn new(experiment: impl Experiment + 'static, limit: Duration) -> Self {
+    pub(crate) fn new(experiment: impl Experiment + 'static, limit: Duration) -> Self {
         Self { experiment: Arc::new(experiment), limit, is_only_last: false }
     }
 
@@ -67,19 +67,19 @@ impl Planned {
     }
 
     /// Plans so many single changes. The limit is generous: the slowest official answer is an error after ten seconds.
-    pub fn single_changes(change: Change, samples: usize) -> Self {
+    pub(crate) fn single_changes(change: Change, samples: usize) -> Self {
         Self::new(Latency(change, samples), seconds(12) * samples as u32)
     }
 
     /// Name of the experiment.
-    pub fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         self.experiment.about().name
     }
 }
 
 /// The names a user can choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum ProfileName {
+pub(crate) enum ProfileName {
     /// Minutes: a few samples of each measurement without warm-up, and one fault scenario.
     Quick,
     /// A quarter of an hour for each real cluster: started once, and warmed up for each kind of load.
@@ -91,17 +91,17 @@ pub enum ProfileName {
 }
 
 /// Connections over all nodes for load; enough to saturate any target on two cores.
-pub const LOAD_CONNECTIONS: usize = 64;
+pub(crate) const LOAD_CONNECTIONS: usize = 64;
 
 const fn seconds(value: u64) -> Duration {
     Duration::from_secs(value)
 }
 
 /// How long a target that has just started is warmed up before each kind of load, at most.
-pub const WARM_UP: Duration = seconds(60);
+pub(crate) const WARM_UP: Duration = seconds(60);
 
 /// The same in the profile `warm`. Three JVMs on two cores compile for minutes.
-pub const LONG_WARM_UP: Duration = seconds(300);
+pub(crate) const LONG_WARM_UP: Duration = seconds(300);
 
 fn load_plan(rate: u32, open_loop_ms: u64, saturation_ms: u64) -> LoadPlan {
     LoadPlan {
@@ -115,10 +115,10 @@ fn load_plan(rate: u32, open_loop_ms: u64, saturation_ms: u64) -> LoadPlan {
 }
 
 /// Registrations per second of the open loop. A real three-node cluster spends some 3 ms of processor time on one.
-pub const REGISTER_RATE: u32 = 100;
+pub(crate) const REGISTER_RATE: u32 = 100;
 
 /// Changes of persistent instances per second of the open loop. Each is a round trip to a majority and two disks.
-pub const PERSISTENT_RATE: u32 = 50;
+pub(crate) const PERSISTENT_RATE: u32 = 50;
 
 /// Heartbeats per second of the open loop; real nodes forward two of three.
 const BEAT_RATE: u32 = 200;
@@ -127,7 +127,7 @@ const BEAT_RATE: u32 = 200;
 const QUERY_RATE: u32 = 300;
 
 /// The usual burst.
-pub const BURST: Burst = Burst { instances: 5000, services: 500, connections: 48 };
+pub(crate) const BURST: Burst = Burst { instances: 5000, services: 500, connections: 48 };
 
 /// Random operations, watched for two verify rounds (`compat/spec/distro.md` §6.2) and a little.
 fn agreement(operations: usize, rate: u32) -> AgreementPlan {
@@ -144,7 +144,7 @@ const SCENARIOS: &[&str] = &["join-10000", "leader-transfer", "leader-killed", "
 
 impl Profile {
     /// The profile of that name.
-    pub fn named(name: ProfileName) -> Self {
+    pub(crate) fn named(name: ProfileName) -> Self {
         match name {
             ProfileName::Quick => Self::quick(),
             ProfileName::Warm => Self::warm(),
@@ -269,27 +269,27 @@ impl Profile {
     }
 
     /// A command without experiments.
-    pub fn none(name: &str) -> Self {
+    pub(crate) fn none(name: &str) -> Self {
         Self::of(name, 1, Vec::new())
     }
 
     /// One experiment, at one target after the other, while no other cluster runs.
-    pub fn alone(name: &str, plan: Planned) -> Self {
+    pub(crate) fn alone(name: &str, plan: Planned) -> Self {
         Self { one_at_a_time: true, ..Self::of(name, 1, vec![plan]) }
     }
 
     /// Whether [`Self::scenarios`] run at the clusters that were measured, which saves their start.
-    pub fn breaks_measured_clusters(&self) -> bool {
+    pub(crate) fn breaks_measured_clusters(&self) -> bool {
         !self.one_at_a_time && !self.scenarios.is_empty()
     }
 
     /// Whether instances without heartbeats must expire as usual for all that is planned.
-    pub fn needs_expiry(&self) -> bool {
+    pub(crate) fn needs_expiry(&self) -> bool {
         self.uniform.iter().all(|it| it.experiment.needs_expiry())
     }
 
     /// These experiments alone, at every kind of target.
-    pub fn of(name: &str, rounds: usize, plan: Vec<Planned>) -> Self {
+    pub(crate) fn of(name: &str, rounds: usize, plan: Vec<Planned>) -> Self {
         Self {
             name: name.into(),
             rounds,

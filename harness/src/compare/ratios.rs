@@ -6,7 +6,7 @@ use crate::results::{Ratio, Target};
 
 /// Pairs of targets to compare, of the same size and protocol: each target with another node over a reference whose nodes
 /// are all real, and Tandem over r-nacos.
-pub fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
+pub(crate) fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
     let is_all = |it: &Target, kind: &str| !it.nodes.is_empty() && it.nodes.iter().all(|node| node.kind == kind);
     let mut pairs = Vec::new();
     for below in targets {
@@ -22,7 +22,7 @@ pub fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
 
 /// All ratios that the rows allow; a row with too few rounds or values gives none, and neither does load at a target
 /// that is not warm.
-pub fn ratios(rows: &Rows, targets: &[Target], seed: u64) -> Vec<Ratio> {
+pub(crate) fn ratios(rows: &Rows, targets: &[Target], seed: u64) -> Vec<Ratio> {
     let mut all = Vec::new();
     for (above, below) in pairs(targets) {
         for (key, numerator) in rows.comparable().filter(|(key, _)| key.target == above) {

@@ -20,7 +20,7 @@ use crate::scenario::JudgedRun;
 
 /// Everything a run has found so far.
 #[derive(Debug)]
-pub struct Record {
+pub(crate) struct Record {
     /// What was measured.
     pub rows: Rows,
     /// Verdicts, targets and skipped parts. The rows and everything that follows from them are added by
@@ -33,7 +33,7 @@ pub struct Record {
 
 impl Record {
     /// Begins the record of a run, and observes the load of the machine from now on.
-    pub fn begin(id: &str, profile: &str, seed: u64) -> Self {
+    pub(crate) fn begin(id: &str, profile: &str, seed: u64) -> Self {
         let now = Timestamp::now();
         let stamp = now.strftime("%Y%m%d%H%M%S").to_string();
         let run = Run {
@@ -52,7 +52,7 @@ impl Record {
     }
 
     /// Like [`Self::begin`], for a run that measures times: waits for the machine to settle first.
-    pub async fn begin_settled(id: &str, profile: &str, seed: u64) -> Self {
+    pub(crate) async fn begin_settled(id: &str, profile: &str, seed: u64) -> Self {
         let share = host::settle().await;
         let mut record = Self::begin(id, profile, seed);
         record.found.run.load.cpu_busy_share_before = share;
@@ -60,12 +60,12 @@ impl Record {
     }
 
     /// Digits that are unique to the run; part of every service name.
-    pub fn stamp(&self) -> &str {
+    pub(crate) fn stamp(&self) -> &str {
         &self.stamp
     }
 
     /// Adds a cluster that was started. A restarted one keeps its entry.
-    pub fn target(&mut self, cluster: &Cluster) {
+    pub(crate) fn target(&mut self, cluster: &Cluster) {
         let started = cluster.described();
         match self.found.targets.iter_mut().find(|it| it.target == cluster.target) {
             Some(known) => {
@@ -82,24 +82,24 @@ impl Record {
     }
 
     /// Whether no cluster could be started.
-    pub fn has_no_target(&self) -> bool {
+    pub(crate) fn has_no_target(&self) -> bool {
         self.found.targets.is_empty()
     }
 
     /// Adds clusters that were started elsewhere and are gone.
-    pub fn targets(&mut self, targets: impl IntoIterator<Item = Target>) {
+    pub(crate) fn targets(&mut self, targets: impl IntoIterator<Item = Target>) {
         self.found.targets.extend(targets);
     }
 
     /// Adds the memory of a cluster's nodes before any load.
-    pub fn idle_memory(&mut self, cluster: &Cluster, bytes: Vec<u64>) {
+    pub(crate) fn idle_memory(&mut self, cluster: &Cluster, bytes: Vec<u64>) {
         if let Some(target) = self.found.targets.iter_mut().find(|it| it.target == cluster.target) {
             target.rss_bytes = bytes;
         }
     }
 
     /// Adds the byte-for-byte cases.
-    pub fn conformance(&mut self, conformance: Conformance, skipped: Vec<Skipped>) {
+    pub(crate) fn conformance(&mut self, conformance: Conformance, skipped: Vec<Skipped>) {
         self.found.conformance = Some(conformance);
         self.found.skipped.extend(skipped);
     }
@@ -109,7 +109,7 @@ impl Record {
     ///
     /// # Errors
     /// When the history cannot be written.
-    pub fn faulted(&mut self, done: &Done, out: &Path) -> Result<()> {
+    pub(crate) fn faulted(&mut self, done: &Done, out: &Path) -> Result<()> {
         match done {
             Done::Ran(judged) => {
                 let header = &judged.judgement.header;
@@ -124,7 +124,7 @@ impl Record {
     }
 
     /// Replaces the verdict on a scenario after its comparison with the official cluster.
-    pub fn compared(&mut self, judged: &JudgedRun) {
+    pub(crate) fn compared(&mut self, judged: &JudgedRun) {
         let header = &judged.judgement.header;
         let fault =
             self.found.faults.iter_mut().find(|it| it.scenario == header.scenario && it.target == header.target);
@@ -134,13 +134,13 @@ impl Record {
     }
 
     /// Whether answers were not compared with a running real server.
-    pub fn lacks_live_conformance(&self) -> bool {
+    pub(crate) fn lacks_live_conformance(&self) -> bool {
         self.found.conformance.as_ref().is_none_or(|it| it.reference.starts_with("recordings"))
     }
 
     /// Adds a skipped part of the run, unless the same entry exists. Keeps only the first line of the reason, because
     /// the others are log output, which is in files.
-    pub fn skip(&mut self, what: &str, reason: &str) {
+    pub(crate) fn skip(&mut self, what: &str, reason: &str) {
         let reason = reason.lines().next().unwrap_or_default();
         if !self.found.skipped.iter().any(|it| it.what == what && it.reason == reason) {
             self.found.skipped.push(Skipped { what: what.to_owned(), reason: reason.to_owned() });
@@ -148,7 +148,7 @@ impl Record {
     }
 
     /// Whether something failed at `target`, so that its logs are worth keeping.
-    pub fn went_wrong(&self, target: &str) -> bool {
+    pub(crate) fn went_wrong(&self, target: &str) -> bool {
         let at = format!(" at {target}");
         self.rows.errors_at(target) > 0
             || self.found.windows.iter().any(|it| it.target == target && it.outcome != Outcome::Pass)
@@ -157,7 +157,7 @@ impl Record {
     }
 
     /// All reasons so far, for an error message.
-    pub fn reasons(&self) -> String {
+    pub(crate) fn reasons(&self) -> String {
         let reasons: Vec<_> = self.found.skipped.iter().map(|it| format!("{}: {}", it.what, it.reason)).collect();
         reasons.join("; ")
     }
@@ -166,7 +166,7 @@ impl Record {
     ///
     /// # Errors
     /// When a file cannot be written.
-    pub fn save(&self, out: &Path) -> Result<()> {
+    pub(crate) fn save(&self, out: &Path) -> Result<()> {
         report::write_results(&self.results(), out).map(drop)
     }
 
@@ -174,7 +174,7 @@ impl Record {
     ///
     /// # Errors
     /// When a file cannot be written.
-    pub fn report(&self, out: &Path) -> Result<Results> {
+    pub(crate) fn report(&self, out: &Path) -> Result<Results> {
         let results = self.results();
         report::write_results(&results, out)?;
         report::render(&results, None, out)?;
@@ -185,7 +185,7 @@ impl Record {
     ///
     /// # Errors
     /// When a file cannot be written.
-    pub fn end(&mut self, out: &Path, stop: &CancellationToken) -> Result<(Results, Ending)> {
+    pub(crate) fn end(&mut self, out: &Path, stop: &CancellationToken) -> Result<(Results, Ending)> {
         let ending = if stop.is_cancelled() { Ending::Interrupted } else { Ending::Complete };
         if ending == Ending::Interrupted {
             self.skip("the rest of the run", "it was interrupted");
@@ -194,7 +194,7 @@ impl Record {
     }
 
     /// The results so far.
-    pub fn results(&self) -> Results {
+    pub(crate) fn results(&self) -> Results {
         let mut results = self.found.clone();
         let lag = self.rows.generator_lag_p99_ms();
         results.run.duration_s = self.began.elapsed().as_secs_f64();

@@ -12,7 +12,7 @@ use crate::results::{Measurement, NO_VALUE, Skipped};
 
 /// The subject of a row.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct RowKey {
+pub(crate) struct RowKey {
     /// The target as written on the command line.
     pub target: String,
     /// Name of the experiment.
@@ -25,7 +25,7 @@ pub struct RowKey {
 
 /// All rows, in the order in which they first occurred.
 #[derive(Debug, Default)]
-pub struct Rows {
+pub(crate) struct Rows {
     rows: IndexMap<RowKey, Distribution>,
     /// Generator lag of every open-loop experiment, by target and experiment.
     lag: BTreeMap<(String, &'static str), Round>,
@@ -37,11 +37,11 @@ pub struct Rows {
 const GROWTH_MAX: f64 = 1.25;
 
 /// A generator later than this at the 99th percentile did not keep its schedule.
-pub const GENERATOR_LAG_P99_MS_MAX: f64 = 10.0;
+pub(crate) const GENERATOR_LAG_P99_MS_MAX: f64 = 10.0;
 
 impl Rows {
     /// Takes what one experiment observed at `target` in `round`, counted from 0.
-    pub fn add(&mut self, target: &str, round: usize, observation: Observation) {
+    pub(crate) fn add(&mut self, target: &str, round: usize, observation: Observation) {
         let Observation { experiment, variant, unit, values, errors, notes, generator_lag, is_cold } = observation;
         if is_cold {
             self.cold.insert((target.to_owned(), experiment));
@@ -63,7 +63,7 @@ impl Rows {
     }
 
     /// The rows of the record.
-    pub fn measurements(&self) -> Vec<Measurement> {
+    pub(crate) fn measurements(&self) -> Vec<Measurement> {
         let row = |(key, row): (&RowKey, &Distribution)| {
             let mut row = row.clone();
             let lag = self.lag.get(&(key.target.clone(), key.experiment)).map(|it| it.quantile(0.99));
@@ -81,7 +81,7 @@ impl Rows {
 
     /// Rows without a single value: they have no figures, so they are named here with their errors. So is a rate
     /// that is zero because every request failed.
-    pub fn without_values(&self) -> Vec<Skipped> {
+    pub(crate) fn without_values(&self) -> Vec<Skipped> {
         let is_zero_rate =
             |key: &RowKey, row: &Distribution| key.unit == "1/s" && row.errors > 0 && row.whole().max() == 0.0;
         let empty = self.rows.iter().filter(|(key, row)| row.whole().is_empty() || is_zero_rate(key, row));
@@ -100,7 +100,7 @@ impl Rows {
     }
 
     /// Whether the target had reached a steady rate in the experiment of a row. Only load can be cold.
-    pub fn is_warm(&self, key: &RowKey) -> bool {
+    pub(crate) fn is_warm(&self, key: &RowKey) -> bool {
         let is_its_rate = |it: &RowKey| it.target == key.target && it.experiment == key.experiment && it.unit == "1/s";
         let grows = |row: &Distribution| {
             let mut medians = row.rounds.iter().filter(|it| !it.is_empty()).map(|it| it.quantile(0.5));
@@ -111,22 +111,22 @@ impl Rows {
     }
 
     /// The rows that two targets can be compared by.
-    pub fn comparable(&self) -> impl Iterator<Item = (&RowKey, &Distribution)> {
+    pub(crate) fn comparable(&self) -> impl Iterator<Item = (&RowKey, &Distribution)> {
         self.rows.iter().filter(|(key, _)| !key.variant.contains_key(MEASURE) && self.is_warm(key))
     }
 
     /// Operations that failed at a target.
-    pub fn errors_at(&self, target: &str) -> u64 {
+    pub(crate) fn errors_at(&self, target: &str) -> u64 {
         self.rows.iter().filter(|(key, _)| key.target == target).map(|(_, row)| row.errors).sum()
     }
 
     /// The same row of another target.
-    pub fn at(&self, target: &str, key: &RowKey) -> Option<&Distribution> {
+    pub(crate) fn at(&self, target: &str, key: &RowKey) -> Option<&Distribution> {
         self.rows.get(&RowKey { target: target.to_owned(), ..key.clone() })
     }
 
     /// Worst 99th percentile of the generator's lag over all open-loop experiments, ms.
-    pub fn generator_lag_p99_ms(&self) -> Option<f64> {
+    pub(crate) fn generator_lag_p99_ms(&self) -> Option<f64> {
         self.lag.values().filter(|it| !it.is_empty()).map(|it| it.quantile(0.99)).max_by(f64::total_cmp)
     }
 }

@@ -35,7 +35,7 @@ struct Seat {
 
 /// The result of a scenario at a target.
 #[derive(Debug)]
-pub enum Done {
+pub(crate) enum Done {
     /// The scenario ran and was judged.
     Ran(Box<JudgedRun>),
     /// The scenario was skipped for this reason.
@@ -65,7 +65,7 @@ impl Done {
 ///
 /// # Errors
 /// When no target could be started, when one could not and all are required, or when the results cannot be written.
-pub async fn run(
+pub(crate) async fn run(
     plan: &Plan,
     parts: &Parts,
     stop: &CancellationToken,

@@ -29,7 +29,7 @@ const SELECTED: [&str; 18] = [
 ];
 
 /// Maximum length of a body in results, and of a cut one in recordings, in characters.
-pub const KEPT_BODY: usize = 4096;
+pub(crate) const KEPT_BODY: usize = 4096;
 /// Up to this many bytes, a recording has the whole body.
 pub(super) const WHOLE_BODY: usize = 8192;
 
@@ -101,7 +101,7 @@ impl Answer {
     }
 
     /// Converts the answer to its form in `results.json`.
-    pub fn to_result(&self) -> results::Answer {
+    pub(crate) fn to_result(&self) -> results::Answer {
         let mut headers: BTreeMap<_, _> =
             self.headers.iter().map(|(name, lines)| (name.clone(), lines.join(", "))).collect();
         if let Some(connection) = &self.connection {
@@ -126,6 +126,6 @@ impl Answer {
 }
 
 /// Cuts a body to the length that recordings and results keep.
-pub fn kept(body: &str) -> &str {
+pub(crate) fn kept(body: &str) -> &str {
     body.char_indices().nth(KEPT_BODY).and_then(|(end, _)| body.get(..end)).unwrap_or(body)
 }

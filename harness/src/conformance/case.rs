@@ -19,25 +19,25 @@ use crate::cluster::spec::is_first_generation;
 use crate::compat;
 
 /// Folders of `compat/cases` with the sequences of every version. Every sequence starts with fresh servers.
-pub const SEQUENCES: [&str; 4] = ["naming", FIELD, CONFIG, AUTH];
+pub(crate) const SEQUENCES: [&str; 4] = ["naming", FIELD, CONFIG, AUTH];
 
 /// [`SEQUENCES`], and those of Nacos 2.x and 3.x.
-pub const ALL_SEQUENCES: [&str; 7] = ["naming", FIELD, CONFIG, AUTH, "v2", "v3", GRPC];
+pub(crate) const ALL_SEQUENCES: [&str; 7] = ["naming", FIELD, CONFIG, AUTH, "v2", "v3", GRPC];
 
 /// Folder with the conversations of gRPC clients.
-pub const GRPC: &str = "grpc";
+pub(crate) const GRPC: &str = "grpc";
 
 /// Versions of real Nacos that gRPC clients are compared with.
-pub const GRPC_REFERENCES: [&str; 2] = ["2.3.2", "3.1.0"];
+pub(crate) const GRPC_REFERENCES: [&str; 2] = ["2.3.2", "3.1.0"];
 
 /// Name of the sequence with configurations and the calls of the console, at servers without logins.
-pub const CONFIG: &str = "config";
+pub(crate) const CONFIG: &str = "config";
 
 /// Name of the sequence and of the area with cases from public bug reports.
-pub const FIELD: &str = "field";
+pub(crate) const FIELD: &str = "field";
 
 /// The sequences that may have cases for a version.
-pub fn sequences_of(version: &str) -> &'static [&'static str] {
+pub(crate) fn sequences_of(version: &str) -> &'static [&'static str] {
     if is_first_generation(version) { &SEQUENCES } else { &ALL_SEQUENCES }
 }
 
@@ -62,7 +62,7 @@ named! {
 
 impl Topology {
     /// The part of a result's id after the `@`.
-    pub fn suffix(self) -> &'static str {
+    pub(crate) fn suffix(self) -> &'static str {
         match self {
             Self::Standalone => "",
             Self::Cluster3 => "cluster",
@@ -233,7 +233,7 @@ fn everywhere() -> BTreeSet<Topology> {
 
 impl Case {
     /// A case without exceptions from the comparison.
-    pub fn bare(id: &str) -> Self {
+    pub(crate) fn bare(id: &str) -> Self {
         Self { id: id.to_owned(), ..Self::default() }
     }
 
@@ -243,7 +243,7 @@ impl Case {
     }
 
     /// Whether repeating the request is harmless.
-    pub fn may_repeat(&self, topology: Topology) -> bool {
+    pub(crate) fn may_repeat(&self, topology: Topology) -> bool {
         let poll = self.rule(topology).and_then(|rule| rule.poll).or(self.poll);
         poll.unwrap_or(matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS" | "TRACE"))
     }
@@ -259,7 +259,7 @@ impl Case {
     }
 
     /// Id in results: `A001`, in a cluster `A001@cluster`.
-    pub fn result_id(&self, topology: Topology) -> String {
+    pub(crate) fn result_id(&self, topology: Topology) -> String {
         match topology.suffix() {
             "" => self.id.clone(),
             suffix => format!("{}@{suffix}", self.id),
@@ -267,12 +267,13 @@ impl Case {
     }
 
     /// The deliberate difference of Tandem at `at`, the part of a result's id after the `@`.
-    pub fn kept_at(&self, at: &str) -> Option<&Kept> {
+    pub(crate) fn kept_at(&self, at: &str) -> Option<&Kept> {
         self.kept.iter().find(|kept| kept.at == at)
     }
 
     /// Ids of the results with a deliberate difference, each with its row in `compat/DIFFERENCES.md`.
-    pub fn kept_results(&self) -> impl Iterator<Item = (String, &str)> {
+    #[cfg(test)]
+    pub(crate) fn kept_results(&self) -> impl Iterator<Item = (String, &str)> {
         self.kept.iter().map(|kept| {
             let id = if kept.at.is_empty() { self.id.clone() } else { format!("{}@{}", self.id, kept.at) };
             (id, kept.difference.as_str())
@@ -280,22 +281,23 @@ impl Case {
     }
 
     /// Why a real server may still give an older answer in this topology.
-    pub fn late(&self, topology: Topology) -> Option<&str> {
+    pub(crate) fn late(&self, topology: Topology) -> Option<&str> {
         self.rule(topology)?.late.as_deref()
     }
 
     /// Why the recorded answer of a single server is accepted as well in this topology.
-    pub fn or_standalone(&self, topology: Topology) -> Option<&str> {
+    pub(crate) fn or_standalone(&self, topology: Topology) -> Option<&str> {
         self.rule(topology)?.or_standalone.as_deref()
     }
 
     /// Extent of the comparison in this topology.
-    pub fn compare_in(&self, topology: Topology) -> Compare {
+    pub(crate) fn compare_in(&self, topology: Topology) -> Compare {
         self.rule(topology).and_then(|rule| rule.compare).unwrap_or(self.compare)
     }
 
     /// Why the answer was recorded again for this topology.
-    pub fn rerecorded_in(&self, topology: Topology) -> Option<&str> {
+    #[cfg(test)]
+    pub(crate) fn rerecorded_in(&self, topology: Topology) -> Option<&str> {
         match topology {
             Topology::Standalone => self.rerecorded.as_deref(),
             Topology::Cluster3 => self.cluster.as_ref()?.rerecorded.as_deref(),
@@ -303,7 +305,7 @@ impl Case {
     }
 
     /// Whether the case applies to a version such as `1.4.1`.
-    pub fn applies_to(&self, version: &str) -> bool {
+    pub(crate) fn applies_to(&self, version: &str) -> bool {
         let number = |text: &str| -> Vec<u32> { text.split('.').map(|part| part.parse().unwrap_or(0)).collect() };
         let asked = number(version);
         number(&self.since) <= asked && self.until.as_deref().is_none_or(|until| asked < number(until))
@@ -421,7 +423,7 @@ impl CaseSet {
     ///
     /// # Errors
     /// As for [`Self::load`].
-    pub fn load_as(compat: &Path, sequence: &str, version: &str) -> Result<Self> {
+    pub(crate) fn load_as(compat: &Path, sequence: &str, version: &str) -> Result<Self> {
         let folder = compat.join("cases");
         let mut all = Self::load(&folder.join(sequence))?;
         if !is_first_generation(version) {

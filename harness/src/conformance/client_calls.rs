@@ -7,7 +7,7 @@
 const INSTANCE: &str = "instanceId ip port weight healthy enabled ephemeral clusterName serviceName metadata";
 
 /// In place of a method: only clients send such messages.
-pub const GRPC: &str = "gRPC";
+pub(crate) const GRPC: &str = "gRPC";
 
 /// Clients hand on the whole answer.
 const EVERYTHING: &str = "*";

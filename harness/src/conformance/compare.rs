@@ -28,13 +28,13 @@ struct Part {
 
 /// Describes all differences with the expected value first, e.g. `status 500 ≠ 501; body byte 17: …`. Returns `None`
 /// for equal answers.
-pub fn differences(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<String> {
+pub(crate) fn differences(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<String> {
     let found = parts(expected, observed, &adapted(expected, observed, rules));
     (!found.is_empty()).then(|| found.into_iter().map(|it| it.text).collect::<Vec<_>>().join("; "))
 }
 
 /// Lists the differences by level, including those that a client would notice. Returns an empty list for equal answers.
-pub fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<Differs> {
+pub(crate) fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<Differs> {
     let rules = adapted(expected, observed, rules);
     let (a, b) = if rules.compare == Compare::All { bodies(expected, observed, &rules) } else { Default::default() };
     let expected_answers = bare_answers(&rules, expected.answer.status, &a);
@@ -51,7 +51,7 @@ pub fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<Differs>
 }
 
 /// Describes the differences that a client would notice. Returns `None` if there are none.
-pub fn noticed(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<String> {
+pub(crate) fn noticed(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<String> {
     let found = levels(expected, observed, rules).into_iter().filter(|it| it.level == Level::Meaning);
     Some(found.map(|it| it.what).collect::<Vec<_>>().join("; ")).filter(|it| !it.is_empty())
 }

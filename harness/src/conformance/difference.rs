@@ -13,13 +13,13 @@ use anyhow::{Context, Result};
 use crate::results::{CaseResult, Outcome};
 
 /// Tag of a failed case with a known shortcoming.
-pub const KNOWN: &str = "known-difference";
+pub(crate) const KNOWN: &str = "known-difference";
 
 /// Tag of a case whose request the reference refuses. A server that refuses everything is right there, too.
-pub const REFUSED: &str = "refused";
+pub(crate) const REFUSED: &str = "refused";
 
 /// Whether a failed case has a known shortcoming. Other failures are unexplained.
-pub fn is_known(case: &CaseResult) -> bool {
+pub(crate) fn is_known(case: &CaseResult) -> bool {
     case.outcome == Outcome::Fail && case.tags.iter().any(|tag| tag == KNOWN)
 }
 
@@ -28,14 +28,14 @@ const CASES: &str = "cases";
 
 /// Differences by the id of the result.
 #[derive(Debug, Clone, Default)]
-pub struct Differences {
+pub(crate) struct Differences {
     by_case: BTreeMap<String, Difference>,
     rows: BTreeMap<String, String>,
 }
 
 /// A difference in one case.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Difference {
+pub(crate) struct Difference {
     /// Id of the row.
     pub row: String,
     /// Whether the difference is deliberate.
@@ -49,7 +49,7 @@ impl Differences {
     ///
     /// # Errors
     /// When the file exists but cannot be read.
-    pub fn load(path: &Path) -> Result<Self> {
+    pub(crate) fn load(path: &Path) -> Result<Self> {
         if !path.exists() {
             return Ok(Self::default());
         }
@@ -92,7 +92,7 @@ impl Differences {
     }
 
     /// The known shortcoming of a result.
-    pub fn known(&self, result_id: &str) -> Option<&Difference> {
+    pub(crate) fn known(&self, result_id: &str) -> Option<&Difference> {
         self.by_case.get(result_id).filter(|it| !it.kept)
     }
 
@@ -102,12 +102,13 @@ impl Differences {
     }
 
     /// Id of a row with the behaviour of Tandem.
-    pub fn row<'a>(&'a self, id: &'a str) -> &'a str {
+    pub(crate) fn row<'a>(&'a self, id: &'a str) -> &'a str {
         self.rows.get(id).map_or(id, String::as_str)
     }
 
     /// All named cases with their differences.
-    pub fn named(&self) -> impl Iterator<Item = (&str, &Difference)> {
+    #[cfg(test)]
+    pub(crate) fn named(&self) -> impl Iterator<Item = (&str, &Difference)> {
         self.by_case.iter().map(|(id, difference)| (id.as_str(), difference))
     }
 }

@@ -82,7 +82,7 @@ const UNKNOWN: &str = "unknown parameters";
 const NONE: &str = "no parameters";
 
 /// Name of the case's group.
-pub fn group(case: &Case) -> &'static str {
+pub(crate) fn group(case: &Case) -> &'static str {
     let raw = case.raw_query.as_deref().unwrap_or_default();
     let from_query = raw.split('&').filter_map(|pair| pair.split('=').next()).filter(|name| !name.is_empty());
     let names: Vec<&str> = case.params.keys().map(String::as_str).chain(from_query).collect();
@@ -116,7 +116,7 @@ pub fn group(case: &Case) -> &'static str {
 }
 
 /// Method and path of the request, the name of the endpoint in results.
-pub fn endpoint(case: &Case) -> String {
+pub(crate) fn endpoint(case: &Case) -> String {
     format!("{} {}", case.method, case.path.split('?').next().unwrap_or_default())
 }
 

@@ -33,7 +33,7 @@ fn start(target: &str) -> String {
 }
 
 /// The known holes of a target in one line. `None` when none was tried.
-pub fn told(target: &str, cases: &[CaseResult]) -> Option<String> {
+pub(crate) fn told(target: &str, cases: &[CaseResult]) -> Option<String> {
     let tried = || cases.iter().filter(|case| case.target == target && case.area == AREA);
     tried().next()?;
     let start = start(target);

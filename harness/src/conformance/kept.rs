@@ -152,7 +152,7 @@ impl Kept {
     }
 
     /// Compares the differences in the requests between members with the field `between`. Returns the first mismatch.
-    pub fn unlike(&self, between: &[String]) -> Option<String> {
+    pub(crate) fn unlike(&self, between: &[String]) -> Option<String> {
         let unsaid = between.iter().find(|found| !self.between.iter().any(|text| found.contains(text.as_str())));
         if let Some(found) = unsaid {
             return Some(found.clone());
@@ -162,7 +162,7 @@ impl Kept {
     }
 
     /// Whether the entry changes the expected answer at all.
-    pub fn says_something(&self) -> bool {
+    pub(crate) fn says_something(&self) -> bool {
         let Self { difference, at, chance, .. } = self.clone();
         *self != Self { difference, at, chance, ..Self::default() }
     }

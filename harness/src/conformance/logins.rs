@@ -5,11 +5,11 @@ use super::play::described;
 use crate::cluster::spec::Kind;
 
 /// Name of the sequence.
-pub const AUTH: &str = "auth";
+pub(crate) const AUTH: &str = "auth";
 
 /// Properties of the servers. The common key makes tokens of one server valid at the other. Without the cache, a real
 /// server knows a new user at once and not after 15 s.
-pub const PROPERTIES: [(&str, &str); 3] = [
+pub(crate) const PROPERTIES: [(&str, &str); 3] = [
     ("nacos.core.auth.enabled", "true"),
     ("nacos.core.auth.default.token.secret.key", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="),
     ("nacos.core.auth.caching.enabled", "false"),
@@ -24,13 +24,13 @@ pub fn properties() -> impl Iterator<Item = (String, String)> {
 }
 
 /// The key of [`PROPERTIES`] under the name that it has from 2.1 on.
-pub fn later_properties() -> impl Iterator<Item = (String, String)> {
+pub(crate) fn later_properties() -> impl Iterator<Item = (String, String)> {
     let key = properties().filter(|it| it.0.ends_with("secret.key"));
     key.map(|(_, value)| ("nacos.core.auth.plugin.nacos.token.secret.key".to_owned(), value))
 }
 
 /// Whether the harness can start such a server with [`PROPERTIES`].
-pub fn can_be_required(kind: &Kind) -> bool {
+pub(crate) fn can_be_required(kind: &Kind) -> bool {
     matches!(kind, Kind::Tandem | Kind::Nacos(_) | Kind::Docker(_))
 }
 

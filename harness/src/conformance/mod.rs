@@ -27,35 +27,35 @@
 //! - [`hole`]: known security holes
 //! - [`kept`]: required answers where Tandem differs on purpose
 
-pub mod answer;
+pub(crate) mod answer;
 pub mod case;
-pub mod client_calls;
-pub mod clients;
-pub mod compare;
+pub(crate) mod client_calls;
+pub(crate) mod clients;
+pub(crate) mod compare;
 mod confined;
 #[cfg(test)]
 mod data_tests;
-pub mod difference;
-pub mod group;
+pub(crate) mod difference;
+pub(crate) mod group;
 mod grpc;
-pub mod hole;
-pub mod hostile;
-pub mod kept;
+pub(crate) mod hole;
+pub(crate) mod hostile;
+pub(crate) mod kept;
 mod later;
 pub mod logins;
 pub(crate) mod meaning;
 pub mod members;
-pub mod normal;
-pub mod place;
-pub mod play;
+pub(crate) mod normal;
+pub(crate) mod place;
+pub(crate) mod play;
 pub mod random;
-pub mod raw;
-pub mod record;
-pub mod recording;
-pub mod runner;
+pub(crate) mod raw;
+pub(crate) mod record;
+pub(crate) mod recording;
+pub(crate) mod runner;
 #[cfg(test)]
 mod runner_tests;
 pub mod session;
 mod taken;
 mod verdict;
-pub mod visit;
+pub(crate) mod visit;

@@ -45,7 +45,7 @@ impl Rules {
     }
 
     /// Adds a volatile field.
-    pub fn also_volatile(&mut self, field: &str) {
+    pub(crate) fn also_volatile(&mut self, field: &str) {
         self.volatile.push(field.to_owned());
     }
 
@@ -60,7 +60,7 @@ impl Rules {
     }
 
     /// The common form of a body or header from a server at `place`.
-    pub fn normal(&self, text: &str, place: &Place) -> String {
+    pub(crate) fn normal(&self, text: &str, place: &Place) -> String {
         let mut text = text.to_owned();
         for pattern in &self.patterns {
             text = pattern.replace_all(&text, regex::NoExpand(&format!("<{pattern}>"))).into_owned();
@@ -97,7 +97,7 @@ impl Rules {
 
 impl Rules {
     /// Replaces all masks of a common form by `MASKED`, so that the JSON is valid again.
-    pub fn readable(&self, normal: &str) -> String {
+    pub(crate) fn readable(&self, normal: &str) -> String {
         let patterns = self.patterns.iter().map(|pattern| format!("<{pattern}>"));
         let kinds = KINDS.iter().map(|kind| format!("<{kind}>"));
         let masks = patterns.chain(kinds).filter(|mask| normal.contains(mask.as_str()));

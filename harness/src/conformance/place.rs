@@ -36,7 +36,7 @@ fn usual_context() -> String {
 
 /// Listener for the health checks of persistent instances. It stays open while cases run.
 #[derive(Debug)]
-pub struct Fixture {
+pub(crate) struct Fixture {
     /// Port of the listener.
     pub open_port: u16,
     /// A TCP port without a listener.
@@ -51,7 +51,7 @@ impl Fixture {
     ///
     /// # Errors
     /// When no port can be opened.
-    pub async fn open() -> io::Result<Self> {
+    pub(crate) async fn open() -> io::Result<Self> {
         let listener = match TcpListener::bind(("127.0.0.1", OPEN_PORT)).await {
             Ok(listener) => listener,
             Err(_) => TcpListener::bind("127.0.0.1:0").await?,
@@ -71,7 +71,7 @@ impl Fixture {
     }
 
     /// Addresses and ports of a cluster. Members are sorted as text, because this order decides the owners of services.
-    pub fn place(&self, mut members: Vec<String>, context_path: &str) -> Place {
+    pub(crate) fn place(&self, mut members: Vec<String>, context_path: &str) -> Place {
         members.sort();
         Place {
             members,
@@ -96,7 +96,7 @@ impl Place {
     }
 
     /// Address of the server that receives the requests.
-    pub fn asked(&self) -> &str {
+    pub(crate) fn asked(&self) -> &str {
         self.members.first().map_or("", String::as_str)
     }
 

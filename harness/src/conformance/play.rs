@@ -23,7 +23,7 @@ const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove
 
 /// Time limits of a sequence.
 #[derive(Debug, Clone)]
-pub struct Pace {
+pub(crate) struct Pace {
     /// Limits of one exchange.
     pub limits: Limits,
     /// Time in which a read must show the expected answer. Real Nacos acknowledges a write some milliseconds before its
@@ -42,7 +42,7 @@ pub struct Pace {
 
 impl Pace {
     /// Limits for a single server, where writes become visible within milliseconds.
-    pub fn standalone() -> Self {
+    pub(crate) fn standalone() -> Self {
         Self {
             limits: Limits::default(),
             deadline: Duration::from_secs(2),
@@ -55,7 +55,7 @@ impl Pace {
 
     /// Limits for a member of a cluster. In 1.4.1, a change of an ephemeral instance takes one to two seconds to reach
     /// the other members, and a failed transfer is retried after 6 s (`compat/spec/distro.md` §7.4).
-    pub fn cluster() -> Self {
+    pub(crate) fn cluster() -> Self {
         Self {
             deadline: Duration::from_secs(10),
             interval: Duration::from_millis(50),
@@ -66,7 +66,7 @@ impl Pace {
 
     /// Limits for a single Tandem server, whose reads show every write at once (`compat/DIFFERENCES.md`, B1). Only cases
     /// with a deadline of their own may repeat a read.
-    pub fn at_once(self) -> Self {
+    pub(crate) fn at_once(self) -> Self {
         Self { deadline: Duration::ZERO, hurried: Duration::ZERO, ..self }
     }
 
@@ -77,14 +77,14 @@ impl Pace {
 
     /// Limits for real Nacos of another version, with many permanent differences. Long waits for them would let the
     /// instances of the sequence expire and cause false differences.
-    pub fn of_another_version(self) -> Self {
+    pub(crate) fn of_another_version(self) -> Self {
         Self { budget: self.budget / 6, ..self }
     }
 }
 
 /// State of a sequence at one server.
 #[derive(Debug)]
-pub struct Player<'a> {
+pub(crate) struct Player<'a> {
     place: &'a Place,
     pace: &'a Pace,
     access: Arc<Access>,
@@ -96,7 +96,7 @@ pub struct Player<'a> {
 
 impl<'a> Player<'a> {
     /// Begins a sequence.
-    pub fn new(place: &'a Place, pace: &'a Pace) -> Self {
+    pub(crate) fn new(place: &'a Place, pace: &'a Pace) -> Self {
         let access = Arc::default();
         Self { place, pace, access, in_vain: Duration::ZERO, failures: 0, gone: None, taken: Taken::default() }
     }
@@ -113,7 +113,7 @@ impl<'a> Player<'a> {
     ///
     /// # Errors
     /// A sentence that explains the missing answer.
-    pub async fn ask(
+    pub(crate) async fn ask(
         &mut self,
         case: &Case,
         topology: Topology,
@@ -162,7 +162,12 @@ impl<'a> Player<'a> {
 ///
 /// # Errors
 /// When there is no answer.
-pub async fn exchange(case: &Case, place: &Place, access: &Access, limits: &Limits) -> Result<Answer, WireError> {
+pub(crate) async fn exchange(
+    case: &Case,
+    place: &Place,
+    access: &Access,
+    limits: &Limits,
+) -> Result<Answer, WireError> {
     let mut answer = if case.raw.is_empty() {
         let address = if case.is_of_console() { &console_of(place.asked()) } else { place.asked() };
         wire::exchange_by(address, access, request(case, place), limits).await.map(Answer::from)?
@@ -186,7 +191,7 @@ fn found(expressions: &[String], body: &str) -> String {
 }
 
 /// Builds the request of a case for a server.
-pub fn request(case: &Case, place: &Place) -> Request {
+pub(crate) fn request(case: &Case, place: &Place) -> Request {
     let path = match case.path.strip_prefix("/nacos") {
         Some(rest) if place.context_path != "/nacos" => format!("{}{rest}", place.context_path),
         _ => case.path.clone(),
@@ -216,7 +221,7 @@ pub fn request(case: &Case, place: &Place) -> Request {
 }
 
 /// Describes the request for reports, with its placeholders.
-pub fn described(case: &Case) -> String {
+pub(crate) fn described(case: &Case) -> String {
     if !case.raw.is_empty() {
         return case.raw.iter().map(shown).collect::<Vec<_>>().join(" ");
     }

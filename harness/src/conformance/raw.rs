@@ -232,7 +232,7 @@ const OPEN: &str = "[takes another request]";
 
 /// An answer of a conversation without its headers. Status 0 marks other events, such as a push or a gRPC message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BareAnswer {
+pub(crate) struct BareAnswer {
     /// Status code.
     pub status: u32,
     /// Body.
@@ -240,7 +240,7 @@ pub struct BareAnswer {
 }
 
 /// Extracts the answers from the text of a conversation.
-pub fn bare_answers(text: &str) -> Vec<BareAnswer> {
+pub(crate) fn bare_answers(text: &str) -> Vec<BareAnswer> {
     counted_answers(text).into_iter().map(|(_, answer)| answer).collect()
 }
 

@@ -21,7 +21,7 @@ use crate::cluster::spec::is_first_generation;
 
 /// Subject and location of a recording.
 #[derive(Debug)]
-pub struct Recording<'a> {
+pub(crate) struct Recording<'a> {
     /// Name of the sequence. Its answers are stored in `NAME-cases.jsonl`.
     pub sequence: &'a str,
     /// Ids of the cases with answers to replace; empty for all cases.
@@ -40,7 +40,7 @@ pub struct Recording<'a> {
 ///
 /// # Errors
 /// When a case gets no answer (the message names it), or when a file cannot be written.
-pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>) -> Result<usize> {
+pub(crate) async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>) -> Result<usize> {
     let topology = topology(target).context("only one server or a cluster of three can be recorded")?;
     let (pace, settle) = match topology {
         // A real server reads a published configuration every 100 ms.

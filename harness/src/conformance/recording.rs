@@ -28,18 +28,18 @@ const FILES: [&str; 8] = [
     "grpc-cases.jsonl",
 ];
 /// Recorded answers of the sequence `naming`. Each sequence has such a file.
-pub const CASES_FILE: &str = "naming-cases.jsonl";
+pub(crate) const CASES_FILE: &str = "naming-cases.jsonl";
 /// Name of the file with a sequence's answers.
-pub fn cases_file(sequence: &str) -> String {
+pub(crate) fn cases_file(sequence: &str) -> String {
     format!("{sequence}-cases.jsonl")
 }
 
 /// Name of the file that describes the origin of the recordings.
-pub const WITH_FILE: &str = "recorded-with.json";
+pub(crate) const WITH_FILE: &str = "recorded-with.json";
 
 /// All recorded answers of a version.
 #[derive(Debug, Clone, Default)]
-pub struct Recordings {
+pub(crate) struct Recordings {
     /// Name in reports, e.g. `recordings/1.4.1`.
     pub name: String,
     answers: HashMap<(String, Topology), Recorded>,
@@ -47,7 +47,7 @@ pub struct Recordings {
 
 /// A recorded answer.
 #[derive(Debug, Clone)]
-pub struct Recorded {
+pub(crate) struct Recorded {
     /// The answer.
     pub answer: Answer,
     /// Addresses and ports of the recorded server.
@@ -58,7 +58,7 @@ pub struct Recorded {
 
 /// Origin of a file of recordings.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct RecordedWith {
+pub(crate) struct RecordedWith {
     /// Description of the procedure.
     pub how: String,
     /// Time of the recording: RFC 3339, UTC.
@@ -152,7 +152,7 @@ impl Recordings {
     /// # Errors
     /// When a file is missing or invalid, has an id twice, or is not described in `recorded-with.json`. The message
     /// names file and line.
-    pub fn load(dir: &Path) -> Result<Self> {
+    pub(crate) fn load(dir: &Path) -> Result<Self> {
         let version = dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let with_path = dir.join(WITH_FILE);
         let text =
@@ -195,12 +195,13 @@ impl Recordings {
     }
 
     /// The recorded answer of a case.
-    pub fn get(&self, id: &str, topology: Topology) -> Option<&Recorded> {
+    pub(crate) fn get(&self, id: &str, topology: Topology) -> Option<&Recorded> {
         self.answers.get(&(id.to_owned(), topology))
     }
 
     /// Ids and topologies of all recorded answers.
-    pub fn keys(&self) -> impl Iterator<Item = &(String, Topology)> {
+    #[cfg(test)]
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &(String, Topology)> {
         self.answers.keys()
     }
 }

@@ -34,14 +34,14 @@ const RETIRED: &str = "this version has switched /v2 off; --as 2.3.2 compares it
 const V1_OF_LATER: &str = "N18";
 
 /// Callback after each case, with the target, the number of finished cases and the total number.
-pub type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
+pub(crate) type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
 
 /// The cases that are not sent, by target and id, with the reasons.
-pub type Withheld = BTreeMap<String, BTreeMap<String, &'static str>>;
+pub(crate) type Withheld = BTreeMap<String, BTreeMap<String, &'static str>>;
 
 /// Options of a run.
 #[derive(Clone)]
-pub struct Options {
+pub(crate) struct Options {
     /// Version that the targets must match.
     pub version: String,
     /// Known differences with their reasons.
@@ -85,7 +85,7 @@ impl fmt::Debug for Options {
 ///
 /// Every result names its target. Results of the reference say whether it still answers as recorded. Without a
 /// reference, the recordings are the expectation. A target that does not answer gets `error`, never `fail`.
-pub async fn run(
+pub(crate) async fn run(
     cases: &CaseSet,
     subjects: &[&Cluster],
     reference: Option<&Cluster>,
@@ -134,12 +134,12 @@ pub async fn run(
 }
 
 /// Builds the conformance part of `results.json`.
-pub fn conformance(reference: Option<&Cluster>, recordings: &Recordings, cases: Vec<CaseResult>) -> Conformance {
+pub(crate) fn conformance(reference: Option<&Cluster>, recordings: &Recordings, cases: Vec<CaseResult>) -> Conformance {
     summarised(reference.map_or_else(|| recordings.name.clone(), |cluster| cluster.target.clone()), cases)
 }
 
 /// Adds counts by target and area to the results.
-pub fn summarised(reference: String, cases: Vec<CaseResult>) -> Conformance {
+pub(crate) fn summarised(reference: String, cases: Vec<CaseResult>) -> Conformance {
     let mut summary: BTreeMap<String, BTreeMap<String, Counts>> = BTreeMap::new();
     for case in &cases {
         let areas = summary.entry(case.target.clone()).or_default();

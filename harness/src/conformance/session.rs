@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch}
 use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
 
 /// Version of the recorded real server. Targets must match it by default.
-pub const VERSION: &str = "1.4.1";
+pub(crate) const VERSION: &str = "1.4.1";
 
 /// Why a target gets no case for the console's port.
 pub(super) const NO_CONSOLE: &str =
@@ -224,7 +224,12 @@ pub(crate) fn options_of_sequence(sequence: &str, given: &LaunchOptions) -> Laun
 ///
 /// # Errors
 /// When the certificate is missing.
-pub fn launch_options(sequence: &str, version: &str, compat: &Path, given: &LaunchOptions) -> Result<LaunchOptions> {
+pub(crate) fn launch_options(
+    sequence: &str,
+    version: &str,
+    compat: &Path,
+    given: &LaunchOptions,
+) -> Result<LaunchOptions> {
     let mut options = options_of_sequence(sequence, given);
     if sequence == AUTH && !is_first_generation(version) {
         options.properties.extend(logins::later_properties());
@@ -269,7 +274,7 @@ fn without_push_delay(sequence: &str, options: &mut LaunchOptions) {
 ///
 /// # Errors
 /// When they cannot be started.
-pub async fn start(kind: &Kind, topology: Topology, options: &LaunchOptions) -> Result<Cluster> {
+pub(crate) async fn start(kind: &Kind, topology: Topology, options: &LaunchOptions) -> Result<Cluster> {
     let count = match (kind, topology) {
         (Kind::Url(_), _) | (_, Topology::Standalone) => 1,
         (_, Topology::Cluster3) => 3,
@@ -322,7 +327,7 @@ fn is_another_version(cluster: &Cluster, held_to: &str) -> bool {
 }
 
 /// Kinds of server in the targets that can be judged. Real Nacos and running servers are excluded.
-pub fn subject_kinds<'a>(targets: impl IntoIterator<Item = &'a TargetSpec>) -> Vec<Kind> {
+pub(crate) fn subject_kinds<'a>(targets: impl IntoIterator<Item = &'a TargetSpec>) -> Vec<Kind> {
     let mut kinds = Vec::new();
     for kind in targets.into_iter().flat_map(TargetSpec::node_kinds) {
         if !matches!(kind, Kind::Nacos(_) | Kind::Url(_)) && !kinds.contains(kind) {

@@ -36,7 +36,7 @@ struct Notes {
 
 /// A visit that has begun.
 #[derive(Debug)]
-pub struct Visit {
+pub(crate) struct Visit {
     node: Node,
     notes: Notes,
     file: PathBuf,
@@ -47,7 +47,7 @@ impl Visit {
     ///
     /// # Errors
     /// When the cluster cannot be read, or still holds the data of a killed run.
-    pub async fn begin(nodes: &[Node], cases: &[Case]) -> Result<Self> {
+    pub(crate) async fn begin(nodes: &[Node], cases: &[Case]) -> Result<Self> {
         let (node, file) = place(nodes)?;
         let namespaces = cases.iter().flat_map(confined::namespaces).collect();
         let items = Guest::at(&node).everything(&namespaces).await?;
@@ -68,7 +68,7 @@ impl Visit {
     ///
     /// # Errors
     /// When its file cannot be read.
-    pub fn unfinished(nodes: &[Node]) -> Result<Option<Self>> {
+    pub(crate) fn unfinished(nodes: &[Node]) -> Result<Option<Self>> {
         let (node, file) = place(nodes)?;
         if !file.exists() {
             return Ok(None);
@@ -78,12 +78,12 @@ impl Visit {
     }
 
     /// Number of the services, configurations and namespaces that the server had before.
-    pub fn found(&self) -> usize {
+    pub(crate) fn found(&self) -> usize {
         self.notes.items.len()
     }
 
     /// The ids of the cases that could harm the server's data, with the reasons; none at a server without data.
-    pub fn withheld(&self, cases: &[Case]) -> BTreeMap<String, &'static str> {
+    pub(crate) fn withheld(&self, cases: &[Case]) -> BTreeMap<String, &'static str> {
         let taken = self.notes.items.iter().filter(|it| it.sort != Sort::Namespace).map(|it| it.name.as_str());
         if self.found() == 0 { BTreeMap::new() } else { confined::withheld(cases, &taken.collect()) }
     }
@@ -92,7 +92,7 @@ impl Visit {
     ///
     /// # Errors
     /// When the server does not answer, or a switch stays changed. The notes then stay for another try.
-    pub async fn end(self) -> Result<Swept> {
+    pub(crate) async fn end(self) -> Result<Swept> {
         let restored = self.restore_switches().await;
         let Notes { items, names, namespaces, .. } = &self.notes;
         let is_named = |it: &Item| match it.sort {

@@ -20,11 +20,11 @@ use crate::conformance::clients::sdk::Sdk;
 use crate::conformance::clients::toolchain;
 
 /// Environment variable: with `1`, a missing reference is an error and not a skip.
-pub const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_REFERENCE";
+pub(crate) const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_REFERENCE";
 
 /// Say which launchers and privileges this machine has.
 #[derive(Debug, Args)]
-pub struct MachineArgs {
+pub(crate) struct MachineArgs {
     /// Unpacked official distribution to look at
     #[arg(long, value_name = "DIR")]
     nacos_home: Option<PathBuf>,
@@ -152,7 +152,7 @@ impl Doctor {
     }
 
     /// As text for a person.
-    pub fn to_text(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         let mut text = String::new();
         for row in &self.rows {
             let mark = if row.state == State::Ok { "ok     " } else { "missing" };
@@ -179,7 +179,7 @@ impl ReferenceSource {
 }
 
 /// Whether the environment demands a real reference.
-pub fn is_reference_required() -> bool {
+pub(crate) fn is_reference_required() -> bool {
     std::env::var(REQUIRE_VARIABLE).is_ok_and(|value| value == "1")
 }
 

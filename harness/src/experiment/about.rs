@@ -6,7 +6,7 @@ use super::{
 
 /// The form of an experiment's drawing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Shape {
+pub(crate) enum Shape {
     /// For many values: the distribution as a cumulative curve.
     Curve,
     /// For few values: a bar with a mark for each round.

@@ -29,7 +29,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The results of the calls.
 #[derive(Debug)]
-pub struct BulkDone {
+pub(crate) struct BulkDone {
     /// When the first call was sent.
     pub began: Instant,
     /// When the last successful answer arrived.
@@ -43,7 +43,7 @@ pub struct BulkDone {
 
 impl BulkDone {
     /// Error of the first failed call.
-    pub fn first_error(&self) -> &str {
+    pub(crate) fn first_error(&self) -> &str {
         self.error.as_deref().unwrap_or("none")
     }
 }
@@ -62,12 +62,12 @@ pub(super) async fn send_for<T>(session: &Session<'_>, call: impl Renders<T>, it
 }
 
 /// Registers all instances.
-pub async fn register(session: &Session<'_>, instances: &[Instance]) -> Result<BulkDone> {
+pub(crate) async fn register(session: &Session<'_>, instances: &[Instance]) -> Result<BulkDone> {
     send_for(session, |api: &Api, it: &Instance| api.register(it, 1), instances).await
 }
 
 /// Deregisters all instances.
-pub async fn deregister(session: &Session<'_>, instances: &[Instance]) -> Result<BulkDone> {
+pub(crate) async fn deregister(session: &Session<'_>, instances: &[Instance]) -> Result<BulkDone> {
     send_for(session, Api::deregister, instances).await
 }
 
@@ -75,7 +75,7 @@ pub async fn deregister(session: &Session<'_>, instances: &[Instance]) -> Result
 ///
 /// # Errors
 /// When a registration fails or a node does not show all instances in time.
-pub async fn place(session: &Session<'_>, instances: &[Instance]) -> Result<()> {
+pub(crate) async fn place(session: &Session<'_>, instances: &[Instance]) -> Result<()> {
     let (done, count) = (register(session, instances).await?, instances.len());
     ensure!(done.failed == 0, "{} of {count} registrations failed: {}", done.failed, done.first_error());
     let population = census::by_service(instances);
@@ -91,7 +91,7 @@ pub async fn place(session: &Session<'_>, instances: &[Instance]) -> Result<()> 
 ///
 /// # Errors
 /// The error of the experiment, or when no connection can be opened.
-pub async fn clean_up(
+pub(crate) async fn clean_up(
     session: &Session<'_>,
     remove: CallFor,
     instances: &[Instance],
@@ -131,7 +131,7 @@ pub(super) fn allow_connections(count: usize) -> Result<(), String> {
 }
 
 /// Opens `count` connections, distributed round-robin over the nodes.
-pub async fn connect(nodes: &[Node], count: usize) -> Result<Vec<Connection>> {
+pub(crate) async fn connect(nodes: &[Node], count: usize) -> Result<Vec<Connection>> {
     let mut connections = Vec::with_capacity(count);
     for (number, node) in nodes.iter().cycle().take(count).enumerate() {
         let mut connection = Connection::to(&node.address, &node.access, number / nodes.len())?;
@@ -145,7 +145,7 @@ pub async fn connect(nodes: &[Node], count: usize) -> Result<Vec<Connection>> {
 ///
 /// # Errors
 /// When a connection cannot be opened. Failed calls are counted, not returned as an error.
-pub async fn send_all(session: &Session<'_>, calls: Arc<[Call]>, connections: usize) -> Result<BulkDone> {
+pub(crate) async fn send_all(session: &Session<'_>, calls: Arc<[Call]>, connections: usize) -> Result<BulkDone> {
     let next = Arc::new(AtomicUsize::new(0));
     let opened = connect(&session.cluster.nodes, connections.min(calls.len())).await?;
     let began = Instant::now();

@@ -28,7 +28,7 @@ use crate::client::{Api, Instance, NacosClient};
 use crate::results::stats::Round;
 
 /// Name in the record.
-pub const NAME: &str = "burst-convergence";
+pub(crate) const NAME: &str = "burst-convergence";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -52,7 +52,7 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(8);
 
 /// The size of a burst.
 #[derive(Debug, Clone, Copy)]
-pub struct Burst {
+pub(crate) struct Burst {
     /// Number of registrations.
     pub instances: usize,
     /// Number of services the instances belong to.

@@ -14,10 +14,10 @@ use crate::client::{Instance, NacosClient};
 const READS_AT_ONCE: usize = 4;
 
 /// Instances by service, in the order the services are to be checked.
-pub type Population = IndexMap<String, Vec<Instance>>;
+pub(crate) type Population = IndexMap<String, Vec<Instance>>;
 
 /// Groups instances by service, services in the order they first occur.
-pub fn by_service(instances: &[Instance]) -> Population {
+pub(crate) fn by_service(instances: &[Instance]) -> Population {
     let mut population = Population::new();
     for instance in instances {
         population.entry(instance.service.clone()).or_default().push(instance.clone());
@@ -27,7 +27,7 @@ pub fn by_service(instances: &[Instance]) -> Population {
 
 /// Reads every service of `population` that is not in `seen` yet, once. Returns the services that the node does not
 /// show in full, and adds the others to `seen` with the time of the read.
-pub async fn incomplete(
+pub(crate) async fn incomplete(
     client: &NacosClient,
     population: &Population,
     seen: &mut IndexMap<String, Instant>,
@@ -57,7 +57,7 @@ async fn is_complete(client: &NacosClient, service: &str, instances: &[Instance]
 
 /// Waits until the node shows all of `population`. Returns the services that are still incomplete after
 /// [`VISIBLE_LIMIT`].
-pub async fn wait_complete(session: &Session<'_>, client: &NacosClient, population: &Population) -> Vec<String> {
+pub(crate) async fn wait_complete(session: &Session<'_>, client: &NacosClient, population: &Population) -> Vec<String> {
     let (mut seen, mut late) = (IndexMap::new(), Vec::new());
     let is_complete = async || {
         late = incomplete(client, population, &mut seen).await;
@@ -72,7 +72,7 @@ pub async fn wait_complete(session: &Session<'_>, client: &NacosClient, populati
 ///
 /// Equal counts alone are a weak sign: right after a mass removal each node has dropped its own share, and the shares
 /// may have the same size.
-pub async fn settled(session: &Session<'_>, expected: Option<u64>, limit: Duration) -> Option<u64> {
+pub(crate) async fn settled(session: &Session<'_>, expected: Option<u64>, limit: Duration) -> Option<u64> {
     const CALM: Duration = Duration::from_millis(500);
     let began = Instant::now();
     let mut agreed: Option<(u64, Instant)> = None;
@@ -98,7 +98,7 @@ pub async fn settled(session: &Session<'_>, expected: Option<u64>, limit: Durati
 }
 
 /// Waits until the node counts at least `count` instances. Returns `None` if it does not within `limit` after `since`.
-pub async fn counted(
+pub(crate) async fn counted(
     session: &Session<'_>,
     client: &NacosClient,
     count: u64,

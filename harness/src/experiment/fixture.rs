@@ -7,10 +7,10 @@ use super::{Session, bulk};
 use crate::client::Instance;
 
 /// Number of services in the fixture.
-pub const SERVICES: usize = 100;
+pub(crate) const SERVICES: usize = 100;
 
 /// Instances per service.
-pub const INSTANCES_PER_SERVICE: usize = 5;
+pub(crate) const INSTANCES_PER_SERVICE: usize = 5;
 
 /// The instances, in an order in which neighbours belong to different services.
 #[derive(Debug, Clone)]

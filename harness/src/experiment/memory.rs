@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::results::stats::Round;
 
 /// Name in the record.
-pub const NAME: &str = "memory";
+pub(crate) const NAME: &str = "memory";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -22,7 +22,7 @@ pub(crate) const ABOUT: About = About {
 };
 
 /// One value per node; `None` if no value can be read.
-pub fn observe(cluster: &Cluster, state: &str) -> Option<Observation> {
+pub(crate) fn observe(cluster: &Cluster, state: &str) -> Option<Observation> {
     of(cluster.rss_bytes(), state)
 }
 

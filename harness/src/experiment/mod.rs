@@ -17,26 +17,26 @@
 //! Each experiment implements [`Experiment`], and its texts for reports are listed in [`about`]. An experiment never
 //! judges and never compares. It stops early when its [`Session`] is over, and adds a note.
 
-pub mod about;
-pub mod agreement;
-pub mod bulk;
-pub mod burst_convergence;
+pub(crate) mod about;
+pub(crate) mod agreement;
+pub(crate) mod bulk;
+pub(crate) mod burst_convergence;
 mod calm;
-pub mod capacity;
-pub mod census;
-pub mod configs;
+pub(crate) mod capacity;
+pub(crate) mod census;
+pub(crate) mod configs;
 mod directions;
-pub mod expiry;
-pub mod fixture;
+pub(crate) mod expiry;
+pub(crate) mod fixture;
 pub(crate) mod fleet;
 pub(crate) mod foreign_cpu;
-pub mod latency;
+pub(crate) mod latency;
 pub mod load;
-pub mod memory;
-pub mod persistent;
-pub mod scaling;
-pub mod startup;
-pub mod visibility;
+pub(crate) mod memory;
+pub(crate) mod persistent;
+pub(crate) mod scaling;
+pub(crate) mod startup;
+pub(crate) mod visibility;
 
 use std::fmt;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ use fixture::Fixture;
 const SAMPLES_MIN: usize = 3;
 
 /// Why an experiment that [needs HTTP v1](Experiment::needs_v1) takes no other protocol.
-pub const NEEDS_V1: &str = "it measures requests of HTTP v1, and takes no other --protocol";
+pub(crate) const NEEDS_V1: &str = "it measures requests of HTTP v1, and takes no other --protocol";
 
 /// An error of an experiment that is not the fault of its target. Every other error fails the run.
 #[derive(Debug, thiserror::Error)]
@@ -169,7 +169,7 @@ impl Session<'_> {
     }
 
     /// Whether the experiment must end now.
-    pub fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.stop.is_cancelled() || Instant::now() >= self.deadline
     }
 
@@ -191,7 +191,7 @@ impl Session<'_> {
     }
 
     /// A reader of every node's content, with the cluster's credentials.
-    pub fn readers(&self) -> Vec<Reader> {
+    pub(crate) fn readers(&self) -> Vec<Reader> {
         self.clients.iter().cloned().map(Reader).collect()
     }
 
@@ -214,7 +214,7 @@ impl Session<'_> {
 
     /// If a series of samples must end early, returns the note that says so. Even without time left, a series gets
     /// `SAMPLES_MIN` samples.
-    pub fn cut_short(&self, done: usize, planned: usize) -> Option<String> {
+    pub(crate) fn cut_short(&self, done: usize, planned: usize) -> Option<String> {
         let why = if self.stop.is_cancelled() {
             "the run was interrupted"
         } else if done >= SAMPLES_MIN && self.is_over() {
@@ -227,7 +227,7 @@ impl Session<'_> {
 }
 
 /// Keeps only the first few problems: they are enough for a diagnosis, and a row must stay readable.
-pub fn keep_first(notes: &mut Vec<String>, note: String) {
+pub(crate) fn keep_first(notes: &mut Vec<String>, note: String) {
     const NOTES_MAX: usize = 3;
     if notes.len() < NOTES_MAX {
         notes.push(note);
@@ -270,7 +270,7 @@ impl Observation {
     }
 
     /// Adds a latency, or an error when there is none.
-    pub fn record(&mut self, latency: Option<Duration>) {
+    pub(crate) fn record(&mut self, latency: Option<Duration>) {
         match latency {
             Some(it) => self.values.record_duration(it),
             None => self.errors += 1,
@@ -279,6 +279,6 @@ impl Observation {
 }
 
 /// Whether the nodes are of different kinds.
-pub fn is_mixed(nodes: &[Node]) -> bool {
+pub(crate) fn is_mixed(nodes: &[Node]) -> bool {
     nodes.windows(2).any(|it| matches!(it, [a, b] if a.kind != b.kind))
 }

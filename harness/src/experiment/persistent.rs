@@ -36,7 +36,7 @@ pub(crate) const ABOUT: About = About {
 
 /// Changes of persistent instances under load.
 #[derive(Debug, Clone, Copy)]
-pub struct LoadPersistent(pub LoadPlan);
+pub(crate) struct LoadPersistent(pub LoadPlan);
 
 impl Experiment for LoadPersistent {
     fn about(&self) -> &'static About {

@@ -26,7 +26,7 @@ use crate::client::{Api, Call, Instance, Protocol};
 use crate::results::stats::Round;
 
 /// Number of curves, each of which needs a round.
-pub const CURVES: usize = 3;
+pub(crate) const CURVES: usize = 3;
 
 /// Services and instances per service at the single point.
 const USUAL: Size = Size { services: 100, per_service: 10 };
@@ -83,7 +83,7 @@ pub(crate) const TRAFFIC: About = About {
 
 /// The sizes and the load of all curves.
 #[derive(Debug, Clone, Copy)]
-pub struct Scaling {
+pub(crate) struct Scaling {
     /// Highest number of instances per service.
     pub instances_max: usize,
     /// Highest number of services.

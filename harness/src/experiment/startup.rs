@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::results::stats::Round;
 
 /// Name in the record.
-pub const NAME: &str = "startup";
+pub(crate) const NAME: &str = "startup";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -21,7 +21,7 @@ pub(crate) const ABOUT: About = About {
 
 /// One value for the start of `cluster`, and one per node for its processor time. The result is empty for a cluster
 /// that the harness did not start.
-pub fn observe(cluster: &Cluster) -> Vec<Observation> {
+pub(crate) fn observe(cluster: &Cluster) -> Vec<Observation> {
     if cluster.ready.is_zero() {
         return Vec::new();
     }

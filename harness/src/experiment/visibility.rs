@@ -23,11 +23,11 @@ const PAUSE_OLD: Duration = Duration::from_millis(5);
 const YOUNG: Duration = Duration::from_millis(100);
 
 /// A change that a node does not show after this time is an error and not a sample.
-pub const VISIBLE_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const VISIBLE_LIMIT: Duration = Duration::from_secs(10);
 
 /// The expected state of an instance at a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wanted {
+pub(crate) enum Wanted {
     /// The instance is listed.
     Present,
     /// The instance is not listed.
@@ -57,7 +57,7 @@ pub(super) async fn repeated<T>(
 /// Time from `since` until each node showed the wanted state; `None` where it did not within [`VISIBLE_LIMIT`] or the run
 /// was stopped. Failed reads are repeated. The writer is included, because official Nacos may forward a write, and the
 /// written node then learns of the change as late as the others.
-pub async fn seen_everywhere(
+pub(crate) async fn seen_everywhere(
     clients: &[Arc<NacosClient>],
     stop: &CancellationToken,
     instance: &Instance,

@@ -16,7 +16,7 @@ pub(super) const EVENTS_MAX: usize = 5_000_000;
 ///
 /// # Errors
 /// When the file cannot be written.
-pub fn write<E: Serialize>(path: &Path, events: &[E]) -> Result<()> {
+pub(crate) fn write<E: Serialize>(path: &Path, events: &[E]) -> Result<()> {
     let failed = || format!("cannot write {}", path.display());
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder).with_context(failed)?;

@@ -15,7 +15,8 @@ pub(crate) mod updates;
 
 use serde::{Deserialize, Serialize};
 
-pub use file::{load, read, write};
+pub(crate) use file::write;
+pub use file::{load, read};
 pub(crate) use recorder::Recorder;
 
 /// Microseconds since the beginning of the run.

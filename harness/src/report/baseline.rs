@@ -23,11 +23,11 @@ const PROCESSOR_TIME_TOLERANCE: f64 = 0.2;
 /// The reason why two runs cannot be compared, as a sentence.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the runs are not comparable: {0}")]
-pub struct Unaligned(String);
+pub(crate) struct Unaligned(String);
 
 /// How a case or a ratio moved between two runs, in the order of the lists of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Move {
+pub(crate) enum Move {
     /// A case that passed or had a deliberate difference before fails now.
     NewlyFailing,
     /// A case that failed before has additional differences now.
@@ -74,7 +74,7 @@ impl Move {
 
 /// Changes between a baseline and a new run of the same kind.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Comparison {
+pub(crate) struct Comparison {
     /// Id and commit of the baseline run.
     baseline: String,
     /// A line for every case and ratio that moved.
@@ -87,12 +87,12 @@ pub struct Comparison {
 
 impl Comparison {
     /// Whether cases got worse or disappeared, or ratios became worse beyond the tolerance.
-    pub fn regressed(&self) -> bool {
+    pub(crate) fn regressed(&self) -> bool {
         self.moved.keys().any(|it| it.is_regression())
     }
 
     /// The result as a sentence.
-    pub fn verdict(&self) -> String {
+    pub(crate) fn verdict(&self) -> String {
         let (regressions, others): (Vec<_>, Vec<_>) = self.moved.iter().partition(|(it, _)| it.is_regression());
         let moved = regressions.into_iter().chain(others);
         let words: Vec<String> =
@@ -103,7 +103,7 @@ impl Comparison {
     }
 
     /// The comparison as Markdown, for reports and terminals.
-    pub fn markdown(&self) -> String {
+    pub(crate) fn markdown(&self) -> String {
         let mut out = String::new();
         // Writing to a string cannot fail.
         let _ = writeln!(out, "{}\n", super::markdown::escape(&self.verdict()));
@@ -122,7 +122,7 @@ impl Comparison {
     }
 
     /// The lines of one kind of change.
-    pub fn of(&self, kind: Move) -> &[String] {
+    pub(crate) fn of(&self, kind: Move) -> &[String] {
         self.moved.get(&kind).map_or(&[], Vec::as_slice)
     }
 
@@ -136,7 +136,7 @@ impl Comparison {
 ///
 /// # Errors
 /// [`Unaligned`], when the runs differ in targets or machine.
-pub fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Comparison, Unaligned> {
+pub(crate) fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Comparison, Unaligned> {
     aligned(new, old)?;
     let baseline = format!("{} ({})", old.run.id, old.run.git_commit);
     let mut comparison = Comparison { baseline, ..Comparison::default() };

@@ -10,7 +10,7 @@ use super::{compatibility, figures, format, headlines, verdict};
 use crate::results::{NOT_PLANNED, Outcome, Results};
 
 /// The result of a run with every failure and warning, without a final line break. `out` is the folder of the run.
-pub fn brief(results: &Results, out: &Path) -> String {
+pub(crate) fn brief(results: &Results, out: &Path) -> String {
     let mut lines = vec![headlines::title(results), String::new()];
     lines.extend(tables(results));
     lines.extend(compatibility(results));

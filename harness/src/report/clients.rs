@@ -32,7 +32,7 @@ fn row(run: &ClientRun) -> Row {
 }
 
 /// The runs for a terminal, a line each.
-pub fn clients_text(runs: &[ClientRun]) -> Vec<String> {
+pub(crate) fn clients_text(runs: &[ClientRun]) -> Vec<String> {
     let line = |it: Row| format!("{}: {}", it.name, it.cells.get(2..).unwrap_or_default().join(" passed; "));
     table(runs).rows.into_iter().map(line).collect()
 }

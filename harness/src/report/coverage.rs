@@ -8,13 +8,13 @@ use crate::conformance::case::FIELD;
 use crate::results::{CaseResult, Conformance, Coverage, Outcome, Random, Results, Tally};
 
 /// The counts of every target, in the order of the targets. Targets without any evidence are omitted.
-pub fn coverage(results: &Results) -> Vec<Coverage> {
+pub(crate) fn coverage(results: &Results) -> Vec<Coverage> {
     let of = |target: &String| coverage_of(target, results.conformance.as_ref(), &results.random);
     figures::target_names(results).iter().map(of).filter(Coverage::is_judged).collect()
 }
 
 /// The counts of one target.
-pub fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Random]) -> Coverage {
+pub(crate) fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Random]) -> Coverage {
     let cases = conformance.iter().flat_map(|it| &it.cases);
     let cases: Vec<_> = cases.filter(|it| it.target == target && it.outcome != Outcome::Skip).collect();
     let (field_steps, recorded): (Vec<_>, Vec<_>) = cases.into_iter().partition(|it| it.area == FIELD);
@@ -27,7 +27,7 @@ pub fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Ra
 }
 
 /// `1,190 of 1,213 recorded calls; 21 of 23 field cases; no generated requests`.
-pub fn coverage_text(it: &Coverage) -> String {
+pub(crate) fn coverage_text(it: &Coverage) -> String {
     parts(it).join("; ")
 }
 

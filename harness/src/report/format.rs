@@ -169,7 +169,7 @@ pub(super) fn markup(text: &str) -> String {
 
 /// Converts text to a single line without control characters, for table cells and list items. Longer text is cut after
 /// `limit` characters.
-pub fn one_line(text: &str, limit: usize) -> String {
+pub(crate) fn one_line(text: &str, limit: usize) -> String {
     visible(&cut(text, limit)).replace(['\n', '\t'], " ")
 }
 

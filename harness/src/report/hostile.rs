@@ -62,7 +62,7 @@ fn row(it: &Hostile) -> Row {
 }
 
 /// The table for a terminal.
-pub fn hostile_text(results: &Results) -> String {
+pub(crate) fn hostile_text(results: &Results) -> String {
     let Table { columns, rows } = table(results);
     let head = columns.iter().map(|(name, _)| name.to_lowercase()).collect();
     let lines: Vec<Vec<String>> = std::iter::once(head).chain(rows.iter().map(|it| it.cells.clone())).collect();

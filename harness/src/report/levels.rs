@@ -25,7 +25,7 @@ const EXAMPLES_MAX: usize = 3;
 
 /// Equal answers of a target by level.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Levels {
+pub(crate) struct Levels {
     /// The target as written on the command line.
     pub target: String,
     /// Calls of official clients that succeed at the reference: equal answers at each level of [`Level::ALL`].
@@ -40,7 +40,7 @@ pub struct Levels {
 
 /// A kind of difference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Reason {
+pub(crate) struct Reason {
     /// The first level at which the difference counts.
     pub level: Level,
     /// Whether it is in a call that official clients make and that succeeds at the reference.
@@ -66,7 +66,7 @@ pub(super) fn levels(conformance: &Conformance) -> Vec<Levels> {
 }
 
 /// The levels of a target; `None` when the answers were not compared by level.
-pub fn levels_of(target: &str, conformance: &Conformance) -> Option<Levels> {
+pub(crate) fn levels_of(target: &str, conformance: &Conformance) -> Option<Levels> {
     let cases: Vec<&CaseResult> = conformance.cases.iter().filter(|it| it.target == target).collect();
     if cases.iter().all(|it| it.differs.is_empty()) {
         return None;
@@ -134,7 +134,7 @@ impl Levels {
     }
 
     /// `calls of official clients: meaning 690 of 857 (81 %), text …, wire …`.
-    pub fn text(&self) -> Vec<String> {
+    pub(crate) fn text(&self) -> Vec<String> {
         let line = |(who, cells): (&str, [String; 3])| {
             let cells: Vec<_> =
                 Level::ALL.iter().zip(cells).map(|(it, cell)| format!("{} {cell}", it.name())).collect();
@@ -161,7 +161,7 @@ impl Reason {
     }
 
     /// `meaning, wins 190: GET /nacos/v1/ns/instance/list: no `hosts.port` (in 212 calls, e.g. A012, A013)`.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let calls = format::plural(self.cases as u64, "request", "requests");
         let (level, wins, examples) = (self.level.name(), self.wins, self.examples.join(", "));
         format!("{level}, wins {wins}: {} (in {calls}, e.g. {examples})", self.place_and_what())

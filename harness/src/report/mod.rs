@@ -6,7 +6,6 @@
 //!
 //! # Layout
 //! - `store`: reads and writes `results.json`
-//! - [`schema`]: the published JSON Schema of `results.json`
 //! - `catalogue`: names and methods of the experiments
 //! - `figures`: measurements arranged for comparison; `precision`: their resolution, and the samples that a percentile needs
 //! - `scaling`, `growth`: how figures depend on a parameter, and the law of it in words
@@ -48,7 +47,6 @@ mod plot;
 mod precision;
 mod random;
 mod scaling;
-mod schema;
 mod score;
 mod site;
 mod store;
@@ -64,27 +62,27 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-pub use baseline::{Comparison, Move, Unaligned, against};
-pub use brief::brief;
+pub(crate) use baseline::{Comparison, Move, against};
+pub(crate) use brief::brief;
 pub(crate) use brief::medians;
-pub use clients::clients_text;
+pub(crate) use clients::clients_text;
 pub(crate) use compatibility::unexplained;
-pub use coverage::{coverage, coverage_of, coverage_text};
-pub use format::one_line;
-pub use hostile::hostile_text;
-pub use levels::levels_of;
-pub use random::random_text;
-pub use schema::schema;
-pub use site::{Published, objections, publish, reservations};
-pub use store::{RESULTS_FILE, load, write_results};
-pub use terminal::summary;
-pub use upgrade::upgrade_text;
+pub(crate) use coverage::{coverage, coverage_of, coverage_text};
+pub(crate) use format::one_line;
+pub(crate) use hostile::hostile_text;
+pub(crate) use levels::levels_of;
+pub(crate) use random::random_text;
+pub(crate) use site::{objections, publish, reservations};
+pub use store::load;
+pub(crate) use store::write_results;
+pub(crate) use terminal::summary;
+pub(crate) use upgrade::upgrade_text;
 
 use crate::results::Results;
 
 /// Paths of a rendered report's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rendered {
+pub(crate) struct Rendered {
     /// `report.html`, a self-contained file.
     pub html: PathBuf,
     /// `report.md`, the condensed report.
@@ -98,7 +96,7 @@ pub struct Rendered {
 ///
 /// # Errors
 /// When a file cannot be written or a template does not render.
-pub fn render(results: &Results, comparison: Option<&Comparison>, out: &Path) -> anyhow::Result<Rendered> {
+pub(crate) fn render(results: &Results, comparison: Option<&Comparison>, out: &Path) -> anyhow::Result<Rendered> {
     std::fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let rendered =
         Rendered { html: out.join("report.html"), markdown: out.join("report.md"), junit: out.join("junit.xml") };

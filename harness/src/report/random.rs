@@ -60,7 +60,7 @@ fn outcome(it: &Random) -> &'static str {
 }
 
 /// The verdict for a terminal.
-pub fn random_text(it: &Random) -> String {
+pub(crate) fn random_text(it: &Random) -> String {
     let [target, outcome, operations, compared, _, kept, seed] = cells(it);
     format!(
         "{target} beside {}: {operations}, {compared} responses compared, {} differ without excuse; kept on \

@@ -29,7 +29,7 @@ const ANSWERS_MAX: usize = 150;
 
 /// A written site.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Published {
+pub(crate) struct Published {
     /// Path of the first page.
     pub index: PathBuf,
     /// Number of runs in the site.
@@ -41,7 +41,7 @@ pub struct Published {
 /// # Errors
 /// When `dir` contains other files than a site, when a run's id cannot be a folder name, when a published run cannot be
 /// read, or when a file cannot be written.
-pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
+pub(crate) fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
     // Check everything before the first write.
     for results in runs {
         check_id(&results.run.id)?;
@@ -83,13 +83,13 @@ fn free_id(results: &Results, dir: &Path) -> String {
 }
 
 /// The reasons why the figures of a run are weak or cannot be repeated.
-pub fn reservations(results: &Results) -> Vec<String> {
+pub(crate) fn reservations(results: &Results) -> Vec<String> {
     verdict::warnings(results, None).into_iter().chain(unidentified(results)).collect()
 }
 
 /// Those of the [`reservations`] that make a run unfit to be published. A busy machine does not matter to a run that
 /// measures no time.
-pub fn objections(results: &Results) -> Vec<String> {
+pub(crate) fn objections(results: &Results) -> Vec<String> {
     let is_timed = !results.measurements.is_empty() || !results.faults.is_empty();
     verdict::disturbances(results).into_iter().filter(|_| is_timed).chain(unidentified(results)).collect()
 }

@@ -11,7 +11,7 @@ use crate::results::{Results, SCHEMA};
 use crate::unpacked;
 
 /// Name of the file inside a run's folder.
-pub const RESULTS_FILE: &str = "results.json";
+pub(crate) const RESULTS_FILE: &str = "results.json";
 
 /// Maximum size of a readable file after decompression, in bytes. A full run has a few megabytes.
 const RESULTS_BYTES_MAX: u64 = 512 << 20;
@@ -20,7 +20,7 @@ const RESULTS_BYTES_MAX: u64 = 512 << 20;
 ///
 /// # Errors
 /// When the file cannot be written, or when a figure is not a finite number, which JSON cannot represent.
-pub fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
+pub(crate) fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
     std::fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let path = out.join(RESULTS_FILE);
     let mut text = serde_json::to_string_pretty(results).context("cannot encode the results")?;

@@ -10,7 +10,7 @@ use crate::experiment::capacity;
 use crate::results::Results;
 
 /// The summary and figures of a run, without a final line break.
-pub fn summary(results: &Results) -> String {
+pub(crate) fn summary(results: &Results) -> String {
     let score = Score::of(results);
     let groups = figures::groups(results);
     let targets = figures::target_names(results);

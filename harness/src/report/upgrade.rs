@@ -77,7 +77,7 @@ fn row(endpoint: &str, tried: usize, changed: &[&CaseResult]) -> Row {
 }
 
 /// What the upgrade to `target` breaks, for a terminal: a heading, and a line for each of the first `most` endpoints.
-pub fn upgrade_text(conformance: &Conformance, target: &str, most: usize) -> Vec<String> {
+pub(crate) fn upgrade_text(conformance: &Conformance, target: &str, most: usize) -> Vec<String> {
     let Upgrade { title, about, table, .. } = upgrade(conformance, target);
     let line = |it: &Row| format!("{}, {}: {}", it.name, it.cells.last().map_or("", |it| it), it.wrong.join("; "));
     let lines: Vec<String> = table.rows.iter().map(line).collect();

@@ -10,7 +10,7 @@ const MISSING: [&str; 2] = ["gone again", "not there yet"];
 const LOOKS: &str = "between two looks";
 
 /// Compares the runs of one scenario. Returns the positions of those whose verdict changed.
-pub fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
+pub(crate) fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     let Some(official) = runs.iter().find(|it| it.shape == Shape::Nacos) else { return Vec::new() };
     let name = official.judgement.header.target.clone();
     let is_known = official.judgement.verdict != Verdict::Unknown;

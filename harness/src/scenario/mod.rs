@@ -10,7 +10,7 @@
 mod beside;
 mod choose;
 mod costs;
-pub mod file;
+pub(crate) mod file;
 mod inject;
 mod leader;
 mod rehearsal;
@@ -19,10 +19,10 @@ mod snapshot_watch;
 mod timeline;
 mod verdict;
 
-pub use beside::compare_with_official;
+pub(crate) use beside::compare_with_official;
 pub(crate) use beside::share_violations;
-pub use file::{Action, Scenario, Setting, Shape};
+pub(crate) use file::{Action, Scenario, Setting, Shape};
 pub(crate) use rehearsal::{Attendants, Inspection, Program, Settings};
-pub use run::{Context, shape_of};
+pub(crate) use run::{Context, shape_of};
 pub(crate) use run::{is_rehearsal, missing_locks, run};
-pub use verdict::JudgedRun;
+pub(crate) use verdict::JudgedRun;

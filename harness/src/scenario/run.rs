@@ -42,7 +42,7 @@ const LAST_LOOKS: Duration = Duration::from_secs(1);
 const LISTED_MAX: u32 = 5_000;
 
 /// The context of a run, besides cluster and scenario.
-pub struct Context<'a> {
+pub(crate) struct Context<'a> {
     /// Start of every service name; unique among the runs at a cluster.
     pub tag: String,
     /// Seed of every random choice.
@@ -56,7 +56,7 @@ pub struct Context<'a> {
 }
 
 /// The kinds of nodes in a cluster.
-pub fn shape_of(cluster: &Cluster) -> Shape {
+pub(crate) fn shape_of(cluster: &Cluster) -> Shape {
     let tandem = cluster.nodes.iter().filter(|it| it.kind == NodeKind::Tandem).count();
     match tandem {
         0 => Shape::Nacos,

@@ -18,7 +18,7 @@ use crate::results::{Fault, Outcome, TimelineSample};
 
 /// A judged run of a scenario.
 #[derive(Debug, Clone)]
-pub struct JudgedRun {
+pub(crate) struct JudgedRun {
     /// The judgement of the history.
     pub judgement: Judgement,
     /// The kinds of nodes in the target.
@@ -38,7 +38,7 @@ impl JudgedRun {
     ///
     /// # Errors
     /// When the history has no header.
-    pub fn of(shape: Shape, events: Vec<Event>) -> Result<Self> {
+    pub(crate) fn of(shape: Shape, events: Vec<Event>) -> Result<Self> {
         let seats_tandem =
             |event: &Event| matches!(event, Event::NodeReplaced { by, .. } if by == NodeKind::Tandem.name());
         let shape = if shape == Shape::Nacos && events.iter().any(seats_tandem) { Shape::Mixed } else { shape };
@@ -47,7 +47,7 @@ impl JudgedRun {
     }
 
     /// Whether the result is only shown and does not count. This applies to clusters without a Tandem node.
-    pub fn is_shown_only(&self) -> bool {
+    pub(crate) fn is_shown_only(&self) -> bool {
         self.shape == Shape::Nacos
     }
 
@@ -87,7 +87,7 @@ impl JudgedRun {
     }
 
     /// The verdict on the findings that count.
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         if !self.judgement.unready.is_empty() {
             return Verdict::Unknown;
         }
@@ -97,12 +97,12 @@ impl JudgedRun {
     }
 
     /// Whether the verdict is a pass. An unknown verdict is not.
-    pub fn held(&self) -> bool {
+    pub(crate) fn held(&self) -> bool {
         self.verdict() == Verdict::Pass
     }
 
     /// The scenario for the record. `history` is the path of the judged file.
-    pub fn fault(&self, history: &str) -> Fault {
+    pub(crate) fn fault(&self, history: &str) -> Fault {
         let mut fault = self.judgement.fault(history);
         fault.issues.clone_from(&self.issues);
         fault.outcome = match self.verdict() {

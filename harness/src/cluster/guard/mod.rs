@@ -23,10 +23,10 @@ use parking_lot::Mutex;
 
 use crate::cluster::procfs;
 
-pub use watch::watch;
+pub(crate) use watch::watch;
 
 /// Name of the hidden subcommand.
-pub const SUBCOMMAND: &str = "__guard";
+pub(crate) const SUBCOMMAND: &str = "__guard";
 
 /// Line that the guard prints when it is in its own session.
 const READY: &str = "ready";

@@ -95,7 +95,7 @@ fn to_pid(pid: u32) -> Option<Pid> {
 }
 
 /// Runs the guard until its standard input ends. Called by the hidden subcommand only.
-pub fn watch() -> anyhow::Result<()> {
+pub(crate) fn watch() -> anyhow::Result<()> {
     // In its own session, the guard survives Ctrl-C and the end of the terminal.
     setsid()?;
     let mut stdout = std::io::stdout();

@@ -31,13 +31,13 @@ pub(super) use pod::Pod;
 pub(super) use route::is_routed;
 
 /// Repository of the official image of Nacos.
-pub const NACOS_IMAGE: &str = "nacos/nacos-server";
+pub(crate) const NACOS_IMAGE: &str = "nacos/nacos-server";
 
 /// The usual image of the container that signals the server in each pod.
-pub const BUSYBOX_IMAGE: &str = "busybox:1.37";
+pub(crate) const BUSYBOX_IMAGE: &str = "busybox:1.37";
 
 /// Most workers of a load. The harness keeps one `kubectl attach` running for each.
-pub const WORKERS_MAX: usize = 64;
+pub(crate) const WORKERS_MAX: usize = 64;
 
 /// Pause between two looks at pods.
 const POLL: Duration = Duration::from_millis(300);

@@ -134,7 +134,7 @@ pub enum Action {
 
 impl Action {
     /// Whether the action needs a cluster with [a network of its own](crate::cluster::Network::Own).
-    pub fn needs_own_network(&self) -> bool {
+    pub(crate) fn needs_own_network(&self) -> bool {
         match self {
             Self::Partition { .. } | Self::Links { .. } | Self::HealNetwork | Self::Wipe { .. } => true,
             Self::DiskFull { .. } | Self::DiskReadOnly { .. } | Self::DiskHeal { .. } => true,
@@ -143,7 +143,7 @@ impl Action {
     }
 
     /// Whether the action needs nodes that were launched with [`Clocks::Settable`].
-    pub fn needs_settable_clock(&self) -> bool {
+    pub(crate) fn needs_settable_clock(&self) -> bool {
         matches!(self, Self::ClockJump { .. })
     }
 }

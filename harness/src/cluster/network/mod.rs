@@ -26,7 +26,8 @@ use anyhow::bail;
 
 pub(crate) use namespace::Namespace;
 pub use namespace::{ClientSide, inside};
-pub use privilege::{REQUIRE_VARIABLE, check, enter_user_namespace};
+pub use privilege::check;
+pub(crate) use privilege::{REQUIRE_VARIABLE, enter_user_namespace};
 pub use rule::{Counts, Rule};
 
 use lines::{Lines, Port};
@@ -153,19 +154,19 @@ impl Fabric {
     }
 
     /// Resets all rules. Delayed packets arrive now, in order.
-    pub fn heal(&self) {
+    pub(crate) fn heal(&self) {
         for (from, to) in self.disturbed() {
             self.set(from, to, Rule::default());
         }
     }
 
     /// Why the network has failed permanently, if it has. Later observations then say nothing about the nodes.
-    pub fn failure(&self) -> Option<String> {
+    pub(crate) fn failure(&self) -> Option<String> {
         self.switch.failure()
     }
 
     /// Bytes that the nodes have sent each other so far, with the headers of IP and TCP.
-    pub fn bytes_between_nodes(&self) -> u64 {
+    pub(crate) fn bytes_between_nodes(&self) -> u64 {
         self.switch.with_lines(|lines, _| lines.bytes_between(Endpoint::Node(0).port()))
     }
 

@@ -13,7 +13,7 @@ use super::namespace::Namespace;
 
 /// Environment variable for machines that must support namespaces. With `1`, missing support is an error instead of a
 /// skip.
-pub const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_NAMESPACES";
+pub(crate) const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_NAMESPACES";
 
 /// Instructions for enabling namespaces.
 const HOW: &str = "faults of network and disk need root, or a kernel that lets users make user namespaces (sysctl \
@@ -41,7 +41,7 @@ fn try_out() -> anyhow::Result<()> {
 /// Lets an unprivileged process create namespaces: the process becomes the owner of a user namespace and keeps its user
 /// id. A privileged process stays unchanged. Call this function while the process has a single thread. If it fails,
 /// [`check`] reports the reason.
-pub fn enter_user_namespace() {
+pub(crate) fn enter_user_namespace() {
     if !is_privileged()
         && let Err(error) = try_to_enter()
     {

@@ -36,7 +36,7 @@ impl Rule {
     }
 
     /// Whether the rule has no effect.
-    pub fn is_clear(&self) -> bool {
+    pub(crate) fn is_clear(&self) -> bool {
         *self == Self::default()
     }
 }
@@ -68,7 +68,7 @@ impl Counts {
 
     /// The sum of both counters.
     #[must_use]
-    pub fn plus(self, other: Self) -> Self {
+    pub(crate) fn plus(self, other: Self) -> Self {
         Self {
             forwarded: self.forwarded + other.forwarded,
             cut: self.cut + other.cut,
@@ -82,7 +82,7 @@ impl Counts {
 
     /// The difference to `earlier`.
     #[must_use]
-    pub fn since(self, earlier: Self) -> Self {
+    pub(crate) fn since(self, earlier: Self) -> Self {
         Self {
             forwarded: self.forwarded.saturating_sub(earlier.forwarded),
             cut: self.cut.saturating_sub(earlier.cut),

@@ -15,7 +15,7 @@ const BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// The process that opened a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Sender {
+pub(crate) enum Sender {
     /// The member with this index.
     Member(usize),
     /// The harness itself, as a client or as a foreign member.
@@ -26,7 +26,7 @@ pub enum Sender {
 
 /// A request and its answer, if it has arrived.
 #[derive(Debug, Clone)]
-pub struct Exchange {
+pub(crate) struct Exchange {
     /// Position in the log, counted from zero.
     pub number: u64,
     pub(super) sender: Arc<OnceLock<Sender>>,
@@ -40,12 +40,12 @@ pub struct Exchange {
 
 impl Exchange {
     /// The sender of the request.
-    pub fn sender(&self) -> Sender {
+    pub(crate) fn sender(&self) -> Sender {
         self.sender.get().copied().unwrap_or(Sender::Unknown)
     }
 
     /// Path of the request, without the query.
-    pub fn path(&self) -> &str {
+    pub(crate) fn path(&self) -> &str {
         self.request.target().split('?').next().unwrap_or_default()
     }
 

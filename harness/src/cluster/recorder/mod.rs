@@ -30,17 +30,17 @@ use tokio::sync::Notify;
 use tokio::task::{JoinHandle, JoinSet};
 
 use log::Log;
-pub use log::{Exchange, Sender};
-pub use reader::Requests;
+pub(crate) use log::{Exchange, Sender};
+pub(crate) use reader::Requests;
 
-pub use crate::client::wire::Message;
+pub(crate) use crate::client::wire::Message;
 
 /// Polling interval for a member that does not listen.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// The two addresses of one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Wire {
+pub(crate) struct Wire {
     /// The public address, which other members use. The harness listens there.
     pub known_as: SocketAddr,
     /// The address on which the member listens.
@@ -49,7 +49,7 @@ pub struct Wire {
 
 /// Records the messages between the members of a cluster until dropped.
 #[derive(Debug)]
-pub struct Recorder {
+pub(crate) struct Recorder {
     log: Arc<Log>,
     /// Process id of each running member.
     pids: Arc<Mutex<Vec<Option<u32>>>>,
@@ -60,7 +60,7 @@ pub struct Recorder {
 
 impl Recorder {
     /// Starts to record. A public address accepts connections only while its member listens.
-    pub fn start(wires: &[Wire]) -> Self {
+    pub(crate) fn start(wires: &[Wire]) -> Self {
         let log = Arc::new(Log::default());
         let pids = Arc::new(Mutex::new(vec![None; wires.len()]));
         let gone: Vec<_> = wires.iter().map(|_| Arc::new(Notify::new())).collect();
@@ -73,7 +73,7 @@ impl Recorder {
     }
 
     /// Sets the current process of a member. Without one, its address refuses connections at once, like a closed port.
-    pub fn set_process(&self, index: usize, pid: Option<u32>) {
+    pub(crate) fn set_process(&self, index: usize, pid: Option<u32>) {
         if let Some(known) = self.pids.lock().get_mut(index) {
             *known = pid;
         }
@@ -85,12 +85,12 @@ impl Recorder {
     }
 
     /// Number of the next request, as a mark for [`Self::since`].
-    pub fn mark(&self) -> u64 {
+    pub(crate) fn mark(&self) -> u64 {
         self.log.next()
     }
 
     /// All exchanges since a mark. An exchange is recorded before its answer reaches the caller.
-    pub fn since(&self, mark: u64) -> Vec<Exchange> {
+    pub(crate) fn since(&self, mark: u64) -> Vec<Exchange> {
         self.log.since(mark)
     }
 }

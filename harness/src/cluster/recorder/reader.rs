@@ -31,7 +31,7 @@ impl Reader {
 
 /// Parses requests from the bytes that a connection received.
 #[derive(Debug)]
-pub struct Requests(Reader);
+pub(crate) struct Requests(Reader);
 
 impl Default for Requests {
     fn default() -> Self {
@@ -41,7 +41,7 @@ impl Default for Requests {
 
 impl Requests {
     /// Parses received bytes and returns the requests that are now complete.
-    pub fn push(&mut self, mut bytes: &[u8]) -> Vec<Message> {
+    pub(crate) fn push(&mut self, mut bytes: &[u8]) -> Vec<Message> {
         std::iter::from_fn(|| self.0.next(&mut bytes, "")).collect()
     }
 }

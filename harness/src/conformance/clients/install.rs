@@ -51,7 +51,7 @@ impl Installed {
 ///
 /// # Errors
 /// When a tool is missing, or the installation fails.
-pub fn command(sdk: Sdk, options: &LaunchOptions) -> Result<Command> {
+pub(crate) fn command(sdk: Sdk, options: &LaunchOptions) -> Result<Command> {
     let (runtime, guard) =
         (toolchain::find(sdk).map_err(anyhow::Error::msg)?, Guard::start(options.guard_program.as_deref())?);
     Ok(install(sdk, runtime, &guard, options.progress.as_ref())?.command())

@@ -15,7 +15,7 @@ const VALUE_CHARS: usize = 120;
 
 /// A run of a program.
 #[derive(Debug, Clone, Default)]
-pub struct Ran {
+pub(crate) struct Ran {
     /// Reports of the program.
     pub lines: Vec<Line>,
     /// Why the program ended, when it did not exit by itself.
@@ -26,7 +26,7 @@ pub struct Ran {
 
 /// Number of pushes that the subscribed node sent during the run, and number of acknowledged ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Acks {
+pub(crate) struct Acks {
     /// Pushes sent.
     pub sent: i64,
     /// Pushes acknowledged.
@@ -35,7 +35,7 @@ pub struct Acks {
 
 /// Why a program did not run.
 #[derive(Debug, Clone)]
-pub struct Unable {
+pub(crate) struct Unable {
     /// `skip` for a missing toolchain, otherwise `error`.
     pub outcome: Outcome,
     /// The reason as a sentence.
@@ -45,7 +45,7 @@ pub struct Unable {
 /// A run of a program with one pair of nodes, and the harness' own observations. An `Err` there says why the
 /// observation failed.
 #[derive(Debug, Clone)]
-pub struct Visit {
+pub(crate) struct Visit {
     /// The client.
     pub sdk: Sdk,
     /// Version of the runtime.
@@ -75,7 +75,7 @@ impl Visit {
 }
 
 /// Judges every step of every visit. Returns cases (a row per client and step) and runs with times.
-pub fn judge(visits: &[Visit]) -> (Vec<CaseResult>, Vec<ClientRun>) {
+pub(crate) fn judge(visits: &[Visit]) -> (Vec<CaseResult>, Vec<ClientRun>) {
     let mut cases = Vec::new();
     let mut runs = Vec::new();
     for visit in visits {

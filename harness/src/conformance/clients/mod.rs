@@ -13,16 +13,16 @@
 //! - [`session`]: the whole run
 
 mod install;
-pub mod judge;
+pub(crate) mod judge;
 mod meeting;
-pub mod pairs;
+pub(crate) mod pairs;
 mod program;
-pub mod script;
-pub mod sdk;
-pub mod session;
+pub(crate) mod script;
+pub(crate) mod sdk;
+pub(crate) mod session;
 #[cfg(test)]
 mod tests;
-pub mod toolchain;
+pub(crate) mod toolchain;
 mod witness;
 
-pub use install::command;
+pub(crate) use install::command;

@@ -4,7 +4,7 @@ use crate::cluster::Node;
 
 /// Two nodes of a cluster, or the same node twice when there is only one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pair {
+pub(crate) struct Pair {
     /// Index of the node that receives writes.
     pub write: usize,
     /// Index of the node that receives subscriptions.
@@ -16,7 +16,7 @@ pub struct Pair {
 }
 
 /// Pairs for every two kinds of node, in both directions. A cluster with nodes of one kind has a single pair.
-pub fn pairs(nodes: &[Node]) -> Vec<Pair> {
+pub(crate) fn pairs(nodes: &[Node]) -> Vec<Pair> {
     let mut pairs = Vec::new();
     for (write, from) in nodes.iter().enumerate() {
         for (subscribe, to) in nodes.iter().enumerate() {

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 /// A step of the script.
 #[derive(Debug, Clone, Copy)]
-pub struct Step {
+pub(crate) struct Step {
     /// Name of the step in the programs' reports.
     pub name: &'static str,
     /// Description for reports.
@@ -17,7 +17,7 @@ const fn step(name: &'static str, what: &'static str) -> Step {
 }
 
 /// The steps of a program in order.
-pub const STEPS: [Step; 21] = [
+pub(crate) const STEPS: [Step; 21] = [
     step("connect", "make a client for each of the two nodes"),
     step("subscribe", "subscribe at the one node to a service that does not exist yet"),
     step("register", "register two instances at the other node, with weight, cluster, group and metadata"),
@@ -42,26 +42,26 @@ pub const STEPS: [Step; 21] = [
 ];
 
 /// Beginning of the names of steps with configurations.
-pub const CONFIG: &str = "config-";
+pub(crate) const CONFIG: &str = "config-";
 
 /// Steps in which the subscriber receives a change.
-pub const CHANGES: [&str; 3] = ["appear", "updated", "gone"];
+pub(crate) const CHANGES: [&str; 3] = ["appear", "updated", "gone"];
 
 /// Name of the heartbeat step. The step proves nothing when the server also keeps instances without heartbeats.
-pub const BEATS: &str = "beats";
+pub(crate) const BEATS: &str = "beats";
 
 /// Additional verdict of the harness on UDP pushes.
-pub const PUSH: Step = step("push", "be told of at least one change by a UDP push");
+pub(crate) const PUSH: Step = step("push", "be told of at least one change by a UDP push");
 /// Additional verdict of the harness on acknowledgements.
-pub const ACKS: Step = step("acks", "acknowledge every push: the server counts none that is not");
+pub(crate) const ACKS: Step = step("acks", "acknowledge every push: the server counts none that is not");
 /// Additional verdict of the harness on leftover instances.
-pub const NOTHING_LEFT: Step = step("nothing-left", "leave no instance behind on any node");
+pub(crate) const NOTHING_LEFT: Step = step("nothing-left", "leave no instance behind on any node");
 
 named! {
     /// How a subscriber received a change.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
     #[serde(rename_all = "lowercase")]
-    pub enum Way {
+    pub(crate) enum Way {
         /// By a UDP push, which arrived first and contained the change.
         Push = "push",
         /// By polling.
@@ -71,7 +71,7 @@ named! {
 
 /// A program's report of one step.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
-pub struct Line {
+pub(crate) struct Line {
     /// Name of the step.
     pub step: String,
     /// Whether the step succeeded.
@@ -98,6 +98,6 @@ pub struct Line {
 }
 
 /// Parses the reports in the output of a program. Other output is ignored.
-pub fn lines(printed: &str) -> Vec<Line> {
+pub(crate) fn lines(printed: &str) -> Vec<Line> {
     printed.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }

@@ -8,7 +8,7 @@ use clap::ValueEnum;
 named! {
     /// An official client.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, ValueEnum)]
-    pub enum Sdk {
+    pub(crate) enum Sdk {
         /// The Java client of the HTTP generation
         Java = "java",
         /// The Go SDK of the HTTP generation
@@ -36,7 +36,7 @@ macro_rules! sources {
 
 impl Sdk {
     /// Package and version, as pinned by the lock file.
-    pub fn package(self) -> &'static str {
+    pub(crate) fn package(self) -> &'static str {
         match self {
             Self::Java => "com.alibaba.nacos:nacos-client 1.4.1",
             Self::Go => "github.com/nacos-group/nacos-sdk-go v1.1.6",
@@ -50,12 +50,12 @@ impl Sdk {
     }
 
     /// Whether the client speaks gRPC, which nodes before 2.0 do not understand.
-    pub fn speaks_grpc(self) -> bool {
+    pub(crate) fn speaks_grpc(self) -> bool {
         matches!(self, Self::Java2 | Self::Java3 | Self::Go2 | Self::Python3)
     }
 
     /// Why the client listens for no UDP pushes. `None` if it does.
-    pub fn without_push(self) -> Option<&'static str> {
+    pub(crate) fn without_push(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("this client has no push receiver: it polls"),
             it if it.speaks_grpc() => Some("this client is told over its connection"),

@@ -39,7 +39,7 @@ const OWN_WORD: &str = "what the clients' script wants";
 
 /// Clients and targets of a run.
 #[derive(Debug)]
-pub struct ClientSession {
+pub(crate) struct ClientSession {
     /// The clients.
     pub sdks: Vec<Sdk>,
     /// The clusters.
@@ -62,7 +62,7 @@ impl ClientSession {
     ///
     /// # Errors
     /// When the harness itself fails. Clusters that cannot start and clients that cannot run become part of the result.
-    pub async fn run(&self) -> Result<Verdicts> {
+    pub(crate) async fn run(&self) -> Result<Verdicts> {
         let guard = Arc::new(Guard::start(self.launch.guard_program.as_deref())?);
         let dir = tempfile::Builder::new().prefix("tandem-clients-").tempdir().context("cannot create a directory")?;
         guard.dir(dir.path());

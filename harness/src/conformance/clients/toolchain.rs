@@ -54,7 +54,7 @@ fn tools(sdk: Sdk) -> Vec<Tool> {
 ///
 /// # Errors
 /// A sentence that names the missing tool.
-pub fn find(sdk: Sdk) -> Result<String, String> {
+pub(crate) fn find(sdk: Sdk) -> Result<String, String> {
     let mut first = None;
     for tool in tools(sdk) {
         let said = answer(&tool)

@@ -25,7 +25,7 @@ const REFUSED: Duration = Duration::from_millis(5);
 
 /// An attack: a number of connections. Each connection sends the bytes of one turn after the other.
 #[derive(Debug, Clone, Copy)]
-pub struct Attack {
+pub(crate) struct Attack {
     /// Short, stable name for `--attack`.
     pub name: &'static str,
     /// Description of the bytes.
@@ -46,7 +46,7 @@ pub struct Attack {
 
 /// A port of the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Port {
+pub(crate) enum Port {
     /// HTTP port of clients and members.
     Http,
     /// Consensus port, 1000 below the HTTP port.
@@ -57,7 +57,7 @@ pub enum Port {
 
 /// Host of the attacker. Tandem distinguishes hosts by their addresses, real Nacos does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Host {
+pub(crate) enum Host {
     /// A host that is no member.
     Stranger,
     /// A program on a member's host.
@@ -66,7 +66,7 @@ pub enum Host {
 
 /// Addresses that an attack uses.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub(crate) struct Place {
     /// `ip:port` of the HTTP port.
     pub address: String,
     /// `ip:port` of the raft port.
@@ -77,7 +77,7 @@ pub struct Place {
 
 /// The bytes of a turn.
 #[derive(Debug, Clone, Copy)]
-pub enum Send {
+pub(crate) enum Send {
     /// The same bytes in every turn, created once.
     Same(fn(&Place) -> Vec<u8>),
     /// Different bytes in every turn, created from its number.
@@ -86,7 +86,7 @@ pub enum Send {
 
 /// Behaviour after the bytes of a turn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Then {
+pub(crate) enum Then {
     /// Read the answer, then open a new connection.
     Read,
     /// Send the next turn on the same connection, without reading any answer.
@@ -105,7 +105,7 @@ impl Host {
     ///
     /// # Errors
     /// When the machine has no such address.
-    pub fn address(self) -> Result<IpAddr> {
+    pub(crate) fn address(self) -> Result<IpAddr> {
         if self == Host::Member {
             return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
         }
@@ -121,7 +121,7 @@ impl Host {
 ///
 /// # Errors
 /// When the threads cannot be started, or no UDP port is free.
-pub fn run(attack: Attack, address: &str, raft: &str, duration: Duration) -> Result<u64> {
+pub(crate) fn run(attack: Attack, address: &str, raft: &str, duration: Duration) -> Result<u64> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(THREADS)
         .thread_name("attacker")

@@ -38,7 +38,7 @@ const RAFT: Attack = Attack { port: Raft, from: Member, ..HTTP };
 const GRPC: Attack = Attack { port: Grpc, connections: 16, ..HTTP };
 
 /// Every attack, in the order in which they are made.
-pub const ATTACKS: &[Attack] = &[
+pub(crate) const ATTACKS: &[Attack] = &[
     // === bodies and heads ===
     Attack {
         name: "form-names",

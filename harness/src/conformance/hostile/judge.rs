@@ -7,13 +7,13 @@ use crate::results::Outcome;
 use crate::results::stats::Round;
 
 /// Largest allowed 99th percentile of the normal client's calls, ms.
-pub const P99_MS_MAX: f64 = 250.0;
+pub(crate) const P99_MS_MAX: f64 = 250.0;
 /// Largest allowed resident memory of the node, bytes.
-pub const MEMORY_MAX: u64 = 300 << 20;
+pub(crate) const MEMORY_MAX: u64 = 300 << 20;
 
 /// A call of the normal client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Call {
+pub(crate) struct Call {
     /// Time at which the call was due, on the client's clock.
     pub due: Duration,
     /// Time from then until the answer or the timeout.
@@ -30,14 +30,14 @@ impl Call {
     }
 
     /// Whether the client would notice that something is wrong.
-    pub fn is_disturbed(&self) -> bool {
+    pub(crate) fn is_disturbed(&self) -> bool {
         self.ms() > P99_MS_MAX
     }
 }
 
 /// Figures of the client's calls in a period.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Figures {
+pub(crate) struct Figures {
     /// 99th percentile, ms.
     pub p99_ms: f64,
     /// Largest latency, ms.
@@ -50,7 +50,7 @@ pub struct Figures {
 
 impl Figures {
     /// Computes the figures of these calls.
-    pub fn of<'a>(calls: impl Iterator<Item = &'a Call> + Clone) -> Self {
+    pub(crate) fn of<'a>(calls: impl Iterator<Item = &'a Call> + Clone) -> Self {
         let round = Round::of(calls.clone().map(Call::ms));
         let disturbed = calls.clone().filter(|call| call.is_disturbed());
         let first = disturbed.clone().map(|call| call.due).min().unwrap_or_default();
@@ -66,7 +66,7 @@ impl Figures {
 
 /// The effect of an attack at a node.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Effect {
+pub(crate) struct Effect {
     /// Figures before the attack.
     pub calm: Figures,
     /// Figures from the start of the attack until the node was normal again.
@@ -80,7 +80,7 @@ pub struct Effect {
 }
 
 /// The verdict on an attack, with the reason for a failure.
-pub fn verdict(effect: &Effect) -> (Outcome, String) {
+pub(crate) fn verdict(effect: &Effect) -> (Outcome, String) {
     let mut wrong = Vec::new();
     if !effect.survived {
         wrong.push("the process ended".to_owned());

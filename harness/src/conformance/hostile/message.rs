@@ -10,19 +10,19 @@ use crate::client::grpc::{Message, REQUEST_PATH, STREAM_PATH};
 use crate::client::raft::message::Ask;
 
 /// Content type of a form.
-pub const FORM: &str = "application/x-www-form-urlencoded";
+pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 /// Content type of requests between members.
-pub const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 
 /// A request without a body, on a connection that stays open.
 #[must_use]
-pub fn get(target: &str) -> Vec<u8> {
+pub(crate) fn get(target: &str) -> Vec<u8> {
     format!("GET /nacos/v1/{target} HTTP/1.1\r\nHost: x\r\n\r\n").into_bytes()
 }
 
 /// A request with a body of this type.
 #[must_use]
-pub fn with_body(request: &str, content_type: &str, body: &[u8]) -> Vec<u8> {
+pub(crate) fn with_body(request: &str, content_type: &str, body: &[u8]) -> Vec<u8> {
     let mut bytes = head(request, &format!("Content-Type: {content_type}\r\nContent-Length: {}\r\n", body.len()));
     bytes.extend_from_slice(body);
     bytes
@@ -30,14 +30,14 @@ pub fn with_body(request: &str, content_type: &str, body: &[u8]) -> Vec<u8> {
 
 /// The head of a request with these header lines.
 #[must_use]
-pub fn head(request: &str, headers: &str) -> Vec<u8> {
+pub(crate) fn head(request: &str, headers: &str) -> Vec<u8> {
     let (method, target) = request.split_once(' ').unwrap_or(("GET", request));
     format!("{method} /nacos/v1/{target} HTTP/1.1\r\nHost: x\r\n{headers}\r\n").into_bytes()
 }
 
 /// Several requests at once on a connection. The node closes the connection after the last answer.
 #[must_use]
-pub fn pipelined(requests: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
+pub(crate) fn pipelined(requests: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
     let mut bytes: Vec<u8> = requests.flatten().collect();
     bytes.extend_from_slice(b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     bytes
@@ -45,7 +45,7 @@ pub fn pipelined(requests: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
 
 /// An instance list as members send it to each other.
 #[must_use]
-pub fn datum(service: &str, instances: usize) -> String {
+pub(crate) fn datum(service: &str, instances: usize) -> String {
     let key = format!("com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@{service}");
     let instance = |at| {
         let (high, low) = (at / 250, at % 250);
@@ -59,7 +59,7 @@ pub fn datum(service: &str, instances: usize) -> String {
 
 /// `count` zero bytes, compressed with gzip.
 #[must_use]
-pub fn gzip_of_zeros(count: usize) -> Vec<u8> {
+pub(crate) fn gzip_of_zeros(count: usize) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
     let zeros = vec![0; 1 << 20];
     for _ in 0..count.div_ceil(zeros.len()) {
@@ -71,7 +71,7 @@ pub fn gzip_of_zeros(count: usize) -> Vec<u8> {
 
 /// The first bytes of an HTTP/2 client: the preface and empty settings.
 #[must_use]
-pub fn http2() -> Vec<u8> {
+pub(crate) fn http2() -> Vec<u8> {
     let mut bytes = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     bytes.extend(frame(4, 0, 0, &[]));
     bytes
@@ -79,7 +79,7 @@ pub fn http2() -> Vec<u8> {
 
 /// An HTTP/2 frame.
 #[must_use]
-pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap_or(u32::MAX).to_be_bytes();
     let mut bytes = length.get(1..).unwrap_or_default().to_vec();
     bytes.extend([kind, flags]);
@@ -90,7 +90,7 @@ pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
 
 /// The headers of a gRPC call, encoded without adding them to a table (RFC 7541 §6.2.2).
 #[must_use]
-pub fn grpc_headers(path: &str) -> Vec<u8> {
+pub(crate) fn grpc_headers(path: &str) -> Vec<u8> {
     let text = |text: &str| {
         let mut bytes = vec![u8::try_from(text.len().min(126)).unwrap_or(126)];
         bytes.extend(text.bytes().take(126));
@@ -111,7 +111,7 @@ pub fn grpc_headers(path: &str) -> Vec<u8> {
 
 /// A gRPC call. The bytes `more` follow the message, for fields that its Rust type lacks.
 #[must_use]
-pub fn grpc<Q: Ask>(question: &Q, more: &[u8]) -> Vec<u8> {
+pub(crate) fn grpc<Q: Ask>(question: &Q, more: &[u8]) -> Vec<u8> {
     let mut message = question.encode_to_vec();
     message.extend_from_slice(more);
     [http2(), call(1, Q::PATH, &message, true)].concat()
@@ -120,7 +120,7 @@ pub fn grpc<Q: Ask>(question: &Q, more: &[u8]) -> Vec<u8> {
 /// The connection of a client from 2.0 on: its set-up with this JSON, then its requests. It does not wait for flow control,
 /// so all messages together must be smaller than 64 KiB.
 #[must_use]
-pub fn grpc_client(set_up: &str, requests: impl IntoIterator<Item = Message>) -> Vec<u8> {
+pub(crate) fn grpc_client(set_up: &str, requests: impl IntoIterator<Item = Message>) -> Vec<u8> {
     let set_up = Message::new("ConnectionSetupRequest", set_up.to_owned()).encode();
     let mut bytes = [http2(), call(1, STREAM_PATH, &set_up, false)].concat();
     for (stream, request) in (3..).step_by(2).zip(requests) {
@@ -131,7 +131,7 @@ pub fn grpc_client(set_up: &str, requests: impl IntoIterator<Item = Message>) ->
 
 /// The frames of a gRPC call with one message. The stream stays open unless the call `is_complete`.
 #[must_use]
-pub fn call(stream: u32, path: &str, message: &[u8], is_complete: bool) -> Vec<u8> {
+pub(crate) fn call(stream: u32, path: &str, message: &[u8], is_complete: bool) -> Vec<u8> {
     let length = u32::try_from(message.len()).unwrap_or(u32::MAX).to_be_bytes();
     let body = [&[0], &length[..], message].concat();
     let mut bytes = frame(1, 4, stream, &grpc_headers(path));

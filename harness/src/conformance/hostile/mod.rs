@@ -9,9 +9,9 @@
 //! - [`judge`]: figures and verdicts from the normal client's calls, as pure functions
 //! - [`session`]: every attack at every target
 
-pub mod attack;
-pub mod catalogue;
-pub mod judge;
-pub mod message;
-pub mod neighbour;
-pub mod session;
+pub(crate) mod attack;
+pub(crate) mod catalogue;
+pub(crate) mod judge;
+pub(crate) mod message;
+pub(crate) mod neighbour;
+pub(crate) mod session;

@@ -21,20 +21,20 @@ const HOST: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 3));
 /// Time between two calls.
 const PERIOD: Duration = Duration::from_millis(20);
 /// Timeout of a call, as in official clients.
-pub const CALL_LIMIT: Duration = Duration::from_secs(3);
+pub(crate) const CALL_LIMIT: Duration = Duration::from_secs(3);
 /// Time limit until the node shows all instances at the beginning.
 const SETTLE_MAX: Duration = Duration::from_secs(20);
 const SERVICES: usize = 5;
 const INSTANCES_PER_SERVICE: usize = 4;
 
 /// Names of the services with permanent instances.
-pub fn services() -> impl Iterator<Item = String> {
+pub(crate) fn services() -> impl Iterator<Item = String> {
     (0..SERVICES).map(|number| format!("normal-{number}"))
 }
 
 /// The results of the client so far.
 #[derive(Debug, Clone, Default)]
-pub struct Record {
+pub(crate) struct Record {
     /// All completed calls, in the order of completion.
     pub calls: Vec<Seen>,
     /// Addresses of instances that were missing in a list although they sent heartbeats.
@@ -43,7 +43,7 @@ pub struct Record {
 
 /// The running client. It stops when dropped.
 #[derive(Debug)]
-pub struct Neighbour {
+pub(crate) struct Neighbour {
     begun: Instant,
     record: Arc<Mutex<Record>>,
     _stop: oneshot::Sender<()>,
@@ -63,7 +63,7 @@ impl Neighbour {
     ///
     /// # Errors
     /// When the node refuses the instances or does not show them.
-    pub async fn start(address: &str, context: &str) -> Result<Self> {
+    pub(crate) async fn start(address: &str, context: &str) -> Result<Self> {
         let instances = services().enumerate().flat_map(|(service, name)| {
             (0..INSTANCES_PER_SERVICE).map(move |number| Instance {
                 service: name.clone(),
@@ -99,12 +99,12 @@ impl Neighbour {
     }
 
     /// Current time on the client's clock.
-    pub fn now(&self) -> Duration {
+    pub(crate) fn now(&self) -> Duration {
         self.begun.elapsed()
     }
 
     /// The results so far.
-    pub fn record(&self) -> Record {
+    pub(crate) fn record(&self) -> Record {
         self.record.lock().clone()
     }
 }

@@ -28,7 +28,7 @@ const LOOK: Duration = Duration::from_millis(50);
 const QUICK_START: Duration = Duration::from_secs(5);
 /// The attacks of a run, and their targets.
 #[derive(Debug)]
-pub struct HostileSession {
+pub(crate) struct HostileSession {
     /// Judged targets.
     pub subjects: Vec<Kind>,
     /// Real Nacos, attacked for comparison but not judged.
@@ -43,7 +43,7 @@ pub struct HostileSession {
 
 /// The results of a run.
 #[derive(Debug, Default)]
-pub struct Done {
+pub(crate) struct Done {
     /// One entry per target and attack.
     pub hostile: Vec<Hostile>,
     /// Attacked targets.
@@ -55,7 +55,7 @@ impl HostileSession {
     ///
     /// # Errors
     /// When there is such a target. The message is one sentence with its name.
-    pub fn check(&self) -> Result<()> {
+    pub(crate) fn check(&self) -> Result<()> {
         match self.subjects.iter().find(|kind| !matches!(kind, Kind::Tandem | Kind::Nacos(_))) {
             Some(foreign) => bail!(
                 "hostile inputs are sent only to servers that the harness starts itself on this machine, not to {foreign}"
@@ -69,7 +69,7 @@ impl HostileSession {
     ///
     /// # Errors
     /// When a target is foreign or cannot be started.
-    pub async fn run(&self, done: &mut Done) -> Result<()> {
+    pub(crate) async fn run(&self, done: &mut Done) -> Result<()> {
         self.check()?;
         self.attacks.iter().try_for_each(|attack| attack.from.address().map(drop))?;
         let judged = self.subjects.iter().map(|kind| (kind, true));
@@ -191,7 +191,7 @@ impl HostileSession {
 }
 
 /// Whether a judged target failed.
-pub fn is_failure(hostile: &Hostile) -> bool {
+pub(crate) fn is_failure(hostile: &Hostile) -> bool {
     matches!(hostile.outcome, Some(Outcome::Fail | Outcome::Error))
 }
 

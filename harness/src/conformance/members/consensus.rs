@@ -26,7 +26,7 @@ use crate::conformance::difference::Differences;
 use crate::results::{CaseResult, Outcome};
 
 /// Name of the area in reports.
-pub const AREA: &str = "raft";
+pub(crate) const AREA: &str = "raft";
 
 /// Time for members to learn of a new leader. Official nodes refresh it every 5 to 10 s.
 const REFRESH: Duration = Duration::from_secs(11);
@@ -73,7 +73,7 @@ fn documented(id: &str, role: &str) -> &'static str {
 ///
 /// # Errors
 /// When a node cannot become the leader.
-pub async fn run(
+pub(crate) async fn run(
     cluster: &mut Cluster,
     real: [usize; 2],
     subject: usize,

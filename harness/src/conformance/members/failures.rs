@@ -17,7 +17,7 @@ use crate::conformance::normal::Rules;
 use crate::results::{CaseResult, Outcome};
 
 /// Name of the area in reports.
-pub const AREA: &str = "cluster-failures";
+pub(crate) const AREA: &str = "cluster-failures";
 
 /// Pause after which a request needs a new connection. Real nodes close idle connections after 500 ms.
 const FORGOTTEN: Duration = Duration::from_millis(1500);
@@ -40,7 +40,7 @@ struct Pair {
 type Given = (Result<Answer, String>, Assignment);
 
 /// Runs the steps. Afterwards the second real node is dead.
-pub async fn run(
+pub(crate) async fn run(
     cluster: &mut Cluster,
     real: [usize; 2],
     subject: usize,

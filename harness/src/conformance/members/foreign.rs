@@ -22,7 +22,7 @@ struct State {
 
 /// An HTTP endpoint of the harness that real members accept as a member.
 #[derive(Debug)]
-pub struct Foreign {
+pub(crate) struct Foreign {
     /// `ip:port`.
     pub address: String,
     state: Arc<Mutex<State>>,
@@ -31,7 +31,7 @@ pub struct Foreign {
 
 impl Foreign {
     /// Opens the endpoint. Without a script it answers 404.
-    pub async fn open() -> Result<Self> {
+    pub(crate) async fn open() -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("the harness cannot open a port")?;
         let address = listener.local_addr().context("the harness' port has no address")?.to_string();
         let state = Arc::new(Mutex::new(State::default()));
@@ -49,12 +49,12 @@ impl Foreign {
     }
 
     /// Sets the answers, and forgets earlier requests.
-    pub fn script(&self, script: Vec<Scripted>) {
+    pub(crate) fn script(&self, script: Vec<Scripted>) {
         *self.state.lock() = State { script, received: Vec::new() };
     }
 
     /// Requests since the last call of [`Self::script`].
-    pub fn received(&self) -> Vec<Message> {
+    pub(crate) fn received(&self) -> Vec<Message> {
         self.state.lock().received.clone()
     }
 }

@@ -17,11 +17,11 @@ use crate::workload::replicas::ring::service_of;
 const LOOK: Duration = Duration::from_millis(20);
 
 /// Maximum time without a leader: three elections of official members.
-pub const LEADER_LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const LEADER_LIMIT: Duration = Duration::from_secs(30);
 
 /// The raft ports of a cluster, in node order.
 #[derive(Debug, Clone)]
-pub struct Group {
+pub(crate) struct Group {
     ports: Vec<RaftPort>,
     addresses: Vec<String>,
     context: String,
@@ -32,7 +32,7 @@ impl Group {
     ///
     /// # Errors
     /// When a member has no raft port.
-    pub fn of(cluster: &Cluster) -> Result<Self> {
+    pub(crate) fn of(cluster: &Cluster) -> Result<Self> {
         let nodes = &cluster.nodes;
         let ports = nodes.iter().map(|it| RaftPort::of(&it.address)).collect::<Result<_>>()?;
         let context = nodes.first().map(|it| it.context_path.clone()).unwrap_or_default();
@@ -43,18 +43,18 @@ impl Group {
     ///
     /// # Errors
     /// When there is no such member.
-    pub fn port(&self, node: usize) -> Result<&RaftPort> {
+    pub(crate) fn port(&self, node: usize) -> Result<&RaftPort> {
         self.ports.get(node).with_context(|| format!("there is no member {node}"))
     }
 
     /// All members except the given ones.
-    pub fn others(&self, without: &[usize]) -> Vec<usize> {
+    pub(crate) fn others(&self, without: &[usize]) -> Vec<usize> {
         (0..self.ports.len()).filter(|it| !without.contains(it)).collect()
     }
 
     /// The member that considers itself the leader and is named as the leader by a majority of all members. Only the
     /// members in `asked` are queried.
-    pub async fn leader(&self, asked: &[usize]) -> Option<usize> {
+    pub(crate) async fn leader(&self, asked: &[usize]) -> Option<usize> {
         let ask = |it: usize| async move { Some((it, self.ports.get(it)?.leader().await?)) };
         let named: BTreeMap<usize, String> =
             join_all(asked.iter().copied().map(ask)).await.into_iter().flatten().collect();
@@ -70,7 +70,7 @@ impl Group {
     ///
     /// # Errors
     /// When there is no leader within `limit`.
-    pub async fn wait_leader(&self, asked: &[usize], limit: Duration) -> Result<usize> {
+    pub(crate) async fn wait_leader(&self, asked: &[usize], limit: Duration) -> Result<usize> {
         let begun = Instant::now();
         loop {
             if let Some(leader) = self.leader(asked).await {
@@ -85,7 +85,7 @@ impl Group {
     ///
     /// # Errors
     /// When the command is refused.
-    pub async fn command(&self, at: usize, command: &str, value: &str) -> Result<()> {
+    pub(crate) async fn command(&self, at: usize, command: &str, value: &str) -> Result<()> {
         let text = self.told(at, GROUP, command, value).await?;
         let code = serde_json::from_str::<serde_json::Value>(&text).ok().and_then(|it| it["code"].as_i64());
         ensure!(code == Some(200), "member {at} answered {command} {value} with {text}");
@@ -96,7 +96,7 @@ impl Group {
     ///
     /// # Errors
     /// When the status of the answer is not 200.
-    pub async fn told(&self, at: usize, group: &str, command: &str, value: &str) -> Result<String> {
+    pub(crate) async fn told(&self, at: usize, group: &str, command: &str, value: &str) -> Result<String> {
         let address = self.addresses.get(at).with_context(|| format!("there is no member {at}"))?;
         let body = serde_json::json!({ "groupId": group, "command": command, "value": value }).to_string();
         let request = Request {
@@ -115,7 +115,7 @@ impl Group {
     ///
     /// # Errors
     /// When the member does not become the leader in time.
-    pub async fn make_leader(&self, node: usize) -> Result<()> {
+    pub(crate) async fn make_leader(&self, node: usize) -> Result<()> {
         let all = self.others(&[]);
         let begun = Instant::now();
         let mut refused = None;
@@ -142,7 +142,7 @@ impl Group {
 /// Finds a name with the given prefix for which the node at `owner` is responsible. Official nodes forward a write of
 /// an instance to the responsible node first, even a persistent one. So only writes with such a name are handled by the
 /// node that receives them.
-pub fn owned_by(nodes: &[Node], owner: usize, prefix: &str) -> String {
+pub(crate) fn owned_by(nodes: &[Node], owner: usize, prefix: &str) -> String {
     let addresses: Vec<&str> = nodes.iter().map(|it| it.address.as_str()).collect();
     service_of(addresses.get(owner).copied().unwrap_or_default(), prefix, &addresses)
 }

@@ -21,7 +21,7 @@ use crate::conformance::difference::Differences;
 use crate::results::CaseResult;
 
 /// Name of the area in reports.
-pub const AREA: &str = "cluster-list";
+pub(crate) const AREA: &str = "cluster-list";
 
 const REPORT: &str = "/nacos/v1/core/cluster/report";
 
@@ -41,7 +41,7 @@ const JUDGED: Duration = Duration::from_secs(40);
 const LOOK: Duration = Duration::from_millis(40);
 
 /// Runs the steps on the first real node and on the subject. Both have their old lists afterwards.
-pub async fn run(
+pub(crate) async fn run(
     cluster: &Cluster,
     real: [usize; 2],
     subject: usize,

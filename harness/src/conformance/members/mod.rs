@@ -18,13 +18,13 @@
 //! - [`session`]: the whole run
 
 pub mod case;
-pub mod consensus;
-pub mod failures;
-pub mod foreign;
-pub mod group;
-pub mod membership;
-pub mod play;
-pub mod request;
-pub mod roles;
+pub(crate) mod consensus;
+pub(crate) mod failures;
+pub(crate) mod foreign;
+pub(crate) mod group;
+pub(crate) mod membership;
+pub(crate) mod play;
+pub(crate) mod request;
+pub(crate) mod roles;
 pub mod session;
-pub mod traffic;
+pub(crate) mod traffic;

@@ -33,7 +33,7 @@ const NAMING: Duration = Duration::from_millis(500);
 
 /// The environment of all cases.
 #[derive(Debug)]
-pub struct Stage<'a> {
+pub(crate) struct Stage<'a> {
     /// The cluster with recorded traffic.
     pub cluster: &'a Cluster,
     /// Recorder of the traffic between members.
@@ -55,7 +55,7 @@ struct Shown {
 
 impl Stage<'_> {
     /// Runs the cases of the file. The first of `assignments` is the reference's.
-    pub async fn play(&self, file: &WireFile, assignments: &[Assignment]) -> Vec<CaseResult> {
+    pub(crate) async fn play(&self, file: &WireFile, assignments: &[Assignment]) -> Vec<CaseResult> {
         let mut out = Vec::new();
         let Some((reference, subjects)) = assignments.split_first() else { return out };
         for case in file.cases.iter().filter(|case| case.applies_to(self.version)) {

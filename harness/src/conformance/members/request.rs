@@ -17,7 +17,7 @@ const SHOWN_MAX: usize = 400;
 
 /// A request with placeholders instead of addresses and services.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sent {
+pub(crate) struct Sent {
     line: String,
     /// Decoded names and values, sorted.
     params: Vec<(String, String)>,
@@ -31,7 +31,13 @@ pub struct Sent {
 
 impl Sent {
     /// Converts a request to its common form.
-    pub fn of(message: &Message, assigned: &Assignment, rules: &Rules, place: &Place, except: &[String]) -> Self {
+    pub(crate) fn of(
+        message: &Message,
+        assigned: &Assignment,
+        rules: &Rules,
+        place: &Place,
+        except: &[String],
+    ) -> Self {
         let normal = |text: &str| assigned.normal(&rules.normal(text, place));
         let (path, query) = message.target().split_once('?').unwrap_or((message.target(), ""));
         let mut params: Vec<_> = query
@@ -63,7 +69,7 @@ impl Sent {
     }
 
     /// Lists the differences from the expected request, each with the expected value first.
-    pub fn differences(&self, expected: &Self) -> Vec<String> {
+    pub(crate) fn differences(&self, expected: &Self) -> Vec<String> {
         let mut found = Vec::new();
         let mut say = |what: &str, expected: &str, observed: &str| {
             if expected != observed {
@@ -85,7 +91,7 @@ impl Sent {
     }
 
     /// Lists differences that HTTP permits: the order and spelling of headers, and the encoding of parameters.
-    pub fn notes(&self, expected: &Self) -> Vec<String> {
+    pub(crate) fn notes(&self, expected: &Self) -> Vec<String> {
         let mut notes = Vec::new();
         let lower = |names: &[String]| names.iter().map(|name| name.to_ascii_lowercase()).collect::<Vec<_>>();
         if self.names != expected.names {
@@ -118,7 +124,7 @@ fn decoded(text: &str) -> String {
 }
 
 /// Converts an answer between members to the form for comparisons.
-pub fn answer(message: &Message) -> Answer {
+pub(crate) fn answer(message: &Message) -> Answer {
     let chunked = message.header_values("transfer-encoding").next().is_some();
     let length = message.header_values("content-length").next().is_some();
     let reason = message.start.splitn(3, ' ').nth(2).filter(|text| !text.is_empty()).map(str::to_owned);

@@ -40,7 +40,7 @@ pub enum SubjectRoles {
 
 /// An assignment of members to roles. Members are identified by their index.
 #[derive(Debug, Clone)]
-pub struct Assignment {
+pub(crate) struct Assignment {
     /// The part of a result's id after the `@`; empty for the reference.
     pub name: &'static str,
     /// Indexes of the members in the roles `asked`, `peer` and `third`.
@@ -56,7 +56,7 @@ pub struct Assignment {
 impl SubjectRoles {
     /// The assignments of a file: first the reference's, then those with the subject. `real` are the indexes of the two
     /// real nodes.
-    pub fn assignments(self, real: [usize; 2], subject: usize) -> Vec<(&'static str, [usize; 3])> {
+    pub(crate) fn assignments(self, real: [usize; 2], subject: usize) -> Vec<(&'static str, [usize; 3])> {
         let [one, two] = real;
         let mut assignments = vec![("", [one, two, subject])];
         match self {
@@ -76,7 +76,7 @@ impl SubjectRoles {
 
 impl Assignment {
     /// Assigns the roles and chooses a name for every service of the file. `names` is a counter for the whole run.
-    pub fn new(
+    pub(crate) fn new(
         (name, roles): (&'static str, [usize; 3]),
         members: &[String],
         foreign: &str,
@@ -94,12 +94,12 @@ impl Assignment {
     }
 
     /// An assignment without services and without the harness as a member.
-    pub fn bare((name, roles): (&'static str, [usize; 3]), members: &[String]) -> Self {
+    pub(crate) fn bare((name, roles): (&'static str, [usize; 3]), members: &[String]) -> Self {
         Self { name, roles, members: members.to_vec(), foreign: "-".to_owned(), services: BTreeMap::new() }
     }
 
     /// Index of the member in a role; `None` for the harness.
-    pub fn index(&self, role: Role) -> Option<usize> {
+    pub(crate) fn index(&self, role: Role) -> Option<usize> {
         let [asked, peer, third] = self.roles;
         match role {
             Role::Asked => Some(asked),
@@ -110,18 +110,18 @@ impl Assignment {
     }
 
     /// Address of the member in a role.
-    pub fn address(&self, role: Role) -> &str {
+    pub(crate) fn address(&self, role: Role) -> &str {
         self.index(role).map_or(self.foreign.as_str(), |at| self.members.get(at).map_or("", String::as_str))
     }
 
     /// Addresses of the members in the order of the roles.
-    pub fn addresses(&self) -> Vec<String> {
+    pub(crate) fn addresses(&self) -> Vec<String> {
         [Role::Asked, Role::Peer, Role::Third].iter().map(|role| self.address(*role).to_owned()).collect()
     }
 
     /// Finds a service name with the wanted owner. All names have the same length, so that lengths in answers are
     /// comparable.
-    pub fn name_owned_by(&self, owner: &str, group: &str, names: &mut u32) -> Option<String> {
+    pub(crate) fn name_owned_by(&self, owner: &str, group: &str, names: &mut u32) -> Option<String> {
         (0..1000).find_map(|_| {
             *names += 1;
             let name = format!("wire-{names:06}");
@@ -130,14 +130,14 @@ impl Assignment {
     }
 
     /// The member that owns a service, by its name with group (`compat/spec/distro.md` §4).
-    pub fn owner(&self, grouped: &str) -> &str {
+    pub(crate) fn owner(&self, grouped: &str) -> &str {
         let members: Vec<&str> = self.members.iter().map(String::as_str).collect();
         responsible(grouped, &members).unwrap_or_default()
     }
 
     /// Replaces the placeholders of a text: `{asked}`, `{asked_ip}`, `{asked_port}` and so on, `{now}` (ms since the
     /// epoch), and the file's services.
-    pub fn fill(&self, text: &str) -> String {
+    pub(crate) fn fill(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (role, name) in
             [(Role::Asked, "{asked}"), (Role::Peer, "{peer}"), (Role::Third, "{third}"), (Role::Foreign, "{foreign}")]
@@ -154,7 +154,7 @@ impl Assignment {
     }
 
     /// Replaces all placeholders of a case.
-    pub fn fill_case(&self, case: &Case) -> Case {
+    pub(crate) fn fill_case(&self, case: &Case) -> Case {
         let mut case = case.clone();
         let fill = |text: &mut String| *text = self.fill(text);
         fill(&mut case.path);
@@ -169,7 +169,7 @@ impl Assignment {
     }
 
     /// Replaces names and addresses by their placeholders. Percent-encoded addresses are replaced as well.
-    pub fn normal(&self, text: &str) -> String {
+    pub(crate) fn normal(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (role, name) in
             [(Role::Asked, "{asked}"), (Role::Peer, "{peer}"), (Role::Third, "{third}"), (Role::Foreign, "{foreign}")]

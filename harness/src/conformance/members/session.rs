@@ -16,7 +16,7 @@ use crate::results::CaseResult;
 
 /// Subject and options of a run between members.
 #[derive(Debug)]
-pub struct MixedSession {
+pub(crate) struct MixedSession {
     /// Kind of the judged node.
     pub subject: Kind,
     /// Version of the two real nodes, which the subject must match.
@@ -43,7 +43,7 @@ impl MixedSession {
     ///
     /// # Errors
     /// When the cases cannot be read, or when the cluster cannot start.
-    pub async fn run(&self) -> Result<Judged> {
+    pub(crate) async fn run(&self) -> Result<Judged> {
         let files = case::load(&self.compat.join("cases/cluster"))?;
         let wanted = |area: &str| self.areas.is_empty() || self.areas.iter().any(|text| area.contains(text.as_str()));
         let known =
@@ -92,7 +92,7 @@ impl MixedSession {
     }
 
     /// Two real nodes and the subject.
-    pub fn target(&self) -> TargetSpec {
+    pub(crate) fn target(&self) -> TargetSpec {
         let real = Group { count: 2, kind: Kind::Nacos(Some(self.version.clone())) };
         TargetSpec::of_groups(vec![real, Group { count: 1, kind: self.subject.clone() }])
     }

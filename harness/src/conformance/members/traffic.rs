@@ -25,7 +25,12 @@ const WATCH: Duration = Duration::from_secs(30);
 const BEAT: Duration = Duration::from_secs(4);
 
 /// Observes a cluster that has been usable since `ready`. The first of `assignments` is the reference's.
-pub async fn watch(stage: &Stage<'_>, file: &WireFile, assignments: &[Assignment], ready: Instant) -> Vec<CaseResult> {
+pub(crate) async fn watch(
+    stage: &Stage<'_>,
+    file: &WireFile,
+    assignments: &[Assignment],
+    ready: Instant,
+) -> Vec<CaseResult> {
     let Some((reference, subjects)) = assignments.split_first() else { return Vec::new() };
     beat(file, reference).await;
     sleep_until(ready + SETTLED).await;

@@ -18,13 +18,13 @@ use super::values::{self, ANY, Naming, Pairs, WHOLE};
 use super::writing::{Writing, writing};
 
 /// A call that proptest can simplify.
-pub type Tree = Box<dyn ValueTree<Value = Operation>>;
+pub(crate) type Tree = Box<dyn ValueTree<Value = Operation>>;
 
 /// One in this many sequences may change switches of the whole server, and runs alone.
 const GLOBAL_EVERY: u64 = 12;
 
 /// A generated sequence.
-pub struct Sequence {
+pub(crate) struct Sequence {
     /// Number of the sequence within the run, from 0.
     pub number: u64,
     /// Calls in order.
@@ -39,7 +39,7 @@ impl std::fmt::Debug for Sequence {
 
 impl Sequence {
     /// Generates sequence `number` of the run with this seed. With `plain`, all requests have the usual spelling.
-    pub fn generate(seed: u64, number: u64, length: usize, plain: bool) -> Self {
+    pub(crate) fn generate(seed: u64, number: u64, length: usize, plain: bool) -> Self {
         let mut bytes = [0_u8; 32];
         bytes[..8].copy_from_slice(&seed.to_le_bytes());
         bytes[8..16].copy_from_slice(&number.to_le_bytes());
@@ -52,7 +52,7 @@ impl Sequence {
     }
 
     /// The calls in their current form.
-    pub fn operations(&self) -> Vec<Operation> {
+    pub(crate) fn operations(&self) -> Vec<Operation> {
         self.trees.iter().map(|tree| tree.current()).collect()
     }
 }

@@ -28,7 +28,7 @@ const RERECORDED: &str = "found by generated sequences, after the first recordin
 
 /// Identifies a sequence among all runs.
 #[derive(Debug, Clone, Copy)]
-pub struct Origin {
+pub(crate) struct Origin {
     /// Seed of the run.
     pub seed: u64,
     /// Number of the sequence in the run.
@@ -37,13 +37,13 @@ pub struct Origin {
 
 impl Origin {
     /// Prefix of case ids and service names.
-    pub fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         format!("gs{}n{}", self.seed, self.sequence)
     }
 }
 
 /// The calls that lead to a difference. The last call shows it.
-pub fn steps(shrunk: &Shrunk) -> Vec<Operation> {
+pub(crate) fn steps(shrunk: &Shrunk) -> Vec<Operation> {
     let mut steps = shrunk.operations.clone();
     if shrunk.difference.is_look {
         steps.push(shrunk.difference.operation.clone());
@@ -55,7 +55,7 @@ pub fn steps(shrunk: &Shrunk) -> Vec<Operation> {
 ///
 /// # Errors
 /// When the file cannot be written.
-pub fn write(shrunk: &Shrunk, origin: Origin, folder: &Path) -> Result<PathBuf> {
+pub(crate) fn write(shrunk: &Shrunk, origin: Origin, folder: &Path) -> Result<PathBuf> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let path = folder.join(format!("{}.toml", origin.name()));
     let text = format!("{}{}", head(), cases(shrunk, origin));
@@ -64,14 +64,14 @@ pub fn write(shrunk: &Shrunk, origin: Origin, folder: &Path) -> Result<PathBuf> 
 }
 
 /// The head of a file with generated sequences.
-pub fn head() -> &'static str {
+pub(crate) fn head() -> &'static str {
     "# Sequences that generated calls (`tandem conform --random`) once answered differently.\n#\n\
      # Format: compat/cases/README.md. Answers: compat/recordings, by id.\n\
      area = \"generated\"\norder = 910\nspec = \"naming-api.md\"\nsince = \"1.4.1\"\n"
 }
 
 /// The cases of a difference, in the format of case files.
-pub fn cases(shrunk: &Shrunk, origin: Origin) -> String {
+pub(crate) fn cases(shrunk: &Shrunk, origin: Origin) -> String {
     let name = origin.name();
     let mut out = format!("\n# {}\n", shrunk.difference.text.replace(['\n', '\r'], " "));
     let steps = steps(shrunk);
@@ -114,7 +114,7 @@ pub fn cases(shrunk: &Shrunk, origin: Origin) -> String {
 ///
 /// # Errors
 /// When the file was not written by [`write()`], a case gets no answer, or a file cannot be written.
-pub async fn keep(file: &Path, reference: &Cluster, version: &str, compat: &Path) -> Result<usize> {
+pub(crate) async fn keep(file: &Path, reference: &Cluster, version: &str, compat: &Path) -> Result<usize> {
     let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
     let Some(cases) = text.strip_prefix(head()) else { bail!("{} is no case file of --random", file.display()) };
     let alone = tempfile::tempdir().context("cannot make a folder")?;
@@ -192,7 +192,7 @@ mod tests {
                 Operation::read("/nacos/v1/ns/service", &[("serviceName", "s1"), ("namespaceId", "{tag}a")]);
             let (expected, text) = (expected.clone(), "a\nb".to_owned());
             let difference = Difference { operation, made: 40, is_look: true, text, expected, observed: None };
-            let shrunk = Shrunk { operations, difference, tries: 1 };
+            let shrunk = Shrunk { operations, difference };
             let origin = Origin { seed: 3, sequence: number };
             let folder = tempfile::tempdir().expect("a folder");
             write(&shrunk, origin, folder.path()).expect("written");

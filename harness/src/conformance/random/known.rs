@@ -2,16 +2,13 @@
 //! described difference, and is counted whenever it applies. Most rows need no rule, because the generator avoids such
 //! calls.
 
-use super::operation::Operation;
 use crate::conformance::case::Compare;
 use crate::conformance::compare::{At, differences};
 use crate::conformance::normal::Rules;
 
-/// Two different answers, with the calls that led to them.
+/// Two different answers.
 #[derive(Debug, Clone, Copy)]
-pub struct Seen<'a> {
-    /// The calls so far, including the answered call.
-    pub history: &'a [Operation],
+pub(crate) struct Seen<'a> {
     /// The reference's answer.
     pub expected: At<'a>,
     /// The subject's answer.
@@ -26,7 +23,7 @@ struct Rule {
 const RULES: [Rule; 1] = [Rule { id: "C4", excuses: text_of_the_runtime }];
 
 /// The row of `compat/DIFFERENCES.md` that accepts this difference, if any.
-pub fn known(seen: &Seen<'_>, rules: &Rules) -> Option<&'static str> {
+pub(crate) fn known(seen: &Seen<'_>, rules: &Rules) -> Option<&'static str> {
     RULES.iter().find(|rule| (rule.excuses)(seen, rules)).map(|rule| rule.id)
 }
 
@@ -78,7 +75,7 @@ mod tests {
         let (expected, observed) = (answer(expected), answer(observed));
         let at = |answer| At { answer, place: &place };
         let rules = Rules::of(&Case::bare("x"), Topology::Standalone);
-        known(&Seen { history: &[], expected: at(&expected), observed: at(&observed) }, &rules)
+        known(&Seen { expected: at(&expected), observed: at(&observed) }, &rules)
     }
 
     #[test]

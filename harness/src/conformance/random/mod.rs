@@ -14,15 +14,15 @@
 //! - [`session`]: runs many sequences
 //! - [`later`]: sequences of gRPC clients and an operator, for Nacos 2.x
 
-pub mod generator;
-pub mod keep;
-pub mod known;
-pub mod later;
-pub mod operation;
-pub mod pair;
-pub mod play;
+pub(crate) mod generator;
+pub(crate) mod keep;
+pub(crate) mod known;
+pub(crate) mod later;
+pub(crate) mod operation;
+pub(crate) mod pair;
+pub(crate) mod play;
 pub mod session;
-pub mod shrink;
-pub mod switches;
+pub(crate) mod shrink;
+pub(crate) mod switches;
 mod values;
-pub mod writing;
+pub(crate) mod writing;

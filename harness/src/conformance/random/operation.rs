@@ -7,7 +7,7 @@ use crate::conformance::case::Case;
 
 /// Placeholder in paths and parameters for the name of a run. Every run of a sequence has its own name, so that it does
 /// not see the data of earlier runs.
-pub const TAG: &str = "{tag}";
+pub(crate) const TAG: &str = "{tag}";
 
 /// Fields with times, which always differ between two servers.
 const VOLATILE: [&str; 3] = ["lastRefTime", "lastBeat", "timestamp"];
@@ -26,7 +26,7 @@ const UNORDERED_KEYS: [&str; 7] = [
 
 /// A call, with the placeholder [`TAG`] in its names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Operation {
+pub(crate) struct Operation {
     /// Method.
     pub method: String,
     /// Path with the context path `/nacos`.
@@ -43,7 +43,7 @@ pub struct Operation {
 
 impl Operation {
     /// Creates a `GET` request, with which the harness reads the state.
-    pub fn read(path: &str, params: &[(&str, &str)]) -> Self {
+    pub(crate) fn read(path: &str, params: &[(&str, &str)]) -> Self {
         Self {
             method: "GET".to_owned(),
             path: path.to_owned(),
@@ -53,23 +53,23 @@ impl Operation {
     }
 
     /// Whether the call leaves the state of the server unchanged.
-    pub fn only_reads(&self) -> bool {
+    pub(crate) fn only_reads(&self) -> bool {
         // The old name of the beat is a GET.
         matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS") && !self.path.ends_with("/clientBeat")
     }
 
     /// Whether the call changes a setting of the whole server.
-    pub fn is_global(&self) -> bool {
+    pub(crate) fn is_global(&self) -> bool {
         self.path.ends_with("/switches") && self.method == "PUT"
     }
 
     /// The value of a parameter, if present.
-    pub fn param(&self, name: &str) -> Option<&str> {
+    pub(crate) fn param(&self, name: &str) -> Option<&str> {
         self.params.get(name).map(String::as_str)
     }
 
     /// Converts the call to a case, with the names of one run.
-    pub fn case(&self, id: &str, tag: &str) -> Case {
+    pub(crate) fn case(&self, id: &str, tag: &str) -> Case {
         let named = |text: &String| text.replace(TAG, tag);
         if self.writing != Writing::default() {
             let params = self.params.iter().map(|(name, value)| (name.clone(), named(value))).collect();
@@ -98,12 +98,12 @@ impl Operation {
     }
 
     /// Method and path. Two differences with the same endpoint probably have the same cause.
-    pub fn endpoint(&self) -> String {
+    pub(crate) fn endpoint(&self) -> String {
         format!("{} {}", self.method, self.path)
     }
 
     /// The service of the call, as the server names it (`compat/spec/naming-api.md` §1.2).
-    pub fn service(&self) -> Option<Service> {
+    pub(crate) fn service(&self) -> Option<Service> {
         let filled = |name: &str| self.param(name).map(str::trim).filter(|it| !it.is_empty());
         let name = filled("serviceName").or_else(|| filled("dom"))?;
         let group = filled("groupName").unwrap_or("DEFAULT_GROUP");
@@ -116,7 +116,7 @@ impl Operation {
 
 /// The service of a call, and the cluster within the service.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Service {
+pub(crate) struct Service {
     /// Namespace id.
     pub namespace: String,
     /// `group@@name`.
@@ -128,7 +128,7 @@ pub struct Service {
 impl Service {
     /// The reads that show whether both servers have the same data for the service: the list for clients, the full
     /// records, and the settings of the service and its clusters.
-    pub fn looks(&self) -> Vec<Operation> {
+    pub(crate) fn looks(&self) -> Vec<Operation> {
         let of = |path: &str, more: &[(&str, &str)]| {
             let mut params = vec![("serviceName", self.grouped.as_str()), ("namespaceId", self.namespace.as_str())];
             params.extend(more);

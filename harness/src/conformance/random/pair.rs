@@ -17,7 +17,7 @@ use crate::conformance::play::exchange;
 
 /// Reference and subject.
 #[derive(Debug)]
-pub struct Pair {
+pub(crate) struct Pair {
     /// Addresses of the reference.
     pub reference: Place,
     /// Addresses of the subject.
@@ -27,7 +27,7 @@ pub struct Pair {
 /// How long reads may take to become equal. Real Nacos acknowledges every write some milliseconds before its own reads
 /// show it.
 #[derive(Debug, Clone, Copy)]
-pub struct Patience {
+pub(crate) struct Patience {
     /// Pause after each write.
     pub settle: Duration,
     /// Time after which a difference between two reads counts.
@@ -38,10 +38,10 @@ pub struct Patience {
 
 impl Patience {
     /// For the first run of a sequence, which usually shows no difference.
-    pub const USUAL: Self =
+    pub(crate) const USUAL: Self =
         Self { settle: Duration::ZERO, deadline: Duration::from_millis(2500), excused: Duration::from_millis(120) };
     /// For a sequence that has shown a difference. The pause after each write rules out timing as the cause.
-    pub const CAREFUL: Self = Self {
+    pub(crate) const CAREFUL: Self = Self {
         settle: Duration::from_millis(60),
         deadline: Duration::from_millis(1000),
         excused: Duration::from_millis(300),
@@ -50,7 +50,7 @@ impl Patience {
 
 /// The result of a call.
 #[derive(Debug)]
-pub enum Shown {
+pub(crate) enum Shown {
     /// The answers are equal.
     Same,
     /// The answers differ in an accepted way. Contains the id of the row in `compat/DIFFERENCES.md`.
@@ -63,7 +63,7 @@ pub enum Shown {
 
 /// A difference that is not an accepted one.
 #[derive(Debug, Clone)]
-pub struct Difference {
+pub(crate) struct Difference {
     /// The call with different answers: the last call of the sequence, or a read of the state after it.
     pub operation: Operation,
     /// Number of calls of the sequence so far, including this call unless it is a read by the harness.
@@ -80,12 +80,12 @@ pub struct Difference {
 
 impl Pair {
     /// Sends a call to both servers. Reads are repeated until the answers are equal or the time is over; writes are
-    /// sent once. `history` contains the calls so far, including this one.
-    pub async fn ask(
+    /// sent once. `made` counts the calls so far, including this one.
+    pub(crate) async fn ask(
         &self,
         operation: &Operation,
         tag: &str,
-        history: &[Operation],
+        made: usize,
         is_look: bool,
         patience: &Patience,
     ) -> Shown {
@@ -104,7 +104,6 @@ impl Pair {
                 Ok(answer) => answer,
                 Err(error) => return Shown::Unknown(format!("the reference gave no answer: {error}")),
             };
-            let made = history.len();
             let differs = |text, expected, observed| {
                 let operation = operation.clone();
                 Shown::Differs(Box::new(Difference { operation, made, is_look, text, expected, observed }))
@@ -116,7 +115,7 @@ impl Pair {
             let left = At { answer: &expected, place: &self.reference };
             let right = At { answer: &observed, place: &self.subject };
             let Some(text) = differences(left, right, &rules) else { return Shown::Same };
-            let kept = known::known(&Seen { history, expected: left, observed: right }, &rules);
+            let kept = known::known(&Seen { expected: left, observed: right }, &rules);
             let limit = if kept.is_some() { patience.excused } else { patience.deadline };
             if !case.may_repeat(Topology::Standalone) || started.elapsed() + pause >= limit {
                 return kept.map_or_else(|| differs(text, expected, Some(observed)), Shown::Kept);

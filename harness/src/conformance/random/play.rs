@@ -16,7 +16,7 @@ const TIME_MAX: Duration = Duration::from_secs(8);
 
 /// The result of a sequence.
 #[derive(Debug, Default)]
-pub struct Played {
+pub(crate) struct Played {
     /// Number of calls of the sequence that were sent.
     pub operations: u64,
     /// Number of compared answers, including the reads of the state.
@@ -29,7 +29,7 @@ pub struct Played {
 
 /// The end of a sequence.
 #[derive(Debug, Default)]
-pub enum End {
+pub(crate) enum End {
     /// All calls were sent, and all answers are equal.
     #[default]
     Whole,
@@ -42,7 +42,7 @@ pub enum End {
 }
 
 /// Runs a sequence with its own service names, and removes the services afterwards.
-pub async fn play(pair: &Pair, operations: &[Operation], tag: &str, patience: &Patience) -> Played {
+pub(crate) async fn play(pair: &Pair, operations: &[Operation], tag: &str, patience: &Patience) -> Played {
     let mut played = Played::default();
     let mut services = BTreeSet::new();
     played.end = through(pair, operations, tag, patience, &mut played, &mut services).await.unwrap_or_else(|end| end);
@@ -65,21 +65,21 @@ async fn through(
         if started.elapsed() > time {
             return Err(End::CutShort);
         }
-        let history = operations.get(..=index).unwrap_or_default();
+        let made = index + 1;
         played.operations += 1;
-        count(pair.ask(operation, tag, history, false, patience).await, played)?;
+        count(pair.ask(operation, tag, made, false, patience).await, played)?;
         if operation.only_reads() {
             continue;
         }
         sleep(patience.settle).await;
         let service = operation.service();
         for look in looks(operation, service.as_ref()) {
-            count(pair.ask(&look, tag, history, true, patience).await, played)?;
+            count(pair.ask(&look, tag, made, true, patience).await, played)?;
         }
         services.extend(service);
     }
     for look in listings() {
-        count(pair.ask(&look, tag, operations, true, patience).await, played)?;
+        count(pair.ask(&look, tag, operations.len(), true, patience).await, played)?;
     }
     Ok(End::Whole)
 }

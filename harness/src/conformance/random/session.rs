@@ -26,7 +26,7 @@ use crate::conformance::runner::place;
 use crate::results::{Random, RandomDifference};
 
 /// Calls of a sequence unless told otherwise.
-pub const LENGTH: u64 = 40;
+pub(crate) const LENGTH: u64 = 40;
 /// Sequences that run side by side, each with names of its own.
 const SIDE_BY_SIDE: usize = 6;
 /// Differences that are shrunk in one run, and of these such at one endpoint: one cause shows in many sequences.

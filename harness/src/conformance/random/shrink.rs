@@ -15,20 +15,18 @@ const TRIES_MAX: usize = 250;
 const TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Asks whether a sequence differs, and how.
-pub trait Try {
+pub(crate) trait Try {
     /// The difference, when there is one.
     fn differs(&mut self, operations: &[Operation]) -> impl Future<Output = Option<Difference>>;
 }
 
 /// A sequence and its difference.
 #[derive(Debug, Clone)]
-pub struct Shrunk {
+pub(crate) struct Shrunk {
     /// The calls.
     pub operations: Vec<Operation>,
     /// How they differ.
     pub difference: Difference,
-    /// Tries that were made.
-    pub tries: usize,
 }
 
 struct Shrinker<'a, T> {
@@ -40,7 +38,7 @@ struct Shrinker<'a, T> {
 }
 
 /// Shrinks a sequence that differs; none when it does not differ when tried again.
-pub async fn shrink<T: Try>(mut trees: Vec<Tree>, first: &Difference, attempt: &mut T) -> Option<Shrunk> {
+pub(crate) async fn shrink<T: Try>(mut trees: Vec<Tree>, first: &Difference, attempt: &mut T) -> Option<Shrunk> {
     trees.truncate(first.made);
     let operations: Vec<Operation> = trees.iter().map(|it| it.current()).collect();
     let difference = attempt.differs(&operations).await?;
@@ -51,13 +49,13 @@ pub async fn shrink<T: Try>(mut trees: Vec<Tree>, first: &Difference, attempt: &
         attempt,
         tries: 1,
         until: Instant::now() + TIME_MAX,
-        best: Shrunk { operations, difference, tries: 0 },
+        best: Shrunk { operations, difference },
     };
     shrinker.fewer(&mut trees).await;
     shrinker.simpler(&mut trees).await;
     // A simpler call may have made another superfluous.
     shrinker.fewer(&mut trees).await;
-    Some(Shrunk { tries: shrinker.tries, ..shrinker.best })
+    Some(shrinker.best)
 }
 
 impl<T: Try> Shrinker<'_, T> {
@@ -69,7 +67,7 @@ impl<T: Try> Shrinker<'_, T> {
         self.tries += 1;
         match self.attempt.differs(&candidate).await {
             Some(difference) if difference.operation.endpoint() == self.endpoint => {
-                self.best = Shrunk { operations: candidate, difference, tries: 0 };
+                self.best = Shrunk { operations: candidate, difference };
                 true
             }
             _ => false,

@@ -41,7 +41,7 @@ const PUSH_VERSIONS: [(&str, &str); 3] = [("java", "pushJavaVersion"), ("go", "p
 
 /// The switches of one server as they were found, and as they are between sequences.
 #[derive(Debug)]
-pub struct Switches<'a> {
+pub(crate) struct Switches<'a> {
     place: &'a Place,
     found: Value,
     base: Value,
@@ -52,7 +52,7 @@ impl<'a> Switches<'a> {
     ///
     /// # Errors
     /// When the server does not answer, or does not do so.
-    pub async fn quiet(place: &'a Place) -> Result<Self> {
+    pub(crate) async fn quiet(place: &'a Place) -> Result<Self> {
         let found = read(place).await?;
         let mut base = found.clone();
         base["healthCheckEnabled"] = Value::Bool(false);
@@ -66,7 +66,7 @@ impl<'a> Switches<'a> {
     ///
     /// # Errors
     /// When that does not work: the next sequence would not be comparable.
-    pub async fn put_back(&self, operations: &[Operation]) -> Result<()> {
+    pub(crate) async fn put_back(&self, operations: &[Operation]) -> Result<()> {
         if !operations.iter().any(Operation::is_global) {
             return Ok(());
         }
@@ -78,7 +78,7 @@ impl<'a> Switches<'a> {
     ///
     /// # Errors
     /// When that does not work.
-    pub async fn give_back(&self) -> Result<()> {
+    pub(crate) async fn give_back(&self) -> Result<()> {
         self.set_all(&self.found, |entry| entry == "check").await
     }
 

@@ -26,12 +26,12 @@ macro_rules! writing {
     ($($(#[$doc:meta])* $field:ident: $name:ident { $($(#[$what:meta])* $choice:ident),* $(,)? })*) => {
         /// A spelling of a request. The default is the usual spelling.
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-        pub struct Writing { $($(#[$doc])* pub $field: $name),* }
+        pub(crate) struct Writing { $($(#[$doc])* pub $field: $name),* }
 
         $(
             $(#[$doc])*
             #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-            pub enum $name { #[default] $($(#[$what])* $choice),* }
+            pub(crate) enum $name { #[default] $($(#[$what])* $choice),* }
 
             impl $name {
                 const ALL: &[Self] = &[$(Self::$choice),*];
@@ -206,7 +206,7 @@ writing! {
 
 impl Writing {
     /// The steps that send a call with this spelling and read the answer.
-    pub fn steps(&self, call: &Operation) -> Vec<Step> {
+    pub(crate) fn steps(&self, call: &Operation) -> Vec<Step> {
         let json = |name: &str| match self.json {
             // An unknown member of metadata would be a normal entry, and an array there is refused (D4).
             Json::Unknown if name == "metadata" => Json::Usual,

@@ -54,7 +54,7 @@ pub struct Bug {
 
 impl Bug {
     /// The reason why the bug cannot be planted in a protocol; `None` if it can.
-    pub fn obstacle(&self, protocol: Protocol) -> Option<&'static str> {
+    pub(crate) fn obstacle(&self, protocol: Protocol) -> Option<&'static str> {
         self.operation.texts(protocol).err()
     }
 }

@@ -9,7 +9,7 @@
 //!   processor time
 
 mod answers;
-pub mod bugs;
+pub(crate) mod bugs;
 mod costs;
 mod histories;
 mod operations;
@@ -25,7 +25,7 @@ use crate::compare::record::Record;
 use bugs::{BUGS, Bug, By};
 
 /// The protocols of fault scenarios.
-pub const PROTOCOLS: [Protocol; 2] = [Protocol::V1, Protocol::Grpc];
+pub(crate) const PROTOCOLS: [Protocol; 2] = [Protocol::V1, Protocol::Grpc];
 
 /// Something that a check finds wrong with a run.
 #[derive(Debug, Clone)]

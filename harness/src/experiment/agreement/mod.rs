@@ -36,7 +36,7 @@ pub(crate) use pairs::ABOUT as ABOUT_PAIRS;
 use pairs::Pairs;
 
 /// Name in the record.
-pub const NAME: &str = "agreement-latency";
+pub(crate) const NAME: &str = "agreement-latency";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -52,7 +52,7 @@ pub(crate) const ABOUT: About = About {
 };
 
 /// Nodes that do not agree this long after the last acknowledgement have failed.
-pub const AGREEMENT_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const AGREEMENT_LIMIT: Duration = Duration::from_secs(10);
 
 /// Time until all official nodes know that an instance is unhealthy: its timeout of one second, five until the
 /// responsible node checks, seven until the other nodes are told (`compat/spec/distro.md` D30). The plan schedules such
@@ -77,7 +77,7 @@ const FIRST_STATUS_REPORT: Duration = Duration::from_secs(62);
 
 /// The size of the experiment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AgreementPlan {
+pub(crate) struct AgreementPlan {
     /// Random operations.
     pub operations: usize,
     /// Operations per second.

@@ -31,13 +31,13 @@ use crate::results::stats::Round;
 use search::Search;
 
 /// Name in the record.
-pub const NAME: &str = "capacity";
+pub(crate) const NAME: &str = "capacity";
 
 /// Name of the figures at each size.
 const AT_SIZE: &str = "capacity-cost";
 
 /// Unit of the result.
-pub const UNIT: &str = "instances";
+pub(crate) const UNIT: &str = "instances";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -88,11 +88,11 @@ const EXPIRY: Duration = Duration::from_secs(40);
 const READ_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Instances that a gRPC connection holds by default.
-pub const PER_CONNECTION: usize = 10;
+pub(crate) const PER_CONNECTION: usize = 10;
 
 /// The sizes to try.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sizes {
+pub(crate) enum Sizes {
     /// Searches the highest size, beginning with this one.
     From(usize),
     /// Tries this size only.
@@ -101,7 +101,7 @@ pub enum Sizes {
 
 /// A search for the capacity.
 #[derive(Debug, Clone, Copy)]
-pub struct Capacity {
+pub(crate) struct Capacity {
     /// The sizes to try.
     pub sizes: Sizes,
     /// Length of the measurement at each size.
@@ -114,7 +114,7 @@ pub struct Capacity {
 
 /// A search with another number of instances for each gRPC connection than [`PER_CONNECTION`].
 #[derive(Debug, Clone, Copy)]
-pub struct Connected(pub Capacity, pub usize);
+pub(crate) struct Connected(pub Capacity, pub usize);
 
 impl Experiment for Connected {
     fn about(&self) -> &'static About {

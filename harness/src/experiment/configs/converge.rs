@@ -11,7 +11,6 @@ use tokio::time::Instant;
 use super::{publish, until};
 use crate::client::api::GROUP;
 use crate::client::{Api, Call, NacosClient};
-use crate::cluster::Cluster;
 use crate::experiment::about::{About, Shape};
 use crate::experiment::{Done, Experiment, Observation, Session, bulk};
 use crate::results::stats::Round;
@@ -36,7 +35,7 @@ const AT_ONCE: usize = 12;
 
 /// Concurrent publishes at all nodes.
 #[derive(Debug, Clone, Copy)]
-pub struct Converge;
+pub(crate) struct Converge;
 
 impl Experiment for Converge {
     fn about(&self) -> &'static About {
@@ -51,15 +50,6 @@ impl Experiment for Converge {
             Ok(bulk::remove_all(session, |api: &Api, id: &String| api.remove(id), &ids, rows).await?.into())
         })
     }
-}
-
-/// Runs the experiment at a cluster that is discarded afterwards. Returns the time until all nodes agree.
-///
-/// # Errors
-/// When a publish is refused or the nodes do not agree in time.
-pub async fn agreement(cluster: &Cluster) -> Result<Duration> {
-    let clients: Vec<_> = cluster.nodes.iter().map(|it| Arc::new(it.client())).collect();
-    measure(&clients, &data_ids(""), || false).await
 }
 
 fn data_ids(prefix: &str) -> Vec<String> {

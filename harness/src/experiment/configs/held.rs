@@ -24,7 +24,7 @@ const MD5: &str = "c4ca4238a0b923820dcc509a6f75849b";
 
 /// What was measured.
 #[derive(Debug)]
-pub struct Held {
+pub(crate) struct Held {
     /// Additional memory of the node in MiB while all listeners wait.
     pub memory_mib: f64,
     /// Time from a publication until the last of the few listeners that it concerns was answered.
@@ -37,7 +37,7 @@ pub struct Held {
 ///
 /// # Errors
 /// When a listener is answered early or not at all.
-pub async fn run(cluster: &Cluster, count: usize) -> Result<Held> {
+pub(crate) async fn run(cluster: &Cluster, count: usize) -> Result<Held> {
     // Without more files, opening connections fails with a message of its own.
     let _ = allow_connections(count);
     let node = cluster.node(0)?;

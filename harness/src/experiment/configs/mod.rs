@@ -4,17 +4,14 @@
 //! - [`converge`]: whether all nodes serve the same after writes from everywhere at once
 //! - [`held`]: the cost of waiting listeners
 
-pub mod converge;
-pub mod held;
-pub mod notify;
+pub(crate) mod converge;
+pub(crate) mod held;
+pub(crate) mod notify;
 
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use tokio::time::{Instant, sleep};
-
-pub use converge::agreement;
-pub use notify::latency;
 
 use super::{Session, bulk};
 use crate::client::{Api, NacosClient};

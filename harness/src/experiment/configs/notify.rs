@@ -18,16 +18,16 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{LIMIT, publish, until_served};
 use crate::client::grpc::Stream;
 use crate::client::{Api, Connection, NacosClient, Protocol};
-use crate::cluster::{Cluster, Node};
+use crate::cluster::Node;
 use crate::experiment::about::About;
 use crate::experiment::{Done, Experiment, Observation, Session, bulk, is_mixed};
 use crate::results::stats::Round;
 
 /// Name in the record.
-pub const NAME: &str = "config-notify";
+pub(crate) const NAME: &str = "config-notify";
 
 /// The variant of the row with the listeners at the nodes that were not written to.
-pub const ELSEWHERE: (&str, &str) = ("listener", "on another node");
+pub(crate) const ELSEWHERE: (&str, &str) = ("listener", "on another node");
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -41,7 +41,7 @@ pub(crate) const ABOUT: About = About {
 
 /// Measures so many publishes at each node in a round.
 #[derive(Debug, Clone, Copy)]
-pub struct Notify(pub usize);
+pub(crate) struct Notify(pub usize);
 
 impl Experiment for Notify {
     fn about(&self) -> &'static About {
@@ -62,17 +62,6 @@ impl Experiment for Notify {
             Ok(bulk::remove_all(session, |api: &Api, id: &String| api.remove(id), &[id], rows).await?.into())
         })
     }
-}
-
-/// Runs the experiment at a cluster that is discarded afterwards. Returns the times in milliseconds by direction:
-/// `nacos→tandem`, or `tandem, same node`. Every node publishes `samples` times.
-///
-/// # Errors
-/// When a node refuses a publish, does not tell a listener, or then serves the old content.
-pub async fn latency(cluster: &Cluster, samples: usize) -> Result<BTreeMap<String, Round>> {
-    let clients: Vec<_> = cluster.nodes.iter().map(|it| Arc::new(it.client())).collect();
-    let samples = measure(&clients, NAME, samples * clients.len(), rand::make_rng(), |_| true).await?;
-    Ok(by_direction(&cluster.nodes, &samples))
 }
 
 /// The node that took a publish, and the time until the listener of each node was told.

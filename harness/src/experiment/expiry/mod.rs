@@ -17,9 +17,9 @@
 pub(crate) mod grpc;
 mod rows;
 mod schedule;
-pub mod track;
-pub mod verdicts;
-pub mod window;
+pub(crate) mod track;
+pub(crate) mod verdicts;
+pub(crate) mod window;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +45,7 @@ use crate::workload::replicas::ring::service_of;
 use crate::workload::scripts::{Action, Script, Source, Subject, Watch, play};
 
 /// Name in the record.
-pub const NAME: &str = "expiry-latency";
+pub(crate) const NAME: &str = "expiry-latency";
 
 /// Texts of the report.
 pub(crate) const ABOUT: About = About {
@@ -97,7 +97,7 @@ impl Group {
 
 /// The size of the experiment.
 #[derive(Debug, Clone, Copy)]
-pub struct ExpiryPlan {
+pub(crate) struct ExpiryPlan {
     /// Instances with default timeouts, and the same number with timeouts in their metadata.
     pub instances: usize,
     /// Instances whose heartbeats resume.
@@ -108,7 +108,7 @@ pub struct ExpiryPlan {
 
 impl ExpiryPlan {
     /// The plan that gives enough samples for the figures.
-    pub const USUAL: Self = Self { instances: 50, revived: 20, checked: 12 };
+    pub(crate) const USUAL: Self = Self { instances: 50, revived: 20, checked: 12 };
 }
 
 impl Experiment for ExpiryPlan {
@@ -177,7 +177,7 @@ pub struct Row {
 
 impl Row {
     /// Combines two rows.
-    pub fn merged(mut self, other: &Self) -> Self {
+    pub(crate) fn merged(mut self, other: &Self) -> Self {
         self.sightings.extend(&other.sightings);
         self.missing += other.missing;
         self.flickers += other.flickers;
@@ -200,7 +200,7 @@ pub struct Seen {
 
 impl Seen {
     /// The rows of the record.
-    pub fn observations(&self) -> Vec<Observation> {
+    pub(crate) fn observations(&self) -> Vec<Observation> {
         let row = |(key, row): (&Key, &Row)| {
             let mut observation = Observation::new(NAME, "ms", Round::of(row.sightings.iter().map(|it| it.value_ms)))
                 .with("change", key.moment.name())

@@ -27,7 +27,7 @@ pub struct Change {
 
 /// All changes of one instance at one observer.
 #[derive(Debug, Clone, Default)]
-pub struct Track {
+pub(crate) struct Track {
     changes: Vec<Change>,
     /// When the last read that showed the current state was sent.
     looked: Duration,
@@ -36,7 +36,7 @@ pub struct Track {
 impl Track {
     /// Records the result of a read that was sent at `asked` and answered at `answered`. Failed reads are not recorded,
     /// so they widen the interval in which the next change may have happened.
-    pub fn look(&mut self, state: State, asked: Duration, answered: Duration) {
+    pub(crate) fn look(&mut self, state: State, asked: Duration, answered: Duration) {
         if self.changes.last().is_none_or(|it| it.state != state) {
             self.changes.push(Change { state, not_before: self.looked, seen: answered });
         }
@@ -44,7 +44,7 @@ impl Track {
     }
 
     /// Records the state in a push packet. Packets say nothing about the time between them.
-    pub fn told(&mut self, state: State, at: Duration) {
+    pub(crate) fn told(&mut self, state: State, at: Duration) {
         if self.changes.last().is_none_or(|it| it.state != state) {
             self.changes.push(Change { state, not_before: at, seen: at });
         }
@@ -52,29 +52,29 @@ impl Track {
 
     /// The first change to `state` that was seen after `after`. The first state at an observer is not a change, because
     /// it may have existed before.
-    pub fn first(&self, state: State, after: Duration) -> Option<Change> {
+    pub(crate) fn first(&self, state: State, after: Duration) -> Option<Change> {
         self.changes.iter().skip(1).copied().find(|it| it.state == state && it.seen > after)
     }
 
     /// The final disappearance after `after`; `None` while the instance is listed.
-    pub fn gone(&self, after: Duration) -> Option<Change> {
+    pub(crate) fn gone(&self, after: Duration) -> Option<Change> {
         self.changes.iter().skip(1).copied().next_back().filter(|it| it.state == State::Absent && it.seen > after)
     }
 
     /// How often the instance disappeared after `after` and came back.
-    pub fn flickers(&self, after: Duration) -> u64 {
+    pub(crate) fn flickers(&self, after: Duration) -> u64 {
         let absent = |it: &&Change| it.state == State::Absent && it.seen > after;
         let went = self.changes.iter().skip(1).filter(absent).count() as u64;
         went - u64::from(self.gone(after).is_some())
     }
 
     /// The state that the observer knew at a given time.
-    pub fn known_at(&self, time: Duration) -> Option<State> {
+    pub(crate) fn known_at(&self, time: Duration) -> Option<State> {
         self.changes.iter().rev().find(|it| it.seen <= time).map(|it| it.state)
     }
 
     /// The latest state.
-    pub fn now(&self) -> Option<State> {
+    pub(crate) fn now(&self) -> Option<State> {
         self.changes.last().map(|it| it.state)
     }
 }

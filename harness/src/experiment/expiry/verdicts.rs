@@ -5,7 +5,7 @@ use super::{Key, Row, Seen};
 use crate::results::{Outcome, WindowCheck};
 
 /// The verdicts on every row of every target, in order.
-pub fn verdicts(seen: &[Seen]) -> Vec<WindowCheck> {
+pub(crate) fn verdicts(seen: &[Seen]) -> Vec<WindowCheck> {
     seen.iter().flat_map(|target| target.rows.iter().map(|(key, row)| verdict(target, key, row, seen))).collect()
 }
 
@@ -61,7 +61,7 @@ fn range(values: &[f64]) -> Option<(f64, f64)> {
 
 /// Whether every target has checks and passed all of them. Rows that involve only official nodes are ignored, unless all
 /// targets are official. A check without a verdict counts as not passed.
-pub fn held(targets: &[String], checks: &[WindowCheck]) -> bool {
+pub(crate) fn held(targets: &[String], checks: &[WindowCheck]) -> bool {
     let has_subject = checks.iter().any(|it| !it.is_real);
     targets.iter().all(|target| {
         let mut own = checks.iter().filter(|it| it.target == *target).peekable();

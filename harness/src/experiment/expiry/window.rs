@@ -88,7 +88,7 @@ named! {
 
 /// The time from the origin within which official nodes make a change, ms.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Window {
+pub(crate) struct Window {
     /// Lower bound, exclusive.
     pub above_ms: f64,
     /// Upper bound, inclusive.
@@ -96,7 +96,7 @@ pub struct Window {
 }
 
 /// The official window; `timeouts` are the time to unhealthy and the time to removal.
-pub fn official(moment: Moment, seat: Seat, via: Via, timeouts: (Duration, Duration)) -> Window {
+pub(crate) fn official(moment: Moment, seat: Seat, via: Via, timeouts: (Duration, Duration)) -> Window {
     let (above, at_most) = match moment {
         Moment::Unhealthy => (timeouts.0, timeouts.0 + CHECK_PERIOD),
         Moment::Gone => (timeouts.1, timeouts.1 + CHECK_PERIOD),
@@ -117,7 +117,7 @@ pub fn official(moment: Moment, seat: Seat, via: Via, timeouts: (Duration, Durat
 
 /// The verdict on a kind of change at a target.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Judged {
+pub(crate) struct Judged {
     /// Pass: all times are inside the window. Fail: a time is outside, or a change was never seen. Error: no verdict is
     /// possible.
     pub outcome: Outcome,
@@ -129,7 +129,7 @@ pub struct Judged {
 
 /// Judges a row, compared with the row of the official server in the same run. For rows of the official server itself,
 /// `real` is empty.
-pub fn judge(window: Window, row: &Row, real: &Row) -> Judged {
+pub(crate) fn judge(window: Window, row: &Row, real: &Row) -> Judged {
     let sightings = &row.sightings;
     let bound =
         |bound: f64, choose: fn(f64, f64) -> f64| real.sightings.iter().map(|it| it.value_ms).fold(bound, choose);
@@ -188,7 +188,7 @@ fn distance(value: f64, window: Window) -> f64 {
 
 /// Largest difference between the two cumulative distributions (Kolmogorov-Smirnov), 0 to 1. Returns `None` if either
 /// side has no values.
-pub fn difference(one: &[f64], other: &[f64]) -> Option<f64> {
+pub(crate) fn difference(one: &[f64], other: &[f64]) -> Option<f64> {
     if one.is_empty() || other.is_empty() {
         return None;
     }

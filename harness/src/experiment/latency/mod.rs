@@ -85,7 +85,7 @@ pub(crate) const PUSH_GRPC: About = About {
 
 /// A kind of change, and how it is observed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Change {
+pub(crate) enum Change {
     /// Registration, observed by reading.
     Register,
     /// Deregistration, observed by reading.
@@ -100,7 +100,7 @@ pub enum Change {
 
 /// Measures so many changes of a kind in a round.
 #[derive(Debug, Clone, Copy)]
-pub struct Latency(pub Change, pub usize);
+pub(crate) struct Latency(pub Change, pub usize);
 
 impl Experiment for Latency {
     fn about(&self) -> &'static About {

@@ -18,7 +18,7 @@
 
 mod configs;
 pub mod open_loop;
-pub mod saturation;
+pub(crate) mod saturation;
 pub mod workers;
 
 use std::sync::Arc;
@@ -70,7 +70,7 @@ pub(crate) const READ: About = About {
 
 /// A kind of load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Calls {
+pub(crate) enum Calls {
     /// Registrations
     Register,
     /// Heartbeats
@@ -85,7 +85,7 @@ pub enum Calls {
 
 /// A kind of load, and how much of it.
 #[derive(Debug, Clone, Copy)]
-pub struct Load(pub Calls, pub LoadPlan);
+pub(crate) struct Load(pub Calls, pub LoadPlan);
 
 impl Experiment for Load {
     fn about(&self) -> &'static About {
@@ -275,19 +275,19 @@ impl Cost {
 }
 
 /// End of the note about a worker that died. Reports find the note by it.
-pub const LOST: &str = "requests count as failed";
+pub(crate) const LOST: &str = "requests count as failed";
 
 /// Beginning of the note that says whether a server's publishes are durable. Reports find the note by it.
-pub const DURABLE: &str = "a publish is on a majority's disks before it is acknowledged";
+pub(crate) const DURABLE: &str = "a publish is on a majority's disks before it is acknowledged";
 
 /// Label of rows with the processor time per 1,000 calls: of the servers, or of the generator.
-pub const PROCESSOR_TIME_OF: &str = "processor_time_per_1000_calls_of";
+pub(crate) const PROCESSOR_TIME_OF: &str = "processor_time_per_1000_calls_of";
 
 /// Value of [`PROCESSOR_TIME_OF`] for all nodes of the target together.
-pub const SERVERS: &str = "servers";
+pub(crate) const SERVERS: &str = "servers";
 
 /// Label of rows that do not measure the target.
-pub const MEASURE: &str = "measure";
+pub(crate) const MEASURE: &str = "measure";
 
 /// Value of [`MEASURE`]: how much later than due the generator sent a call although a connection was free, ms.
-pub const GENERATOR_LAG: &str = "generator lag";
+pub(crate) const GENERATOR_LAG: &str = "generator lag";

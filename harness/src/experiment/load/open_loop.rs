@@ -37,7 +37,7 @@ pub struct Slice {
 
 impl Slice {
     /// The whole schedule of a plan.
-    pub fn whole(plan: LoadPlan) -> Self {
+    pub(crate) fn whole(plan: LoadPlan) -> Self {
         Self { rate: plan.rate, duration: plan.open_loop, first: 0, worker: 0, workers: 1, keeps_samples: false }
     }
 

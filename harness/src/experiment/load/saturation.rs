@@ -13,7 +13,7 @@ use crate::experiment::{Session, bulk};
 use crate::results::stats::Round;
 
 /// Duration of a rate sample.
-pub const SLICE: Duration = Duration::from_millis(250);
+pub(crate) const SLICE: Duration = Duration::from_millis(250);
 
 /// Length of a step of the warm-up.
 const STEP: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ const COMPILER_SHARE: f64 = 0.1;
 
 /// The results of a saturation.
 #[derive(Debug, Default)]
-pub struct SaturationDone {
+pub(crate) struct SaturationDone {
     /// Successful answers per second, one value per [`SLICE`].
     pub rates: Round,
     /// Calls with the expected answer.
@@ -45,7 +45,7 @@ pub struct SaturationDone {
 
 /// The result of a warm-up.
 #[derive(Debug, Default)]
-pub struct WarmUp {
+pub(crate) struct WarmUp {
     /// Number of calls sent.
     pub calls: usize,
     /// Duration of the warm-up.
@@ -56,7 +56,7 @@ pub struct WarmUp {
 
 impl WarmUp {
     /// Description for the notes of the figures.
-    pub fn note(&self) -> String {
+    pub(crate) fn note(&self) -> String {
         let end = if self.is_steady { "until its rate was steady" } else { "and its rate still changed" };
         format!("warmed up for {} s, {end}", self.took.as_secs())
     }
@@ -67,7 +67,7 @@ impl WarmUp {
 ///
 /// # Errors
 /// When the connections cannot be opened, or every request of a second fails.
-pub async fn warm_up(session: &Session<'_>, plan: LoadPlan, calls: Arc<[Call]>) -> Result<WarmUp> {
+pub(crate) async fn warm_up(session: &Session<'_>, plan: LoadPlan, calls: Arc<[Call]>) -> Result<WarmUp> {
     let began = Instant::now();
     let (mut done, mut rates) = (WarmUp::default(), Vec::new());
     let is_native = session.cluster.nodes.iter().all(|it| matches!(it.kind, NodeKind::Tandem | NodeKind::Rnacos));
@@ -107,7 +107,7 @@ fn is_steady(rates: &[f64], steps: usize) -> bool {
 ///
 /// # Errors
 /// When the connections cannot be opened.
-pub async fn run(
+pub(crate) async fn run(
     session: &Session<'_>,
     time: Duration,
     connections: usize,

@@ -5,11 +5,15 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::fixture::sample;
-use crate::report::schema;
 use crate::results::Results;
 
 /// Environment variable that makes the test update the committed schema.
 const ACCEPT: &str = "TANDEM_ACCEPT_SCHEMA";
+
+/// The schema of the types, as `compat/results.schema.json` has it.
+fn schema() -> String {
+    serde_json::to_string_pretty(schemars::schema_for!(Results).as_value()).unwrap() + "\n"
+}
 
 #[test]
 fn the_committed_schema_is_the_generated_one() {

@@ -3,7 +3,8 @@
 use std::io::Read as _;
 
 use super::fixture::sample;
-use crate::report::{RESULTS_FILE, load, write_results};
+use crate::report::store::RESULTS_FILE;
+use crate::report::{load, write_results};
 
 fn error_for(text: &str) -> String {
     let dir = tempfile::tempdir().unwrap();

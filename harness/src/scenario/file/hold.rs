@@ -10,7 +10,7 @@ use crate::check::{Check, FURTHER_NAMES, MUTUAL_EXCLUSION, NO_LOST_SETTING};
 use crate::spelling;
 
 /// Names of the checks.
-pub fn checks() -> impl Iterator<Item = &'static str> {
+pub(crate) fn checks() -> impl Iterator<Item = &'static str> {
     Check::ALL.into_iter().map(Check::name).chain(FURTHER_NAMES.map(|(name, _)| name))
 }
 
@@ -22,7 +22,7 @@ pub(super) fn is_about_registers(check: &str) -> bool {
 /// The kinds of nodes in a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Shape {
+pub(crate) enum Shape {
     /// Only Tandem nodes.
     Tandem,
     /// No Tandem nodes: official Nacos or other servers.
@@ -40,7 +40,7 @@ impl fmt::Display for Shape {
 /// A time limit for all targets, or one per shape. Official members are slower, also in mixed clusters.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(untagged)]
-pub enum Bound {
+pub(crate) enum Bound {
     /// The limit for every target.
     All(Seconds),
     /// A limit per shape.
@@ -56,7 +56,7 @@ pub enum Bound {
 
 impl Bound {
     /// The limit for the given shape.
-    pub fn of(self, shape: Shape) -> Seconds {
+    pub(crate) fn of(self, shape: Shape) -> Seconds {
         match (self, shape) {
             (Self::All(it), _) => it,
             (Self::Each { tandem, .. }, Shape::Tandem) => tandem,
@@ -69,7 +69,7 @@ impl Bound {
 /// The requirements of a scenario.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Hold {
+pub(crate) struct Hold {
     /// Names of the checks.
     pub checks: Vec<String>,
     /// Maximum time from the heal until all nodes agree.

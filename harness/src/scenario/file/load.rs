@@ -9,7 +9,7 @@ use super::{Seconds, Selector};
 /// the node at place `i % nodes` of the sorted addresses is responsible for service `i`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
-pub struct LoadSpec {
+pub(crate) struct LoadSpec {
     /// Number of services.
     pub services: u32,
     /// Number of instances that stay to the end.
@@ -57,7 +57,7 @@ pub struct LoadSpec {
 /// A group of clients that know only some of the servers.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Group {
+pub(crate) struct Group {
     /// Relative size of the group.
     pub share: u32,
     /// Servers that the clients know.
@@ -117,17 +117,5 @@ impl LoadSpec {
             "clients are bound before the first step, to nodes that stay what they are: not to a leader or a follower"
         );
         Ok(())
-    }
-
-    /// The group of an instance's client; `None` when the client knows all servers. A client has one instance in each
-    /// service, so instances `k * services` to `(k + 1) * services - 1` belong to the same client.
-    pub fn group_of(&self, instance: u32) -> Option<&Group> {
-        let all: u32 = self.groups.iter().map(|it| it.share).sum();
-        let mut place = (instance / self.services.max(1)).checked_rem(all)?;
-        self.groups.iter().find(|it| {
-            let within = place < it.share;
-            place = place.saturating_sub(it.share);
-            within
-        })
     }
 }

@@ -20,12 +20,12 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use tandem_text::Text;
 
-pub use hold::{Bound, Hold, Shape, checks};
-pub use load::{Group, LoadSpec};
-pub use select::Selector;
-pub use setting::Setting;
+pub(crate) use hold::{Hold, Shape};
+pub(crate) use load::LoadSpec;
+pub(crate) use select::Selector;
+pub(crate) use setting::Setting;
 pub(super) use step::READY_WITHIN;
-pub use step::{Action, Direction, Step};
+pub(crate) use step::{Action, Direction, Step};
 
 use crate::check::Check;
 use crate::compat;
@@ -39,16 +39,16 @@ const STEPS_MAX: u64 = 100_000;
 
 /// A time in seconds, as written in files: `5` or `0.25`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Seconds(Duration);
+pub(crate) struct Seconds(Duration);
 
 impl Seconds {
     /// A time in whole seconds.
-    pub const fn new(seconds: u64) -> Self {
+    pub(crate) const fn new(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds))
     }
 
     /// The time as a duration.
-    pub const fn get(self) -> Duration {
+    pub(crate) const fn get(self) -> Duration {
         self.0
     }
 }
@@ -72,7 +72,7 @@ impl<'de> Deserialize<'de> for Seconds {
 /// A fault scenario.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Scenario {
+pub(crate) struct Scenario {
     /// Name on the command line and in reports: the file name without its extension.
     #[serde(skip)]
     pub name: String,
@@ -108,7 +108,7 @@ pub struct Scenario {
 /// Requirements for the target, beyond those that follow from the steps.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
-pub struct Needs {
+pub(crate) struct Needs {
     /// Minimum number of nodes.
     pub nodes: usize,
     /// Whether the scenario must run alone on the machine, because it measures short times.
@@ -124,7 +124,7 @@ impl Default for Needs {
 /// Targets for which a scenario is meaningless.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct NotFor {
+pub(crate) struct NotFor {
     /// Shape of the targets.
     pub shape: Shape,
     /// The reason.
@@ -134,7 +134,7 @@ pub struct NotFor {
 /// Durations of the phases without faults. They begin after the population has grown.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Times {
+pub(crate) struct Times {
     /// Full load before the first step.
     pub before: Seconds,
     /// Full load after the end of the last fault.
@@ -157,7 +157,7 @@ impl Scenario {
     /// # Errors
     /// When the file is invalid. The error is one sentence with the file name. For an unknown word, it suggests the
     /// most similar known word.
-    pub fn read(path: &Path, settings: &[Setting]) -> Result<Self> {
+    pub(crate) fn read(path: &Path, settings: &[Setting]) -> Result<Self> {
         let text = Text::read(path)
             .and_then(|text| Ok(text.into_toml()?))
             .with_context(|| format!("cannot read {}", path.display()))?;
@@ -178,7 +178,7 @@ impl Scenario {
     ///
     /// # Errors
     /// As [`Self::read`], without the file's name.
-    pub fn parse(name: &str, text: &str) -> Result<Self> {
+    pub(crate) fn parse(name: &str, text: &str) -> Result<Self> {
         toml::from_str::<Self>(text).map_err(|error| sentence(&error, text))?.finished(name)
     }
 
@@ -198,7 +198,7 @@ impl Scenario {
     ///
     /// # Errors
     /// When the folder cannot be read, or a file is invalid.
-    pub fn all(dir: &Path) -> Result<Vec<Self>> {
+    pub(crate) fn all(dir: &Path) -> Result<Vec<Self>> {
         compat::toml_files(dir)?.iter().map(|it| Self::read(it, &[])).collect()
     }
 
@@ -206,7 +206,7 @@ impl Scenario {
     ///
     /// # Errors
     /// When a name is unknown.
-    pub fn named(all: &[Self], names: &[&str]) -> Result<Vec<Self>> {
+    pub(crate) fn named(all: &[Self], names: &[&str]) -> Result<Vec<Self>> {
         let mut chosen = Vec::with_capacity(names.len());
         for &name in names {
             let Some(scenario) = all.iter().find(|it| it.name == name) else {
@@ -259,7 +259,7 @@ impl Scenario {
 
     /// The reason why the scenario is meaningless for a target of this shape and size, if any. `has_former` says
     /// whether a node of the target runs a former commit.
-    pub fn unsuitable(&self, shape: Shape, nodes: usize, has_former: bool) -> Option<String> {
+    pub(crate) fn unsuitable(&self, shape: Shape, nodes: usize, has_former: bool) -> Option<String> {
         if self.upgrades() && !has_former {
             return Some("there is nothing to upgrade; name a former commit, as in 3xtandem@fcccfc17".to_owned());
         }
@@ -271,7 +271,7 @@ impl Scenario {
     }
 
     /// Whether a step upgrades nodes.
-    pub fn upgrades(&self) -> bool {
+    pub(crate) fn upgrades(&self) -> bool {
         self.steps.iter().any(|it| it.action == Action::Upgrade)
     }
 
@@ -287,12 +287,12 @@ impl Scenario {
     }
 
     /// Whether a step needs to know the leader of the persistent group.
-    pub fn needs_leader(&self) -> bool {
+    pub(crate) fn needs_leader(&self) -> bool {
         self.steps.iter().any(Step::needs_leader)
     }
 
     /// Estimated length of a run at a target that answers at once.
-    pub fn length(&self) -> Duration {
+    pub(crate) fn length(&self) -> Duration {
         let nodes = self.needs.nodes as u32;
         let of_step = |step: &Step| {
             let each = step.lasts.unwrap_or_default().get() + step.after.unwrap_or_default().get();
@@ -304,13 +304,13 @@ impl Scenario {
     }
 
     /// Whether the duration of the scenario is adjustable.
-    pub fn is_elastic(&self) -> bool {
+    pub(crate) fn is_elastic(&self) -> bool {
         self.steps.iter().any(|it| it.action == Action::Random)
     }
 
     /// Sets the duration of the random phase.
     #[must_use]
-    pub fn lasting(mut self, duration: Duration) -> Self {
+    pub(crate) fn lasting(mut self, duration: Duration) -> Self {
         for step in self.steps.iter_mut().filter(|it| it.action == Action::Random) {
             step.lasts = Some(Seconds(duration));
         }

@@ -12,7 +12,7 @@ use crate::spelling;
 
 /// The nodes of a step. Selectors are resolved when the step is due, so `leader` is the leader at that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Selector {
+pub(crate) enum Selector {
     /// A node by position, from 0.
     Number(usize),
     /// Every node.

@@ -7,7 +7,7 @@ use toml::{Table, Value};
 
 /// A key of a scenario file with a new value. Steps count from 1.
 #[derive(Debug, Clone)]
-pub struct Setting {
+pub(crate) struct Setting {
     key: String,
     value: Value,
 }

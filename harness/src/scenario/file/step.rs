@@ -11,7 +11,7 @@ use crate::cluster::spec::Kind;
 /// The action of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Action {
+pub(crate) enum Action {
     /// SIGKILL, and a restart at the end.
     Kill,
     /// SIGTERM, and a restart at the end.
@@ -67,7 +67,7 @@ impl fmt::Display for Action {
 /// The direction in which traffic is lost, seen from `nodes`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Direction {
+pub(crate) enum Direction {
     /// Both directions.
     #[default]
     Both,
@@ -80,7 +80,7 @@ pub enum Direction {
 /// A step, as written in the file. The fields that an action allows are checked when the file is read.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Step {
+pub(crate) struct Step {
     /// Start time, relative to the start of the fault phase. The step never starts before the previous one is done.
     pub at: Option<Seconds>,
     /// Pause after the previous step, or after the start of the fault phase for the first step.

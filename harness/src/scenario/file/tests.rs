@@ -28,7 +28,7 @@ fn the_project_s_scenarios_are_read_and_are_many() {
     assert!(used.len() >= 17, "{used:?}");
     let checked: BTreeSet<_> = all.iter().flat_map(|it| it.hold.checks.iter().map(String::as_str)).collect();
     // Reads at followers may be stale. So linearizable reads are measured, but no scenario demands them.
-    assert_eq!(checked, checks().filter(|it| *it != "linearizable-reads").collect());
+    assert_eq!(checked, super::hold::checks().filter(|it| *it != "linearizable-reads").collect());
 }
 
 #[test]
@@ -59,17 +59,6 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
         assert!(text.contains(expected), "{text}");
     }
     assert!(told("", "").contains("step"), "a file without steps");
-}
-
-#[test]
-fn groups_share_the_clients_and_a_client_is_in_every_service() {
-    let group = "[[load.group]]\nshare = 2\nservers = [0, 1]\n[[load.group]]\nshare = 1\nservers = [2]\n";
-    let text = format!("{HEAD}[[step]]\ndo = \"kill\"\nnodes = [0]\n[load]\nservices = 3\n{group}{HOLD}");
-    let scenario = Scenario::parse("x", &text).expect("a scenario");
-    let group = |instance| scenario.load.group_of(instance).map(|it| it.servers.len());
-    // Clients 0 and 1 know two servers, client 2 knows one. Instances 0, 1 and 2 belong to client 0.
-    assert_eq!((0..9).map(group).collect::<Vec<_>>(), [2, 2, 2, 2, 2, 2, 1, 1, 1].map(Some));
-    assert_eq!(LoadSpec::default().group_of(3).map(|it| it.share), None);
 }
 
 #[test]

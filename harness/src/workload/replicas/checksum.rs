@@ -7,7 +7,7 @@ use md5::{Digest as _, Md5};
 use super::content::{InstanceKey, Stored};
 
 /// MD5 in lower-case hex over the list in the official order.
-pub fn of_instances<'a>(instances: impl Iterator<Item = (&'a InstanceKey, &'a Stored)>) -> String {
+pub(crate) fn of_instances<'a>(instances: impl Iterator<Item = (&'a InstanceKey, &'a Stored)>) -> String {
     let mut entries: Vec<_> = instances.map(|(key, it)| (utf16(&sort_text(key, it)), entry(key, it))).collect();
     entries.sort();
     let mut digest = Md5::new();

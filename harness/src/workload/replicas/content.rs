@@ -144,7 +144,7 @@ impl Properties for Served {
 }
 
 /// `{a=1, b=2}`.
-pub fn metadata_text(metadata: &Metadata) -> String {
+pub(crate) fn metadata_text(metadata: &Metadata) -> String {
     let parts: Vec<_> = metadata.iter().map(|(key, value)| format!("{key}={value}")).collect();
     format!("{{{}}}", parts.join(", "))
 }

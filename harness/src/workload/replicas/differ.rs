@@ -7,11 +7,11 @@ use super::content::{InstanceKey, Metadata, NodeContent, Properties, Served, Ser
 use super::ring;
 
 /// Maximum number of differences that are kept.
-pub const DIFFERENCES_MAX: usize = 1000;
+pub(crate) const DIFFERENCES_MAX: usize = 1000;
 
 /// The expected state of an instance.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Wanted {
+pub(crate) struct Wanted {
     /// Share of traffic.
     pub weight: f64,
     /// Whether clients may be sent there.
@@ -36,7 +36,7 @@ impl fmt::Display for Wanted {
 }
 
 /// The accepted states of each instance; `None` means absent. Instances that are not in the map must be absent.
-pub type Expected = BTreeMap<ServiceKey, BTreeMap<InstanceKey, Vec<Option<Wanted>>>>;
+pub(crate) type Expected = BTreeMap<ServiceKey, BTreeMap<InstanceKey, Vec<Option<Wanted>>>>;
 
 /// A difference between nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,7 +115,7 @@ pub fn between(nodes: &[NodeContent], all_ephemeral: bool) -> Vec<Difference> {
 }
 
 /// The differences between the registries and the expected states, one per instance.
-pub fn from_model(nodes: &[NodeContent], expected: &Expected) -> Vec<Difference> {
+pub(crate) fn from_model(nodes: &[NodeContent], expected: &Expected) -> Vec<Difference> {
     let mut found = Found::default();
     let served = nodes.iter().flat_map(|it| it.registry.keys());
     let services: BTreeSet<&ServiceKey> = served.chain(expected.keys()).collect();

@@ -19,7 +19,7 @@ pub struct Member {
 
 impl Member {
     /// Whether it takes part in the ring of responsibility (`compat/spec/distro.md` §4).
-    pub fn is_in_ring(&self) -> bool {
+    pub(crate) fn is_in_ring(&self) -> bool {
         matches!(self.state.as_str(), "UP" | "SUSPICIOUS")
     }
 }
@@ -44,7 +44,7 @@ struct Entry {
 ///
 /// # Errors
 /// When it is no member list.
-pub fn parse(body: &[u8]) -> Result<Vec<Member>, serde_json::Error> {
+pub(crate) fn parse(body: &[u8]) -> Result<Vec<Member>, serde_json::Error> {
     // The port is a text from one node and a number from another.
     let text = |entry: &Entry, key: &str| match entry.extend_info.get(key) {
         Some(serde_json::Value::String(text)) if !text.is_empty() => Some(text.clone()),

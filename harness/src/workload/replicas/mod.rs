@@ -11,7 +11,7 @@
 //! (`compat/spec/distro.md` §3). The checksum of a *service* is not compared: official members disagree on it for
 //! services with two clusters (`compat/DIFFERENCES.md` B5).
 
-pub mod checksum;
+pub(crate) mod checksum;
 pub mod content;
 pub mod differ;
 pub mod members;

@@ -114,11 +114,11 @@ impl Source {
 
 /// Reads the data of a node through its client.
 #[derive(Debug, Clone)]
-pub struct Reader(pub Arc<NacosClient>);
+pub(crate) struct Reader(pub Arc<NacosClient>);
 
 impl Reader {
     /// `host:port`.
-    pub fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         self.0.address()
     }
 
@@ -126,7 +126,7 @@ impl Reader {
     ///
     /// # Errors
     /// When a node cannot be read.
-    pub async fn read_all(sources: &[Self], scope: &Scope) -> Result<Vec<NodeContent>, ReadError> {
+    pub(crate) async fn read_all(sources: &[Self], scope: &Scope) -> Result<Vec<NodeContent>, ReadError> {
         let stores = try_join_all(sources.iter().map(|it| it.store(scope))).await?;
         let namespaces: Vec<String> = match scope {
             Scope::Named { namespaces, .. } => namespaces.clone(),
@@ -173,7 +173,11 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn registry(&self, namespace: &str, part: &str) -> Result<BTreeMap<ServiceKey, Registered>, ReadError> {
+    pub(crate) async fn registry(
+        &self,
+        namespace: &str,
+        part: &str,
+    ) -> Result<BTreeMap<ServiceKey, Registered>, ReadError> {
         let mut all = BTreeMap::new();
         for page in 0..PAGES_MAX {
             let (number, size) = (page.to_string(), PAGE.to_string());
@@ -199,7 +203,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn members(&self) -> Result<Vec<Member>, ReadError> {
+    pub(crate) async fn members(&self) -> Result<Vec<Member>, ReadError> {
         self.get("/v1/core/cluster/nodes", &[], members::parse).await
     }
 
@@ -253,7 +257,7 @@ fn metadata(wire: WireMetadata) -> Metadata {
 ///
 /// # Errors
 /// When it is no map of lists.
-pub fn parse_store(body: &[u8], scope: &Scope) -> Result<BTreeMap<ServiceKey, Datum>, serde_json::Error> {
+pub(crate) fn parse_store(body: &[u8], scope: &Scope) -> Result<BTreeMap<ServiceKey, Datum>, serde_json::Error> {
     #[derive(Deserialize)]
     struct Entry {
         value: List,
@@ -321,7 +325,10 @@ pub fn parse_store(body: &[u8], scope: &Scope) -> Result<BTreeMap<ServiceKey, Da
 ///
 /// # Errors
 /// When the text is no list of services.
-pub fn parse_registry(body: &[u8], namespace: &str) -> Result<BTreeMap<ServiceKey, Registered>, serde_json::Error> {
+pub(crate) fn parse_registry(
+    body: &[u8],
+    namespace: &str,
+) -> Result<BTreeMap<ServiceKey, Registered>, serde_json::Error> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Entry {

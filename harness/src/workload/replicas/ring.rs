@@ -4,7 +4,7 @@ pub use crate::cluster::ring::responsible;
 
 /// The name of a service in the default group for which `owner` is responsible: `PREFIX-NUMBER`. Any name fits an owner
 /// that is no member.
-pub fn service_of(owner: &str, prefix: &str, members: &[&str]) -> String {
+pub(crate) fn service_of(owner: &str, prefix: &str, members: &[&str]) -> String {
     let numbers = if members.contains(&owner) { 0..u32::MAX } else { 0..0 };
     let mut names = numbers.map(|number| format!("{prefix}-{number}"));
     let owned = names.find(|it| responsible(&format!("DEFAULT_GROUP@@{it}"), members) == Some(owner));

@@ -48,7 +48,7 @@ const SHRUNK_MAX: usize = 4;
 ///
 /// # Errors
 /// When a server takes no connection.
-pub async fn run(reference: &Cluster, subject: &Cluster, options: &Options) -> Result<Random> {
+pub(crate) async fn run(reference: &Cluster, subject: &Cluster, options: &Options) -> Result<Random> {
     let began = Instant::now();
     let fixture = Fixture::open().await.context("cannot open a port")?;
     let pair = Pair { reference: place(reference, &fixture), subject: place(subject, &fixture) };

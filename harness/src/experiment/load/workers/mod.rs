@@ -34,7 +34,7 @@ use crate::experiment::Session;
 use message::{GO, LINE_BYTES_MAX, Order, Report};
 
 pub use fleet::FleetWorkers;
-pub use serve::serve;
+pub(crate) use serve::serve;
 
 /// Time for a worker to read its order and open its connections.
 const READY_LIMIT: Duration = Duration::from_secs(60);

@@ -18,7 +18,7 @@ use crate::experiment::load::open_loop::{self, OpenLoopDone};
 ///
 /// # Errors
 /// When the order is invalid, or the nodes cannot be reached.
-pub async fn serve() -> Result<()> {
+pub(crate) async fn serve() -> Result<()> {
     let (sender, mut lines) = mpsc::channel(1);
     let ended = CancellationToken::new();
     let reading = ended.clone().drop_guard();
