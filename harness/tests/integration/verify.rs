@@ -64,16 +64,20 @@ async fn an_access_log_gives_the_same_however_it_is_saved_and_only_its_reads_are
     compressed.write_all(log.as_bytes()).unwrap();
     let of_windows = format!("\u{feff}{}", log.replace('\n', "\r\n"));
     let utf_16 = of_windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let file = tempfile::NamedTempFile::new().unwrap();
-    let words = format!(
-        "http://127.0.0.1:{} http://127.0.0.1:{} --user nacos --lasting 1s --access-log {}",
-        taps[0].port,
-        taps[1].port,
-        file.path().display()
-    );
-    for bytes in [log.clone().into_bytes(), compressed.finish().unwrap(), of_windows.into_bytes(), utf_16] {
+    let folder = tempfile::tempdir().unwrap();
+    let replay = async |name: &str, bytes: Vec<u8>| {
+        let file = folder.path().join(name);
         std::fs::write(&file, bytes).unwrap();
-        let (code, said, results) = verify(&words).await;
+        let urls = format!("http://127.0.0.1:{} http://127.0.0.1:{}", taps[0].port, taps[1].port);
+        verify(&format!("{urls} --user nacos --lasting 1s --access-log {}", file.display())).await
+    };
+    for (name, bytes) in [
+        ("plain.log", log.clone().into_bytes()),
+        ("packed.log.gz", compressed.finish().unwrap()),
+        ("windows.log", of_windows.into_bytes()),
+        ("utf-16.log", utf_16),
+    ] {
+        let (code, said, results) = replay(name, bytes).await;
         let found = results.unwrap().agreements.remove(0);
         assert!(code == 1 && !said.contains("LOGGED") && !said.contains(SECRET), "{said:.2000}");
         assert!(
@@ -88,6 +92,8 @@ async fn an_access_log_gives_the_same_however_it_is_saved_and_only_its_reads_are
         assert_eq!(found.notes[1..], notes);
     }
     assert!(taps.iter().all(|it| it.saw("LOGGED|udpPort|DELETE").is_empty()));
-    std::fs::write(&file, Vec::from_iter(log.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
-    assert!(matches!(verify(&words).await, (2, said, None) if said.contains("save it as UTF-8")));
+    let unmarked = log.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert!(
+        matches!(replay("unmarked.log", unmarked).await, (2, said, None) if said.contains("save the file as UTF-8"))
+    );
 }
