@@ -19,6 +19,7 @@ use tracing::{info, warn};
 
 use super::directory::{self, Person, Verdict, folded};
 use super::passwords::TOO_MANY_GUESSES;
+use super::subject::Subject;
 use super::{Auth, Denied, User};
 
 /// The beginning of the local name. Official nodes store such a user with the password `nacos`.
@@ -102,14 +103,14 @@ impl Auth {
     }
 
     async fn user_of_directory(&self, name: String) -> Result<User, Denied> {
-        let account = self.accounts.get(&name).await?.ok_or(Denied::UnknownUser)?;
+        let account = self.accounts.get(&name).await.ok_or(Denied::UnknownUser)?;
         Ok(User { name, token: None, is_open: false, account })
     }
 
     /// The name of the local user, which the first login creates. Nobody knows its password.
     async fn local_user(&self, name: &str, keeps_case: bool, asker: Asker) -> Result<String, Denied> {
         let local = format!("{PREFIX}{name}");
-        if self.accounts.get(&local).await?.is_some() {
+        if self.accounts.get(&local).await.is_some() {
             return Ok(local);
         }
         let local = if keeps_case { local } else { format!("{PREFIX}{}", name.to_lowercase()) };
@@ -140,12 +141,11 @@ impl Auth {
                 (false, true) => ("role.revoke", "DELETE FROM roles WHERE username = ? AND role = ?"),
                 _ => continue,
             };
-            match self.database.write(vec![sql(text).bind(user).bind(role)]).await {
+            match self.accounts.write(vec![Subject::User(user.into())], vec![sql(text).bind(user).bind(role)]).await {
                 Ok(_) => audit::done(action, format_args!("{role} of {user}, by its group")),
                 Err(DatabaseError::Duplicate(_)) => {}
                 Err(error) => return Err(error),
             }
-            self.accounts.reload().await;
         }
         Ok(())
     }

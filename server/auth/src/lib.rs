@@ -2,7 +2,8 @@
 //! (compat/spec/config-auth-console.md §5). This module knows neither HTTP nor the node.
 //!
 //! # Layout
-//! - [`accounts`]: the permissions of each user, in memory; `role`: those of one role; `tables`: reads them
+//! - [`accounts`]: the permissions of a user; `role`: those of one role
+//! - `known`: all of them in memory; `cache`: keeps that current, by the `subject` of each write; `tables`: the queries
 //! - [`manage`]: changes and lists of users, roles and permissions; `new_user`: adds a user once
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
 //! - `ldap`: logins of the users of a [`directory`]
@@ -11,9 +12,11 @@
 //! - [`lockouts`]: users whom only official nodes let in
 
 pub mod accounts;
+mod cache;
 pub mod directory;
 mod expression;
 mod guesses;
+mod known;
 mod ldap;
 pub mod lockouts;
 pub mod manage;
@@ -22,6 +25,7 @@ pub mod passwords;
 pub mod resource;
 mod role;
 pub mod sessions;
+mod subject;
 mod tables;
 pub mod token;
 
@@ -31,13 +35,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use accounts::{ADMIN, Account, Accounts};
+use accounts::{ADMIN, Account};
+use cache::Accounts;
 use futures::FutureExt as _;
 use manage::ManageError;
 use parking_lot::RwLock;
 use passwords::{DEFAULT_HASH, Passwords};
 use resource::{Action, Kind};
 use sessions::Sessions;
+use subject::Subject;
 use tandem_common::budget::Asker;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::AuthSettings;
@@ -221,7 +227,7 @@ impl Auth {
         tasks: &Tasks,
     ) -> Result<Arc<Self>, DatabaseError> {
         let own = &settings.auth;
-        let accounts = Arc::new(Accounts::open_allowing(Arc::clone(&database), own.is_cached, allowed).await?);
+        let accounts = Arc::new(Accounts::open(Arc::clone(&database), own.is_cached, allowed).await?);
         tasks.keep("users and permissions", Arc::clone(&accounts).keep_reloading());
         let auth = Arc::new(Auth {
             database,
@@ -305,8 +311,8 @@ impl Auth {
         let hash = self.passwords.dated_hash(password, has_users && !self.database.is_untouched(), asker).await?;
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
         let is_first = if has_users {
-            let matched = self.database.write(vec![update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH)]).await?;
-            self.accounts.reload().await;
+            let update = update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH);
+            let matched = self.accounts.write(vec![Subject::User(DEFAULT_USER.into())], vec![update]).await?;
             matched.first().is_some_and(|rows| *rows > 0)
         } else {
             self.add_user(DEFAULT_USER, &hash, Some(ADMIN)).await?
@@ -362,7 +368,7 @@ impl Auth {
     }
 
     async fn log_in_locally(&self, name: &str, password: &str, credentials: Credentials<'_>) -> Result<User, Denied> {
-        let account = self.accounts.get(name).await?;
+        let account = self.accounts.get(name).await;
         let hash = account.as_ref().map(|account| &*account.password);
         let is_right = self.passwords.is_right(name, hash, password, credentials.asker).await?;
         let account = account.filter(|_| is_right).ok_or(Denied::UnknownUser)?;

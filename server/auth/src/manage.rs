@@ -9,6 +9,7 @@ use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
 use super::accounts::ADMIN;
+use super::subject::Subject;
 use super::{Auth, Denied, NAME_BYTES_MAX};
 
 /// A change that was not made.
@@ -216,7 +217,8 @@ impl Auth {
                 }
             }
             let removal = |name| [sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)];
-            self.change(names().flat_map(removal).collect()).await?;
+            let users = names().map(|name| Subject::User(name.into())).collect();
+            self.accounts.write(users, names().flat_map(removal).collect()).await?;
             others.iter().for_each(|other| audit::done("user.delete", other));
             Ok(())
         };
@@ -234,7 +236,7 @@ impl Auth {
                 return Err(ManageError::Illegal(format!("the password of {name} is kept in the LDAP directory")));
             }
             let hash = self.passwords.hash(usable(password)?, asker).await?;
-            Ok(self.change(vec![password_of(name, &hash)]).await?)
+            Ok(self.change(Subject::User(name.into()), vec![password_of(name, &hash)]).await?)
         };
         audit::changed("user.password", name, change.await)
     }
@@ -254,7 +256,7 @@ impl Auth {
             let added = self.add_user(name, hash, Some(ADMIN)).await;
             return Ok(audit::changed("user.password", name, added).map(drop)?);
         }
-        Ok(audit::changed("user.password", name, self.change(statements).await)?)
+        Ok(audit::changed("user.password", name, self.change(Subject::User(name.into()), statements).await)?)
     }
 
     /// Gives a user a role.
@@ -270,7 +272,8 @@ impl Auth {
             if role.trim_end().eq_ignore_ascii_case(ADMIN) {
                 return Err(ManageError::Illegal(format!("role '{ADMIN}' is not permitted to create!")));
             }
-            self.add(sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user)).await
+            let insert = sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user);
+            self.add(Subject::User(user.into()), insert).await
         };
         let added = add.await;
         audit::changed("role.grant", format_args!("{role} to {user}"), added)
@@ -289,7 +292,8 @@ impl Auth {
             // One statement, so that two administrators cannot remove each other. MySQL needs the derived table.
             let others = format!(" OR EXISTS (SELECT 1 FROM ({ADMINS} AND u.username <> ?) admins)");
             let is_allowed = format!("(role <> '{ADMIN}'{})", if user.is_some() { &*others } else { "" });
-            self.change(vec![matched("DELETE", &is_allowed).bind_all(user)]).await?;
+            let subject = user.map_or_else(|| Subject::Holders(role.into()), |user| Subject::User(user.into()));
+            self.change(subject, vec![matched("DELETE", &is_allowed).bind_all(user)]).await?;
             match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
                 true => Err(ManageError::Illegal(format!(
                     "role '{ADMIN}' is not permitted to delete: one administrator must stay"
@@ -312,7 +316,7 @@ impl Auth {
                 return Err(ManageError::Illegal(format!("role {role} not found!")));
             }
             let insert = sql("INSERT INTO permissions (role, resource, action) VALUES (?, ?, ?)");
-            self.add(insert.bind(role).bind(resource).bind(action)).await
+            self.add(Subject::Permissions(role.into()), insert.bind(role).bind(resource).bind(action)).await
         };
         let added = add.await;
         audit::changed("permission.grant", format_args!("{resource} ({action}) to {role}"), added)
@@ -324,7 +328,8 @@ impl Auth {
     /// When it was not written.
     pub async fn delete_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), ManageError> {
         let delete = sql("DELETE FROM permissions WHERE role = ? AND resource = ? AND action = ?");
-        let deleted = self.change(vec![delete.bind(role).bind(resource).bind(action)]).await;
+        let delete = delete.bind(role).bind(resource).bind(action);
+        let deleted = self.change(Subject::Permissions(role.into()), vec![delete]).await;
         Ok(audit::changed("permission.revoke", format_args!("{resource} ({action}) from {role}"), deleted)?)
     }
 
@@ -342,18 +347,16 @@ impl Auth {
     }
 
     /// Inserts a row unless it exists.
-    async fn add(&self, insert: Statement) -> Result<(), ManageError> {
-        match self.change(vec![insert]).await {
+    async fn add(&self, subject: Subject, insert: Statement) -> Result<(), ManageError> {
+        match self.change(subject, vec![insert]).await {
             Err(DatabaseError::Duplicate(_)) => Ok(()),
             done => Ok(done?),
         }
     }
 
     /// Writes, then refreshes the cache.
-    async fn change(&self, statements: Vec<Statement>) -> Result<(), DatabaseError> {
-        self.database.write(statements).await?;
-        self.accounts.reload().await;
-        Ok(())
+    async fn change(&self, subject: Subject, statements: Vec<Statement>) -> Result<(), DatabaseError> {
+        self.accounts.write(vec![subject], statements).await.map(drop)
     }
 
     /// The column `name` of all rows.

@@ -3,6 +3,7 @@
 use tandem_database::{DatabaseError, sql};
 
 use super::Auth;
+use super::subject::Subject;
 
 /// The user that this transaction has added: its hash has a salt of its own.
 const ADDED: &str = "FROM users WHERE username = ? AND password = ?";
@@ -25,11 +26,9 @@ impl Auth {
             .push(sql(format!("DELETE FROM roles WHERE username IN (SELECT username {ADDED})")).bind(name).bind(hash));
         let grant = sql(format!("INSERT INTO roles (username, role) SELECT username, ? {ADDED}"));
         statements.extend(role.map(|role| grant.bind(role).bind(name).bind(hash)));
-        let is_added = match self.database.write(statements).await {
-            Err(DatabaseError::Duplicate(_)) => false,
-            matched => matched?.get(inserting).is_some_and(|rows| *rows > 0),
-        };
-        self.accounts.reload().await;
-        Ok(is_added)
+        match self.accounts.write(vec![Subject::User(name.into())], statements).await {
+            Err(DatabaseError::Duplicate(_)) => Ok(false),
+            matched => Ok(matched?.get(inserting).is_some_and(|rows| *rows > 0)),
+        }
     }
 }

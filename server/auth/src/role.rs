@@ -54,6 +54,10 @@ impl Role {
         Role { starts: Arc::new(starts.collect()), permissions: permissions.into() }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.permissions.is_empty()
+    }
+
     /// The permissions whose pattern can match this namespace; without one, all of them.
     pub(crate) fn permissions_in<'a>(&'a self, namespace: Option<&'a str>) -> impl Iterator<Item = &'a Permission> {
         let from = |start: usize, wanted: Option<&'a str>| {

@@ -93,10 +93,10 @@ impl Auth {
     pub(crate) async fn bearer(&self, token: &str) -> Result<User, Denied> {
         let claims = self.tokens.read().valid_claims(token, now_ms())?;
         audit::identified(&claims.sub);
-        let mut account = self.accounts.get(&claims.sub).await?.map(|account| self.worth(&claims, account));
+        let mut account = self.accounts.get(&claims.sub).await.map(|account| self.worth(&claims, account));
         if !matches!(account, Some(Ok(_))) {
             // Another member may just have created the user, or changed its password.
-            self.accounts.catch_up().await;
+            self.accounts.catch_up(&claims.sub).await;
             account = self.accounts.in_memory(&claims.sub).map(|account| self.worth(&claims, account));
         }
         // A deleted user has no permission left, although the token is still valid.

@@ -1,89 +1,161 @@
-//! Reads the tables `users`, `roles` and `permissions`, at a cost that is the sum of their sizes.
+//! Reads the tables `users`, `roles` and `permissions`, whole or in parts.
 //!
-//! Each table is read by itself, so a deleted user loses its access even if the permissions cannot be read. The database
-//! matches the names of one table with those of another, because MySQL may ignore their case.
+//! The database matches the names of one table with those of another, because MySQL may ignore their case.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use tandem_database::{Database, DatabaseError, Row, sql};
+use tandem_database::{Database, DatabaseError, Row, Statement, sql};
 
 use super::DEFAULT_USER;
 use super::accounts::ADMIN;
 use super::passwords::DEFAULT_HASH;
 use super::role::{Permission, Role};
+use super::subject::Subject;
 
-type By<T> = Arc<HashMap<Arc<str>, T>>;
+pub(crate) type ByName<T> = HashMap<Arc<str>, T>;
+/// The hash of each user.
+pub(crate) type Hashes = ByName<Arc<str>>;
+/// The names of the roles of each user, sorted.
+pub(crate) type Grants = ByName<Vec<Arc<str>>>;
 
-/// The rows of all users, or of one.
-#[derive(Clone, Default)]
+/// The rows of all users, or of one. Each table is read by itself, so a deleted user loses its access even if the
+/// permissions cannot be read.
 pub(crate) struct Tables {
-    /// The hash of each user.
-    pub(crate) passwords: By<Arc<str>>,
-    /// The names of the roles of each user, sorted.
-    pub(crate) grants: By<Vec<Arc<str>>>,
-    pub(crate) roles: By<Role>,
+    pub(crate) hashes: Result<Hashes, DatabaseError>,
+    pub(crate) grants: Result<Grants, DatabaseError>,
+    pub(crate) roles: Result<ByName<Role>, DatabaseError>,
 }
 
 impl Tables {
-    /// Reads the tables. One that cannot be read keeps its rows, and the first such error is returned. An embedded database
-    /// without any change is not opened: it has the default user.
-    pub(crate) async fn read(&mut self, database: &Database, user: Option<&str>) -> Result<(), DatabaseError> {
+    /// Reads the tables. An embedded database without any change is not opened: it has the default user.
+    pub(crate) async fn read(database: &Database, user: Option<&str>) -> Self {
         if database.is_untouched() {
-            self.passwords = HashMap::from([(DEFAULT_USER.into(), DEFAULT_HASH.into())]).into();
-            self.grants = HashMap::from([(DEFAULT_USER.into(), vec![ADMIN.into()])]).into();
-            self.roles = By::default();
-            return Ok(());
+            return Tables {
+                hashes: Ok(HashMap::from([(DEFAULT_USER.into(), DEFAULT_HASH.into())])),
+                grants: Ok(HashMap::from([(DEFAULT_USER.into(), vec![ADMIN.into()])])),
+                roles: Ok(HashMap::new()),
+            };
         }
-        let filter = if user.is_some() { " WHERE u.username = ?" } else { "" };
-        let spelling = if database.is_shared() && !database.layout().is_postgres { "HEX(role)" } else { "role" };
-        let query = async |text: String| database.query(sql(text).bind_all(user).of_any_size()).await;
-        let (users, grants, permissions) = futures::join!(
-            query(format!("SELECT username, password FROM users u{filter}")),
-            query(format!("SELECT u.username, role FROM users u JOIN roles r ON r.username = u.username{filter}")),
-            query(format!(
-                "SELECT held.role, resource, action FROM (SELECT min(role) AS role FROM roles u{filter} GROUP BY {spelling}) held \
-                 JOIN permissions p ON p.role = held.role"
-            )),
-        );
+        let users = user.as_ref().map(std::slice::from_ref);
+        let (hashes, grants, roles) =
+            futures::join!(hashes(database, users), grants(database, users), held_roles(database, users));
         let failed = |table: &'static str| move |error| DatabaseError::failed(format!("the table {table}: {error}"));
-        let users = users.and_then(|rows| self.take_users(&rows)).map_err(failed("users"));
-        let grants = grants.and_then(|rows| self.take_grants(&rows)).map_err(failed("roles"));
-        let permissions = permissions.and_then(|rows| self.take_permissions(&rows)).map_err(failed("permissions"));
-        users.and(grants).and(permissions)
+        Tables {
+            hashes: hashes.map_err(failed("users")),
+            grants: grants.map_err(failed("roles")),
+            roles: roles.map_err(failed("permissions")),
+        }
     }
 
-    fn take_users(&mut self, rows: &[Row]) -> Result<(), DatabaseError> {
-        let user = |row: &Row| Ok((row.text("username")?, row.text("password")?));
-        self.passwords = Arc::new(rows.iter().map(user).collect::<Result<_, DatabaseError>>()?);
-        Ok(())
+    /// The first table that could not be read.
+    pub(crate) fn failure(&self) -> Option<DatabaseError> {
+        self.hashes.as_ref().err().or(self.grants.as_ref().err()).or(self.roles.as_ref().err()).cloned()
     }
+}
 
-    fn take_grants(&mut self, rows: &[Row]) -> Result<(), DatabaseError> {
-        let mut grants = grouped(rows, "username", |row| row.text("role"))?;
-        grants.values_mut().for_each(|roles| roles.sort_unstable());
-        self.grants = grants.into();
-        Ok(())
-    }
+/// The rows of some [`Subject`]s.
+#[derive(Default)]
+pub(crate) struct Parts {
+    /// The users that were asked for. Those without a hash do not exist.
+    pub(crate) users: Vec<Arc<str>>,
+    pub(crate) hashes: Hashes,
+    pub(crate) grants: Grants,
+    /// The roles that were asked for, and those of the users.
+    pub(crate) roles: ByName<Role>,
+    /// The users that still have a role.
+    pub(crate) holders: ByName<HashSet<Arc<str>>>,
+}
 
-    /// An unchanged role stays the same value, which its users compare at once.
-    fn take_permissions(&mut self, rows: &[Row]) -> Result<(), DatabaseError> {
-        let read = grouped(rows, "role", |row| Ok(Permission::new(&row.text("resource")?, row.text("action")?)))?;
-        let role = |(name, permissions)| {
-            let role = Role::new(permissions);
-            let role = self.roles.get(&name).filter(|known| **known == role).cloned().unwrap_or(role);
-            (name, role)
-        };
-        self.roles = Arc::new(read.into_iter().map(role).collect());
-        Ok(())
+impl Parts {
+    pub(crate) async fn read(database: &Database, subjects: &BTreeSet<Subject>) -> Result<Self, DatabaseError> {
+        let mut parts = Parts::default();
+        let mut roles = BTreeSet::new();
+        for subject in subjects {
+            match subject {
+                Subject::User(name) => parts.users.push(Arc::clone(name)),
+                Subject::Permissions(role) => _ = roles.insert(Arc::clone(role)),
+                Subject::Holders(role) => _ = parts.holders.insert(Arc::clone(role), HashSet::new()),
+            }
+        }
+        if !parts.users.is_empty() {
+            let names: Vec<&str> = parts.users.iter().map(AsRef::as_ref).collect();
+            parts.hashes = hashes(database, Some(&names)).await?;
+            parts.grants = grants(database, Some(&names)).await?;
+            roles.extend(parts.grants.values().flatten().cloned());
+        }
+        for role in roles {
+            let rows = database.query(sql(PERMISSIONS).bind(&*role).of_any_size()).await?;
+            parts.roles.insert(role, Role::new(rows.iter().map(permission).collect::<Result<_, _>>()?));
+        }
+        for (role, holders) in &mut parts.holders {
+            let rows = database.query(sql(format!("{GRANTS} WHERE role = ?")).bind(&**role).of_any_size()).await?;
+            *holders = rows.iter().map(|row| row.text("username")).collect::<Result<_, _>>()?;
+        }
+        Ok(parts)
     }
+}
+
+const PERMISSIONS: &str = "SELECT resource, action FROM permissions WHERE role = ?";
+const GRANTS: &str = "SELECT u.username, role FROM users u JOIN roles r ON r.username = u.username";
+
+/// The subject in the other spellings that the tables have. A write to MySQL changes the rows of all of them.
+pub(crate) async fn stored_spellings(database: &Database, subject: &Subject) -> Result<Vec<Subject>, DatabaseError> {
+    const OF_USER: &str = "SELECT username AS name FROM users WHERE username = ?";
+    const OF_ROLE: &str = "SELECT min(role) AS name FROM roles WHERE role = ? GROUP BY HEX(role)";
+    if !may_ignore_case(database) {
+        return Ok(Vec::new());
+    }
+    let (text, name, same_kind): (_, _, fn(_) -> _) = match subject {
+        Subject::User(name) => (OF_USER, name, Subject::User),
+        Subject::Permissions(role) => (OF_ROLE, role, Subject::Permissions),
+        Subject::Holders(role) => (OF_ROLE, role, Subject::Holders),
+    };
+    let rows = database.query(sql(text).bind(&**name)).await?;
+    rows.iter().map(|row| row.text("name").map(same_kind)).collect()
+}
+
+fn may_ignore_case(database: &Database) -> bool {
+    database.is_shared() && !database.layout().is_postgres
+}
+
+/// A query of the rows of these users, or of all. `head` ends with a table under the name `u`.
+fn of_users(head: &str, users: Option<&[&str]>, tail: &str) -> Statement {
+    let filter = users.map(|names| format!(" WHERE u.username IN ({})", vec!["?"; names.len()].join(", ")));
+    let text = format!("{head}{}{tail}", filter.unwrap_or_default());
+    sql(text).bind_all(users.unwrap_or_default().iter().copied()).of_any_size()
+}
+
+async fn hashes(database: &Database, users: Option<&[&str]>) -> Result<Hashes, DatabaseError> {
+    let rows = database.query(of_users("SELECT username, password FROM users u", users, "")).await?;
+    rows.iter().map(|row| Ok((row.text("username")?, row.text("password")?))).collect()
+}
+
+async fn grants(database: &Database, users: Option<&[&str]>) -> Result<Grants, DatabaseError> {
+    let rows = database.query(of_users(GRANTS, users, "")).await?;
+    let mut grants = grouped(&rows, "username", |row| row.text("role"))?;
+    grants.values_mut().for_each(|roles| roles.sort_unstable());
+    Ok(grants)
+}
+
+async fn held_roles(database: &Database, users: Option<&[&str]>) -> Result<ByName<Role>, DatabaseError> {
+    let spelling = if may_ignore_case(database) { "HEX(role)" } else { "role" };
+    let head = "SELECT held.role, resource, action FROM (SELECT min(role) AS role FROM roles u";
+    let tail = format!(" GROUP BY {spelling}) held JOIN permissions p ON p.role = held.role");
+    let rows = database.query(of_users(head, users, &tail)).await?;
+    let permissions = grouped(&rows, "role", permission)?;
+    Ok(permissions.into_iter().map(|(name, permissions)| (name, Role::new(permissions))).collect())
+}
+
+fn permission(row: &Row) -> Result<Permission, DatabaseError> {
+    Ok(Permission::new(&row.text("resource")?, row.text("action")?))
 }
 
 fn grouped<T>(
     rows: &[Row],
     column: &str,
     value: impl Fn(&Row) -> Result<T, DatabaseError>,
-) -> Result<HashMap<Arc<str>, Vec<T>>, DatabaseError> {
+) -> Result<ByName<Vec<T>>, DatabaseError> {
     let mut groups = HashMap::<_, Vec<T>>::new();
     for row in rows {
         groups.entry(row.text(column)?).or_default().push(value(row)?);

@@ -83,3 +83,82 @@ async fn roles_are_listed_by_user_whenever_they_were_given() {
     let found = auth.roles_like("").await.unwrap();
     assert_eq!(found.iter().map(|it| &**it).collect::<Vec<_>>(), ["a", "z", "ROLE_ADMIN", "b"]);
 }
+
+const DEV: &str = "dev:G:config/a";
+
+/// A node with the users `ann` and `bob`, who may read the namespace `dev` by their role `staff`.
+async fn staffed() -> (tempfile::TempDir, Arc<Auth>) {
+    let (home, auth) = auth(|_| {}).await;
+    for user in ["ann", "bob"] {
+        auth.add_user(user, DEFAULT_HASH, Some("staff")).await.unwrap();
+    }
+    auth.add_permission("staff", "dev:*:*", "r").await.unwrap();
+    (home, auth)
+}
+
+/// The users that may read the namespace `dev` by the memory of the node, apart from the administrator.
+fn readers(auth: &Auth) -> String {
+    let may_read = |name: &Arc<str>| auth.accounts.in_memory(name).unwrap().may(DEV, Action::Read);
+    let users = auth.accounts.names(|name| name != DEFAULT_USER);
+    Vec::from_iter(users.into_iter().filter(may_read)).join(" ")
+}
+
+/// Writes as another member does, whose transaction this node gets from the log.
+async fn write_elsewhere(auth: &Auth, subjects: &[&str], statement: &'static str) {
+    let subjects = subjects.iter().map(ToString::to_string).collect();
+    auth.database.write_about(subjects, vec![sql(statement)]).await.unwrap();
+    auth.accounts.reload().await;
+}
+
+#[tokio::test]
+async fn a_change_counts_when_it_returns_and_reads_no_other_user() {
+    let (_home, auth) = staffed().await;
+    // No subject names this user, so only a read of all users finds it.
+    write_elsewhere(&auth, &["user other"], "INSERT INTO users VALUES ('unseen', 'hash', TRUE)").await;
+    assert_eq!(readers(&auth), "ann bob");
+    let revision = auth.revision();
+    auth.delete_permission("staff", "dev:*:*", "r").await.unwrap();
+    assert_eq!(readers(&auth), "");
+    assert!(auth.revision() > revision);
+    auth.add_permission("staff", "dev:*:*", "r").await.unwrap();
+    auth.delete_role("staff", Some("ann")).await.unwrap();
+    assert_eq!(readers(&auth), "bob");
+    auth.add_role("staff", "ann").await.unwrap();
+    auth.delete_user("bob").await.unwrap();
+    assert_eq!(readers(&auth), "ann");
+    assert!(auth.accounts.was_deleted("bob"));
+    auth.delete_role("staff", None).await.unwrap();
+    assert_eq!(readers(&auth), "");
+    auth.accounts.catch_up("ann").await;
+    assert!(auth.accounts.in_memory("unseen").is_none());
+    auth.accounts.catch_up("unseen").await;
+    assert!(auth.accounts.in_memory("unseen").is_some());
+}
+
+#[tokio::test]
+async fn a_member_reads_the_subjects_of_the_log_and_everything_without_known_ones() {
+    for (subjects, statement, left) in [
+        (&["user ann"][..], "DELETE FROM users WHERE username <> 'nacos'", "bob"),
+        (&["user ann"], "DELETE FROM roles WHERE role = 'staff'", "bob"),
+        (&["holders staff"], "DELETE FROM roles WHERE username = 'bob'", "ann"),
+        (&["permissions staff"], "DELETE FROM permissions", ""),
+        (&[], "DELETE FROM users WHERE username <> 'nacos'", ""),
+        (&["group staff"], "DELETE FROM roles WHERE role = 'staff'", ""),
+    ] {
+        let (_home, auth) = staffed().await;
+        write_elsewhere(&auth, subjects, statement).await;
+        assert_eq!(readers(&auth), left, "{subjects:?} {statement}");
+    }
+}
+
+#[tokio::test]
+async fn a_change_outlives_the_request_that_began_to_read_it() {
+    let (_home, auth) = staffed().await;
+    auth.database
+        .write_about(vec!["user ann".into()], vec![sql("DELETE FROM users WHERE username = 'ann'")])
+        .await
+        .unwrap();
+    auth.accounts.reload().now_or_never();
+    auth.accounts.reload().await;
+    assert_eq!(readers(&auth), "bob");
+}

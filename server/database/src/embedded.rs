@@ -37,8 +37,6 @@ pub(super) struct Embedded {
     current: RwLock<Option<Arc<WorkingCopy>>>,
     /// Grows after every change.
     revision: AtomicU64,
-    /// Grows after every change of users, roles or permissions.
-    pub(super) rights_revision: AtomicU64,
     queries: Arc<Semaphore>,
     suspicion: Seldom,
 }
@@ -56,7 +54,6 @@ impl Embedded {
             next: AtomicU64::new(0),
             current: RwLock::default(),
             revision: AtomicU64::new(0),
-            rights_revision: AtomicU64::new(0),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
             suspicion: Seldom::every(SUSPICION_PERIOD),
         })
@@ -122,9 +119,6 @@ impl Embedded {
     pub(super) fn apply(&self, transactions: &[&[Statement]]) -> anyhow::Result<Vec<Outcome>> {
         let outcomes = self.current()?.apply(transactions)?;
         self.revision.fetch_add(1, Ordering::SeqCst);
-        if transactions.iter().copied().flatten().any(Statement::names_rights) {
-            self.rights_revision.fetch_add(1, Ordering::SeqCst);
-        }
         Ok(outcomes)
     }
 
@@ -169,7 +163,6 @@ impl Embedded {
     fn put(&self, next: Option<Arc<WorkingCopy>>) {
         let former = std::mem::replace(&mut *self.current.write(), next);
         self.revision.fetch_add(1, Ordering::SeqCst);
-        self.rights_revision.fetch_add(1, Ordering::SeqCst);
         drop(former);
     }
 }

@@ -50,7 +50,6 @@ mod working_copy;
 use std::fmt;
 use std::future::Future;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -122,6 +121,8 @@ pub struct Database {
     /// Weak, because the journal's state machine holds this database.
     journal: OnceLock<Weak<dyn Journal>>,
     changes: Changes,
+    /// The changes of users, roles and permissions, which `changes` does not have.
+    rights_changes: Changes,
 }
 
 enum Pool {
@@ -137,6 +138,11 @@ impl fmt::Debug for Database {
 }
 
 impl Database {
+    fn new(pool: Pool, layout: Layout) -> Arc<Self> {
+        let journal = OnceLock::new();
+        Arc::new(Database { pool, layout, journal, changes: Changes::default(), rights_changes: Changes::default() })
+    }
+
     /// Opens the database that the settings name, and creates the tables if it is empty. An embedded one is empty until
     /// [`Database::load`].
     /// `version` is that of Nacos which the node is a member of, or stands in for. It decides how rows are dated, and under which
@@ -161,7 +167,7 @@ impl Database {
                     (Pool::Shared(servers), layout.of_version(version, settings))
                 }
             };
-            Ok(Arc::new(Database { pool, layout, journal: OnceLock::new(), changes: Changes::default() }))
+            Ok(Database::new(pool, layout))
         })
     }
 
@@ -173,7 +179,7 @@ impl Database {
         let opened = Servers::look_at(&settings.storage, version).await?;
         Ok(opened.map(|(servers, layout)| {
             let (pool, layout) = (Pool::Shared(Arc::new(servers)), layout.of_version(version, settings));
-            Arc::new(Database { pool, layout, journal: OnceLock::new(), changes: Changes::default() })
+            Database::new(pool, layout)
         }))
     }
 
@@ -250,9 +256,10 @@ impl Database {
         }
     }
 
-    /// As [`Database::revision`], for the tables of users, roles and permissions.
-    pub fn rights_revision(&self) -> Option<u64> {
-        self.embedded().ok().map(|embedded| embedded.rights_revision.load(Ordering::SeqCst))
+    /// What has changed in the users, roles and permissions of an embedded database since the last call. A write without
+    /// subjects counts as a change of everything. There can be one caller.
+    pub fn take_changed_rights(&self) -> Changed {
+        self.rights_changes.take()
     }
 
     /// Executes all statements or none. Returns how many rows each one matched.
@@ -273,19 +280,21 @@ impl Database {
                 let journal = journal.upgrade().ok_or_else(|| DatabaseError::failed("this node stops"))?;
                 journal.write(Transaction { statements, subjects }).await
             }
-            None => self.execute(&statements).await,
+            None => self.execute(&Transaction { statements, subjects }).await,
         }
     }
 
-    fn execute<'a>(&'a self, statements: &'a [Statement]) -> BoxFuture<'a, Outcome> {
+    fn execute<'a>(&'a self, transaction: &'a Transaction) -> BoxFuture<'a, Outcome> {
         Box::pin(async {
             let servers = match &self.pool {
-                Pool::Embedded(embedded) => return embedded.write(statements),
+                Pool::Embedded(embedded) => {
+                    return embedded.write(&transaction.statements).inspect(|_| self.note_rights(transaction));
+                }
                 Pool::Shared(servers) => servers,
             };
             let mut attempt = 0;
             loop {
-                let done = servers.current().commit(statements).await;
+                let done = servers.current().commit(&transaction.statements).await;
                 attempt += 1;
                 match done {
                     Err(DatabaseError::Conflict(_)) if attempt < ATTEMPTS => {
@@ -306,9 +315,25 @@ impl Database {
         let statements: Vec<_> = transactions.iter().map(|transaction| &transaction.statements[..]).collect();
         let outcomes = self.embedded()?.apply(&statements)?;
         for (transaction, _) in transactions.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok()) {
-            self.changes.add(&transaction.subjects);
+            self.note_rights(transaction);
+            if !transaction.names_rights() {
+                self.changes.add(&transaction.subjects);
+            }
         }
         Ok(outcomes)
+    }
+
+    fn note_rights(&self, executed: &Transaction) {
+        match &executed.subjects[..] {
+            _ if !executed.names_rights() => {}
+            [] => self.rights_changes.add_everything(),
+            subjects => self.rights_changes.add(subjects),
+        }
+    }
+
+    fn note_replacement(&self) {
+        self.changes.add_everything();
+        self.rights_changes.add_everything();
     }
 
     /// Copies everything into a file, durable. Blocks.
@@ -326,7 +351,7 @@ impl Database {
     pub fn load(&self, path: Option<&Path>) -> anyhow::Result<()> {
         let Some(from) = path else {
             self.embedded()?.clear();
-            self.changes.add_everything();
+            self.note_replacement();
             return Ok(());
         };
         self.replace(|to| std::fs::copy(from, to).map(drop).with_context(|| format!("cannot copy {}", from.display())))
@@ -338,7 +363,7 @@ impl Database {
     /// Those of `fill`, and when the file cannot be read. Everything stays as it was.
     pub fn replace(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow::Result<()> {
         self.embedded()?.replace(fill)?;
-        self.changes.add_everything();
+        self.note_replacement();
         Ok(())
     }
 

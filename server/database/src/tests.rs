@@ -62,8 +62,11 @@ async fn the_log_fills_the_embedded_database() {
     let apply = |name| database.apply(&[&transaction(insert(name))]).unwrap().remove(0);
     assert_eq!(apply("a"), Ok(vec![1]));
     assert!(matches!(apply("a"), Err(DatabaseError::Duplicate(_))));
-    let changed = database.changed().await;
-    assert_eq!((changed.subjects.len(), changed.everything), (1, false));
+    let only_the_subject = Changed { subjects: ["user".to_owned()].into(), everything: false };
+    assert_eq!(database.take_changed_rights(), only_the_subject);
+    database.apply(&[&transaction(sql("DELETE FROM config_info"))]).unwrap().remove(0).unwrap();
+    assert_eq!(database.changed().await, only_the_subject);
+    assert_eq!(database.take_changed_rights(), Changed::default());
 
     let copy = home.path().join("copy");
     database.save(&copy).unwrap();
@@ -71,6 +74,7 @@ async fn the_log_fills_the_embedded_database() {
     database.load(Some(&copy)).unwrap();
     assert_eq!(users(&database).await, 1);
     assert!(database.changed().await.everything);
+    assert!(database.take_changed_rights().everything);
     database.load(None).unwrap();
     assert_eq!(users(&database).await, 0);
 }

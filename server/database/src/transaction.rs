@@ -37,6 +37,10 @@ impl Transaction {
         self.statements.iter().any(|statement| statement.text.contains(DATA_KEY))
     }
 
+    pub(super) fn names_rights(&self) -> bool {
+        self.statements.iter().any(Statement::names_rights)
+    }
+
     /// Whether all statements only change rows. Statements such as `ATTACH` could write files.
     pub fn is_harmless(&self) -> bool {
         self.statements.iter().all(Statement::changes_rows)
@@ -78,9 +82,13 @@ impl Changes {
         self.told.notify_one();
     }
 
+    pub(super) fn take(&self) -> Changed {
+        std::mem::take(&mut *self.changed.lock())
+    }
+
     pub(super) async fn next(&self) -> Changed {
         loop {
-            let changed = std::mem::take(&mut *self.changed.lock());
+            let changed = self.take();
             if changed != Changed::default() {
                 return changed;
             }

@@ -74,6 +74,38 @@ fn the_same_holds_on_mysql() {
     ends_at_every_member(&Kind::Own, &on_mysql(&server, "nacos"));
 }
 
+/// Revokes the access of four users in four ways, with their names as `spelt` writes them.
+fn revocations_count_at_once_and_reach_every_member(flags: &[String], spelt: fn(&str) -> String) {
+    let nodes = Kind::Own.cluster_with(&[closing(&[PASSWORD]), flags.to_vec()].concat());
+    let admin = Api::admin(&nodes[0]);
+    admin.publish("dev", "app", "secret");
+    for (name, line, keys, more) in [
+        ("ann", "DELETE /v1/auth/permissions", &["role"][..], &[("resource", "dev:*:*"), ("action", "rw")][..]),
+        ("bob", "DELETE /v1/auth/roles", &["role", "username"], &[]),
+        ("cy", "DELETE /v1/auth/roles", &["role"], &[]),
+        ("dee", "DELETE /v1/auth/users", &["username"], &[]),
+    ] {
+        let user = admin.add_user(name, &["dev:*:*"]);
+        nodes.iter().for_each(|node| node.until("it reads", |node| user.at(node).read("dev", "app").is_some()));
+        let written = spelt(name);
+        let named = keys.iter().map(|key| (*key, written.as_str()));
+        admin.done(line, &Vec::from_iter(named.chain(more.iter().copied())));
+        assert_eq!(user.read("dev", "app"), None, "{name}");
+        nodes.iter().for_each(|node| node.until("it refuses", |node| user.at(node).read("dev", "app").is_none()));
+    }
+}
+
+#[test]
+fn every_revocation_counts_in_an_embedded_cluster() {
+    revocations_count_at_once_and_reach_every_member(&[], str::to_owned);
+}
+
+#[test]
+fn every_revocation_counts_on_mysql_in_any_case_of_the_names() {
+    let Some(server) = MariaDb::start() else { return };
+    revocations_count_at_once_and_reach_every_member(&on_mysql(&server, "nacos"), str::to_uppercase);
+}
+
 #[test]
 fn a_token_signed_with_a_public_key_makes_no_administrator() {
     let node = closed_node(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={PUBLIC_KEY}")]);

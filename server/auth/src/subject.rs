@@ -1,0 +1,38 @@
+//! Names what a write changes, so that a node reads only that again.
+
+use std::fmt;
+use std::sync::Arc;
+
+/// A part of the tables `users`, `roles` and `permissions`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Subject {
+    /// A user with its password and its roles.
+    User(Arc<str>),
+    /// The permissions of a role.
+    Permissions(Arc<str>),
+    /// The users that have lost a role.
+    Holders(Arc<str>),
+}
+
+impl Subject {
+    /// Reads the text of [`fmt::Display`], which stands in the Raft log.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        match text.split_once(' ')? {
+            ("user", name) => Some(Subject::User(name.into())),
+            ("permissions", role) => Some(Subject::Permissions(role.into())),
+            ("holders", role) => Some(Subject::Holders(role.into())),
+            _ => None,
+        }
+    }
+}
+
+/// Members of release 0.2.0 take each subject for the key of a configuration. They find none, since no data id has a blank.
+impl fmt::Display for Subject {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Subject::User(name) => write!(formatter, "user {name}"),
+            Subject::Permissions(role) => write!(formatter, "permissions {role}"),
+            Subject::Holders(role) => write!(formatter, "holders {role}"),
+        }
+    }
+}
