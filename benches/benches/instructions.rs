@@ -24,7 +24,6 @@ use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;
 use tandem_benches::{fill, id, instance, pair};
 use tandem_common::clock::now_ms;
-use tandem_common::limits::Limits;
 use tandem_common::settings::Settings;
 use tandem_common::settings::push::LongestPause;
 use tandem_distro::receive::Sender;
@@ -282,9 +281,10 @@ async fn push(subscribers: u16, times: i32) -> Outcome<()> {
     let (registry, known, count) =
         (Arc::new(Registry::new()), Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
     let (changed, asked, counted) = (Arc::clone(&registry), Arc::clone(&known), Arc::clone(&count));
-    let push = Push::new(changed, asked, counted, Arc::default(), &Limits::default());
+    let mut settings = Settings::loopback("/nowhere", 1);
     // Nobody acknowledges, and a round within the longest pause would leave everybody out.
-    tokio::spawn(push.pausing_up_to(LongestPause::of(Duration::ZERO)).run());
+    settings.naming.longest_push_pause = LongestPause::of(Duration::ZERO);
+    tokio::spawn(Push::new(changed, asked, counted, Arc::default(), &settings).run());
     // Changes before its start would not be pushed.
     tokio::time::sleep(Duration::from_millis(100)).await;
     let host = IpAddr::from(Ipv4Addr::LOCALHOST);

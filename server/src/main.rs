@@ -21,11 +21,8 @@ use anyhow::Context;
 use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tandem_cluster::lookup;
-use tandem_common::compat::Compat;
 use tandem_common::listener;
 use tandem_common::settings::flags::{Flags, settings_help};
-use tandem_common::settings::safeguards::Safeguards;
-use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
 use tandem_nacos2::{comparison, finish};
@@ -63,7 +60,7 @@ const MALLOC_SETTINGS: [(&str, &str); 2] = [
 ];
 
 fn main() -> ExitCode {
-    let CommandLine { flags, help_settings, command, .. } = tandem_cli::parse_or_exit(std::env::args_os());
+    let CommandLine { flags, help_settings, command } = tandem_cli::parse_or_exit(std::env::args_os());
     if help_settings {
         // A reader that has gone, as in `| head`, is no error.
         let _ = writeln!(std::io::stdout(), "{}", settings_help());
@@ -96,20 +93,20 @@ fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::R
 fn start(flags: &Flags, mut environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
     apply_malloc_settings();
     let early = tokio::runtime::Builder::new_current_thread().enable_all().build().context("no runtime")?;
-    let (first, mut flags) = (Sources::read(flags, environment.clone())?, flags.clone());
-    let settings = first.settings()?;
-    logs::start(&settings.log);
-    early.block_on(finish::before_start(&settings))?;
-    nacos2::after_finish(&first, &mut flags)?.inspect(|advice| tracing::warn!("{advice}"));
-    let cluster = early.block_on(nacos2::find(&first, &mut environment))?;
+    // The members and the home may add to the sources.
+    let written = Settings::load(flags, environment.clone())?;
+    logs::start(&written.log);
+    early.block_on(finish::before_start(&written))?;
+    let mut flags = flags.clone();
+    nacos2::after_finish(&written, &mut flags).inspect(|advice| tracing::warn!("{advice}"));
+    let cluster = early.block_on(nacos2::find(&written, &mut environment))?;
     let watch = Watch::begin(&flags, environment)?;
     let mut settings = watch.sources().settings()?;
-    let (safeguards, compat) = (watch.sources().safeguards()?, watch.sources().compat()?);
     lookup::take_listed_name(&mut settings);
     if let Some(cluster) = &cluster {
-        early.block_on(cluster.admit(&settings, &safeguards))?;
+        early.block_on(cluster.admit(&settings))?;
     }
-    let differences = early.block_on(comparison::differences(&settings, &safeguards, cluster.as_ref()));
+    let differences = early.block_on(comparison::differences(&settings, cluster.as_ref()));
     comparison::admit(&differences)?;
     differences.iter().for_each(|difference| tracing::warn!("{}", difference.text));
     if let Some(cluster) = cluster {
@@ -124,7 +121,7 @@ fn start(flags: &Flags, mut environment: BTreeMap<String, String>) -> anyhow::Re
     }
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
-    runtime.block_on(run(settings, safeguards, compat, watch))
+    runtime.block_on(run(settings, watch))
 }
 
 /// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
@@ -156,7 +153,7 @@ fn raise_open_files() {
     }
 }
 
-async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: Watch) -> anyhow::Result<ExitCode> {
+async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
     let tls = settings.tls.as_ref().map(Tls::load).transpose()?;
     let https = settings.https.as_ref().map(Https::load).transpose()?;
     let listener = listen(settings.listen, settings.port, "server.port")?;
@@ -166,11 +163,11 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
         listen(settings.listen, port, origin)
     });
     let grpc_listener = grpc_listener.transpose()?;
-    let istio = watch.sources().istio()?.map(Istio::load).transpose()?;
+    let istio = settings.istio.clone().map(Istio::load).transpose()?;
     let istio_listener = istio.as_ref().map(|it| listen(settings.listen, it.port(), "nacos.istio.mcp.server.port"));
     let istio = istio.zip(istio_listener.transpose()?);
-    let console = console_listener(watch.sources(), settings.listen);
-    let node = Node::with(settings, safeguards, compat);
+    let console = console_listener(&settings);
+    let node = Node::new(settings);
     node.carry_clients();
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());
@@ -212,7 +209,7 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
             responds_as = %node.compat().version(),
             member_of = node.compat().member_of().map(tracing::field::display),
             storage = node.settings.storage.kind(),
-            authentication = node.settings.auth.scope_with(node.safeguards().open_side),
+            authentication = node.settings.auth.scope(),
             home = %node.settings.home.display(),
             "serving"
         );
@@ -243,10 +240,10 @@ async fn run(settings: Settings, safeguards: Safeguards, compat: Compat, watch: 
 }
 
 /// Opens the port of the console, and returns it with its context path. Without it the node still serves its clients.
-fn console_listener(sources: &Sources, address: Option<IpAddr>) -> Option<(TcpListener, String)> {
+fn console_listener(settings: &Settings) -> Option<(TcpListener, String)> {
     let open = || {
-        let Some(console) = sources.console_port()? else { return Ok(None) };
-        let listener = listen(address, console.port, "nacos.console.port")?;
+        let Some(console) = settings.console_port.clone()? else { return Ok(None) };
+        let listener = listen(settings.listen, console.port, "nacos.console.port")?;
         tracing::info!(port = console.port, context_path = console.context_path, "the console has its own port");
         anyhow::Ok(Some((listener, console.context_path)))
     };

@@ -37,12 +37,10 @@ use tandem_cluster::reporter::Reporter;
 use tandem_cluster::secret::PROOF;
 use tandem_common::budget::Asker;
 use tandem_common::clock;
-use tandem_common::compat::{Compat, Version};
 use tandem_common::limits::Budgets;
 use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::auth::{Access, OperatorSide};
-use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{Settings, discovery};
 use tandem_common::tasks::Tasks;
@@ -82,8 +80,6 @@ pub struct Node {
     /// Settings of the operator.
     pub settings: Settings,
     this: Weak<Node>,
-    pub(crate) safeguards: Safeguards,
-    compat: Compat,
     health: Health,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
@@ -154,18 +150,12 @@ pub struct Node {
 impl Node {
     /// Creates a node with these settings. It does not run yet.
     pub fn new(settings: Settings) -> Arc<Self> {
-        Node::with(settings, Safeguards::default(), Compat::default())
-    }
-
-    /// As [`Node::new`], with the settings that [`Settings`] has no place for.
-    pub fn with(settings: Settings, safeguards: Safeguards, compat: Compat) -> Arc<Self> {
-        let members =
-            Arc::new(Members::new(&settings).with_tls(safeguards.peer_tls.clone()).of_nacos(compat.member_of()));
+        let members = Arc::new(Members::new(&settings));
         let http = PeerHttp::new(settings.members.timeout, members.tls().cloned());
         let tasks = Tasks::default();
         let registry = Arc::new(Registry::new());
         let switches = Arc::new(Switches::default());
-        if let Some(version) = compat.stated() {
+        if let Some(version) = settings.compat.stated() {
             members.say(COMPAT, version.to_string().into());
         }
         formats::announce(&members);
@@ -188,15 +178,13 @@ impl Node {
             distro: Arc::clone(&distro),
             status: Arc::clone(&status),
         };
-        let callers = Callers::new(Arc::clone(&members), &settings).trusting_loopback(!safeguards.distrusts_loopback);
-        let naming = Arc::new(NamingService::new(&settings, parts).responding_as(compat.clone()));
+        let callers = Callers::new(Arc::clone(&members), &settings);
+        let naming = Arc::new(NamingService::new(&settings, parts));
         Arc::new_cyclic(|this| Node {
             this: this.clone(),
-            open_side: safeguards.open_side.into(),
+            open_side: settings.auth.open_side.into(),
             changed_access: Mutex::default(),
-            safeguards,
-            replication: replication::of(&compat),
-            compat,
+            replication: replication::of(&settings.compat),
             health: Health::new(&members),
             sessions: Sessions::new(Arc::clone(&naming)),
             naming,
@@ -247,7 +235,7 @@ impl Node {
         self.lookup.start().await?;
         self.callers.resolve().await;
         self.tasks.keep("callers", Arc::clone(&self.callers).keep_resolving());
-        if let Some(files) = ConsoleFiles::usable_with(&self.settings, self.compat()) {
+        if let Some(files) = ConsoleFiles::named_in(&self.settings) {
             self.console.get_or_init(|| files);
         }
         self.replication.start(self).await?;
@@ -255,9 +243,8 @@ impl Node {
         Ok(())
     }
 
-    /// Opens the database, as a node of this version of Nacos would.
-    async fn open_database(&self, version: Option<Version>) -> anyhow::Result<Arc<Database>> {
-        let database = Database::open(&self.settings, &self.tasks, version).await?;
+    async fn open_database(&self) -> anyhow::Result<Arc<Database>> {
+        let database = Database::open(&self.settings, &self.tasks).await?;
         anyhow::ensure!(self.database.set(Arc::clone(&database)).is_ok(), "this node was started twice");
         Ok(database)
     }
@@ -281,13 +268,10 @@ impl Node {
     fn start_auth(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
         let logouts = Arc::clone(&self.logouts);
-        let (directory, allowed) = (self.safeguards.ldap.clone(), self.safeguards.allowed.clone());
         async move {
-            let opened = Auth::open_allowing(database, &settings, &allowed, &tasks)
-                .await
-                .context("users and permissions cannot be read")?;
+            let opened =
+                Auth::open(database, &settings, &tasks).await.context("users and permissions cannot be read")?;
             opened.share_logouts(logouts);
-            directory.into_iter().for_each(|directory| opened.use_directory(directory));
             // The place is still empty, because a node starts once.
             let _ = place.set(opened);
             Ok(())
@@ -298,14 +282,15 @@ impl Node {
     fn start_configs(&self, database: Arc<Database>) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (place, members, client) =
             (Arc::clone(&self.configs), Arc::clone(&self.members), Arc::clone(self.distro.client()));
-        let (settings, tasks, versions) = (self.settings.clone(), self.tasks.clone(), self.safeguards.history_versions);
-        let (compat, messenger) = (self.compat.clone(), self.replication.messenger());
+        let settings = self.settings.clone();
+        let tasks = self.tasks.clone();
+        let messenger = self.replication.messenger();
         async move {
             if settings.function_mode.is_none() {
-                let started = Configs::start_as(compat, database, &members, client, &settings, &tasks).await;
+                let started = Configs::start(database, &members, client, &settings, &tasks).await;
                 let started = started.context("the configurations cannot be loaded")?;
                 messenger.into_iter().for_each(|messenger| started.tell_by(messenger));
-                if let Some(kept) = versions {
+                if let Some(kept) = settings.history_versions {
                     tasks.keep("bound on history", Arc::clone(&started).bound_history(members, kept));
                 }
                 // The place is still empty, because a node starts once.
@@ -324,8 +309,8 @@ impl Node {
 
     /// The index of MCP servers and agents, or why this node has no such registries.
     pub(crate) fn ai_names(&self) -> Result<&NameIndex, &'static str> {
-        match (self.safeguards.lacks_ai_registries, self.serves_configs()) {
-            (true, _) => Err("the registries of MCP servers and agents are off: see nacos.extension.ai.enabled"),
+        match (self.settings.has_ai_registries, self.serves_configs()) {
+            (false, _) => Err("the registries of MCP servers and agents are off: see nacos.extension.ai.enabled"),
             (_, false) => Err("MCP servers and agents are kept as configurations, and this node serves none"),
             _ => Ok(&self.ai_names),
         }
@@ -366,7 +351,7 @@ impl Node {
 
     /// The audit log.
     pub fn audit(&self) -> &AuditLog {
-        &self.safeguards.audit
+        &self.settings.audit
     }
 
     /// Whether all callers must log in.
@@ -385,16 +370,6 @@ impl Node {
             || self.logins[1].load(Ordering::Relaxed) && (side.is_none() || *self.open_side.lock() != side)
     }
 
-    /// Exempts one side of operators from the login, or none.
-    pub(crate) fn open_side(&self, side: Option<OperatorSide>) {
-        *self.open_side.lock() = side;
-    }
-
-    /// The settings that protect the cluster and its data, as they were at the start.
-    pub fn safeguards(&self) -> &Safeguards {
-        &self.safeguards
-    }
-
     /// Applies changed settings of authentication.
     pub async fn reconfigure(&self, access: &Access) {
         match (self.members.secret(), discovery::secret(access.identity.as_ref())) {
@@ -408,9 +383,9 @@ impl Node {
         self.replication.reconfigure(access);
         self.callers.set_key_public(access.auth.key.is_public());
         self.callers.set_identities(access.identities());
-        self.audit()
-            .within("settings", None, || audit::done("auth.settings", access.auth.scope_with(*self.open_side.lock())));
+        self.audit().within("settings", None, || audit::done("auth.settings", access.auth.scope()));
         *self.changed_access.lock() = Some(access.clone());
+        *self.open_side.lock() = access.auth.open_side;
         self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
         self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
         if let Some(auth) = self.auth.get() {

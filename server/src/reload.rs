@@ -66,7 +66,6 @@ impl Watch {
             match Sources::read(&self.flags, self.environment.clone()) {
                 Ok(sources) => {
                     access = self.next_access(&sources, access);
-                    node.open_side(sources.access().ok().and_then(|_| sources.open_side()));
                     node.reconfigure(&access).await;
                 }
                 Err(error) => error!("the changed settings are not applied, and would prevent the next start: {error}"),
@@ -74,7 +73,7 @@ impl Watch {
         }
     }
 
-    fn next_access(&self, sources: &Sources, present: Access) -> Access {
+    fn next_access(&self, sources: &Sources, mut present: Access) -> Access {
         let keys = sources.changed_for_next_start(&self.first);
         if !keys.is_empty() {
             warn!(?keys, "these settings have changed, and take effect at the next start");
@@ -86,6 +85,7 @@ impl Watch {
                 error!(
                     "the changed settings can only switch authentication on, and would prevent the next start: {error}"
                 );
+                present.auth.open_side = None;
                 (present, false)
             }
         };
@@ -98,7 +98,7 @@ impl Watch {
             }
             *is_on |= said.unwrap_or(was_on);
         }
-        info!(authentication = next.auth.scope_with(sources.open_side()), "the settings were read again");
+        info!(authentication = next.auth.scope(), "the settings were read again");
         next
     }
 }

@@ -48,15 +48,9 @@ pub(crate) struct Logins {
 }
 
 impl Auth {
-    /// Looks up users in a directory from now on, after the local ones. Only the first call counts.
-    pub fn use_directory(&self, settings: LdapSettings) {
-        let (asking, recent, log) = (Budget::new(AT_ONCE), Mutex::default(), Seldom::every(LOG_PERIOD));
-        self.ldap.get_or_init(|| Logins { settings, asking, recent, log });
-    }
-
     /// Whether users are looked up in a directory.
     pub fn has_directory(&self) -> bool {
-        self.ldap.get().is_some()
+        self.ldap.is_some()
     }
 
     /// Logs in a local user, or else one of the directory.
@@ -178,6 +172,10 @@ impl directory::Login for Attempt<'_> {
 }
 
 impl Logins {
+    pub(crate) fn new(settings: LdapSettings) -> Self {
+        Logins { settings, asking: Budget::new(AT_ONCE), recent: Mutex::default(), log: Seldom::every(LOG_PERIOD) }
+    }
+
     /// The person with this name and password. Only the log gets the cause of a failure.
     async fn ask(&self, name: &str, password: &str, attempt: Attempt<'_>) -> Result<Person, Denied> {
         let mut place = self.asking.open(attempt.asker);

@@ -31,8 +31,8 @@ pub mod token;
 
 use std::fmt;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use accounts::{ADMIN, Account};
@@ -200,7 +200,7 @@ pub struct Auth {
     passwords: Passwords,
     tokens: RwLock<Tokens>,
     sessions: Sessions,
-    ldap: OnceLock<ldap::Logins>,
+    ldap: Option<ldap::Logins>,
     /// Whether any caller must log in.
     is_enabled: AtomicBool,
     allowed: Vec<Allowance>,
@@ -213,21 +213,8 @@ impl Auth {
     /// # Errors
     /// When the database does not answer.
     pub async fn open(database: Arc<Database>, settings: &Settings, tasks: &Tasks) -> Result<Arc<Self>, DatabaseError> {
-        Self::open_allowing(database, settings, &[], tasks).await
-    }
-
-    /// As [`Auth::open`], with these behaviours of official nodes.
-    ///
-    /// # Errors
-    /// As there.
-    pub async fn open_allowing(
-        database: Arc<Database>,
-        settings: &Settings,
-        allowed: &[Allowance],
-        tasks: &Tasks,
-    ) -> Result<Arc<Self>, DatabaseError> {
         let own = &settings.auth;
-        let accounts = Arc::new(Accounts::open(Arc::clone(&database), own.is_cached, allowed).await?);
+        let accounts = Arc::new(Accounts::open(Arc::clone(&database), own.is_cached, &settings.allowances).await?);
         tasks.keep("users and permissions", Arc::clone(&accounts).keep_reloading());
         let auth = Arc::new(Auth {
             database,
@@ -235,9 +222,9 @@ impl Auth {
             passwords: Passwords::new(settings.limits.password_hashes),
             tokens: Tokens::new(own.key.clone(), own.valid_seconds).into(),
             sessions: Sessions::new(),
-            ldap: OnceLock::new(),
+            ldap: settings.ldap.clone().map(ldap::Logins::new),
             is_enabled: (own.is_enabled || own.is_admin_enabled).into(),
-            allowed: allowed.to_vec(),
+            allowed: settings.allowances.clone(),
             warning: Seldom::every(WARNING_PERIOD),
         });
         if let Some(password) = own.first_password.clone() {
@@ -359,7 +346,7 @@ impl Auth {
     }
 
     async fn log_in(&self, name: &str, password: &str, credentials: Credentials<'_>) -> Result<User, Denied> {
-        match self.ldap.get() {
+        match &self.ldap {
             _ if name.len() > NAME_BYTES_MAX => Err(Denied::UnknownUser),
             // Boxed, so that other requests need no room for it.
             Some(logins) => self.log_in_with(logins, (name, password), credentials).boxed().await,

@@ -101,35 +101,11 @@ fn check_lengths(texts: &[&str]) -> Result<(), ManageError> {
 }
 
 impl Auth {
-    /// A page of all users.
-    ///
-    /// # Errors
-    /// A page or size that is not positive, or no answer of the database.
-    pub async fn users(&self, page: i32, size: i32) -> Result<Page<ListedUser>, ManageError> {
-        self.users_by(Filter::default(), page, size).await
-    }
-
-    /// A page of all roles, or of those of one user.
-    ///
-    /// # Errors
-    /// As [`Auth::users`].
-    pub async fn roles(&self, user: &str, page: i32, size: i32) -> Result<Page<Role>, ManageError> {
-        self.roles_by(Filter { user, ..Filter::default() }, page, size).await
-    }
-
-    /// A page of all permissions, or of those of one role.
-    ///
-    /// # Errors
-    /// As [`Auth::users`].
-    pub async fn permissions(&self, role: &str, page: i32, size: i32) -> Result<Page<Permission>, ManageError> {
-        self.permissions_by(Filter { role, ..Filter::default() }, page, size).await
-    }
-
     /// A page of the users with the name in the filter.
     ///
     /// # Errors
-    /// As [`Auth::users`].
-    pub async fn users_by(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<ListedUser>, ManageError> {
+    /// A page or size that is not positive, or no answer of the database.
+    pub async fn users(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<ListedUser>, ManageError> {
         let user = |row: &Row| Ok(ListedUser { username: row.text("username")?, password: HIDDEN });
         // The second column keeps SQLite from reading the index, which has another order than official nodes.
         self.page("username, enabled", "users", Filter { role: "", ..filter }, page, size, user).await
@@ -139,7 +115,7 @@ impl Auth {
     ///
     /// # Errors
     /// As [`Auth::users`].
-    pub async fn roles_by(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<Role>, ManageError> {
+    pub async fn roles(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<Role>, ManageError> {
         let role = |row: &Row| Ok(Role { role: row.text("role")?, username: row.text("username")? });
         self.page("role, username", "roles", filter, page, size, role).await
     }
@@ -148,12 +124,7 @@ impl Auth {
     ///
     /// # Errors
     /// As [`Auth::users`].
-    pub async fn permissions_by(
-        &self,
-        filter: Filter<'_>,
-        page: i32,
-        size: i32,
-    ) -> Result<Page<Permission>, ManageError> {
+    pub async fn permissions(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<Permission>, ManageError> {
         let permission = |row: &Row| {
             Ok(Permission { role: row.text("role")?, resource: row.text("resource")?, action: row.text("action")? })
         };

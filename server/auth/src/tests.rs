@@ -13,7 +13,7 @@ async fn auth(change: impl FnOnce(&mut Settings)) -> (tempfile::TempDir, Arc<Aut
     settings.auth.is_enabled = true;
     change(&mut settings);
     let tasks = Tasks::default();
-    let database = Database::open(&settings, &tasks, None).await.unwrap();
+    let database = Database::open(&settings, &tasks).await.unwrap();
     (home, Auth::open(database, &settings, &tasks).await.unwrap())
 }
 
@@ -77,7 +77,7 @@ async fn roles_are_listed_by_user_whenever_they_were_given() {
         let _ = auth.create_user(user, "p", ASKER).await;
         auth.add_role(role, user).await.unwrap();
     }
-    let listed = auth.roles("", 1, 10).await.unwrap().page_items;
+    let listed = auth.roles(manage::Filter::default(), 1, 10).await.unwrap().page_items;
     let listed: Vec<_> = listed.iter().map(|it| (&*it.username, &*it.role)).collect();
     assert_eq!(listed, [("ann", "a"), ("ann", "z"), (DEFAULT_USER, "ROLE_ADMIN"), ("zed", "b")]);
     let found = auth.roles_like("").await.unwrap();

@@ -76,7 +76,7 @@ impl Callers {
         Callers {
             members,
             trusted: settings.members.trusted.clone(),
-            trusts_loopback: true,
+            trusts_loopback: settings.members.trusts_loopback,
             identities: secret(settings.identities()).into(),
             is_key_public: settings.auth.key.is_public().into(),
             certified: RwLock::default(),
@@ -86,11 +86,6 @@ impl Callers {
             warning: Seldom::every(WARNING_PERIOD),
             questions: Arc::new(Semaphore::new(QUESTIONS_MAX)),
         }
-    }
-
-    /// The same, with or without the rights of an operator for this host.
-    pub fn trusting_loopback(self, trusts_loopback: bool) -> Self {
-        Callers { trusts_loopback, ..self }
     }
 
     /// Notes whether the signing key is one that everybody knows.

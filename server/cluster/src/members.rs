@@ -73,18 +73,14 @@ impl Members {
             phase: RwLock::new(if settings.standalone { Phase::Serving } else { Phase::Joining }),
             contacts: Contacts::default(),
             discovered: Discovered::of(settings),
-            tls: None,
+            tls: settings.members.tls.clone(),
             owns_by_address: watch::Sender::new(false),
         }
-    }
-
-    /// The same, for members that call each other with these certificates.
-    pub fn with_tls(self, tls: Option<Arc<PeerTls>>) -> Self {
-        Members { tls, ..self }
+        .of_nacos(settings.compat.member_of())
     }
 
     /// The same, for a cluster of this version of Nacos from 2.0 on.
-    pub fn of_nacos(mut self, version: Option<Version>) -> Self {
+    fn of_nacos(mut self, version: Option<Version>) -> Self {
         let (Some(version), Some(own)) = (version, self.list.get_mut().get_mut(&self.self_address)) else {
             return self;
         };

@@ -132,24 +132,9 @@ impl Configs {
         settings: &Settings,
         tasks: &Tasks,
     ) -> Result<Arc<Self>, DatabaseError> {
-        Self::start_as(Compat::default(), database, members, client, settings, tasks).await
-    }
-
-    /// As [`Self::start`], with the rules of another version of Nacos.
-    ///
-    /// # Errors
-    /// Those of the database.
-    pub async fn start_as(
-        compat: Compat,
-        database: Arc<Database>,
-        members: &Arc<Members>,
-        client: Arc<PeerClient>,
-        settings: &Settings,
-        tasks: &Tasks,
-    ) -> Result<Arc<Self>, DatabaseError> {
         let is_shared = database.is_shared();
         let configs = Arc::new(Configs {
-            compat,
+            compat: settings.compat.clone(),
             store: Store::new(database),
             // Memory keeps serving while a database server is away. The embedded database is never away.
             cache: Cache::new(settings.limits.config_bytes / if is_shared { 1 } else { EMBEDDED_SHARE }),

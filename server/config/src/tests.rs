@@ -12,7 +12,7 @@ struct Home {
 impl Home {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let database = Database::open(&Settings::loopback(folder.path(), 1), &Tasks::default(), None).await.unwrap();
+        let database = Database::open(&Settings::loopback(folder.path(), 1), &Tasks::default()).await.unwrap();
         Home { folder, database }
     }
 

@@ -144,17 +144,13 @@ impl Database {
     }
 
     /// Opens the database that the settings name, and creates the tables if it is empty. An embedded one is empty until
-    /// [`Database::load`].
-    /// `version` is that of Nacos which the node is a member of, or stands in for. It decides how rows are dated, and under which
-    /// tenant the default namespace is.
+    /// [`Database::load`]. The version of Nacos that the node is a member of, or stands in for, decides how rows are
+    /// dated, and under which tenant the default namespace is.
     ///
     /// # Errors
     /// One sentence, when it cannot be used.
-    pub fn open<'a>(
-        settings: &'a Settings,
-        tasks: &'a Tasks,
-        version: Option<Version>,
-    ) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
+    pub fn open<'a>(settings: &'a Settings, tasks: &'a Tasks) -> BoxFuture<'a, anyhow::Result<Arc<Self>>> {
+        let version = settings.compat.member_of().or(settings.compat.stated());
         Box::pin(async move {
             let (pool, layout) = match &settings.storage {
                 StorageSettings::Embedded => {

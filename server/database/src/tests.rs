@@ -3,7 +3,7 @@ use super::*;
 async fn database() -> (tempfile::TempDir, Arc<Database>) {
     let home = tempfile::tempdir().unwrap();
     let settings = Settings::loopback(home.path(), 1);
-    let database = Database::open(&settings, &Tasks::default(), None).await.unwrap();
+    let database = Database::open(&settings, &Tasks::default()).await.unwrap();
     (home, database)
 }
 

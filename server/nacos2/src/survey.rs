@@ -14,7 +14,6 @@ use tandem_cluster::member::TANDEM;
 use tandem_common::compat::{Behaviour, MEMBER_KEY, Version};
 use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::Settings;
-use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
@@ -144,7 +143,7 @@ impl Cluster {
     ///
     /// # Errors
     /// One sentence with the way out.
-    pub async fn admit(&self, settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<()> {
+    pub async fn admit(&self, settings: &Settings) -> anyhow::Result<()> {
         let version = self.version;
         let cluster = format!("a cluster of Nacos {version}");
         ensure!(
@@ -183,7 +182,7 @@ impl Cluster {
             "a member of {cluster} needs the database server of that cluster: give it the db.* settings of the other \
              members. If they use Derby: {MIGRATE}"
         );
-        ensure!(safeguards.peer_tls.is_none(), "a member of {cluster} cannot have tandem.peer.tls.*; {FINISH}");
+        ensure!(settings.members.tls.is_none(), "a member of {cluster} cannot have tandem.peer.tls.*; {FINISH}");
         ensure!(
             settings.members.discovery.is_none(),
             "a member of {cluster} needs a member list, and not tandem.cluster.dns; {FINISH}"

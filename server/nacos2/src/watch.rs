@@ -12,7 +12,6 @@ use tandem_cluster::members::Members;
 use tandem_common::clock;
 use tandem_common::compat::Version;
 use tandem_common::settings::Settings;
-use tandem_common::settings::safeguards::Safeguards;
 use tandem_database::Database;
 use tandem_database::servers::offset_text;
 use tokio::time::Instant;
@@ -54,12 +53,7 @@ pub fn remembered_zone(home: &Path) -> Option<i32> {
 
 impl Watch {
     /// Gives the database the zone of the members that respond, or else the one of the last run.
-    pub async fn begin(
-        (settings, safeguards): (&Settings, &Safeguards),
-        version: Version,
-        members: Arc<Members>,
-        database: Arc<Database>,
-    ) -> Self {
+    pub async fn begin(settings: &Settings, version: Version, members: Arc<Members>, database: Arc<Database>) -> Self {
         let (zone_file, remembered) = (zone_file(&settings.home), remembered_zone(&settings.home));
         remembered.inspect(|offset_s| database.follow_zone_of_members(*offset_s));
         let peers = members.peers();
@@ -68,7 +62,7 @@ impl Watch {
         let (zone_s, differences) = (remembered.into(), Mutex::default());
         let watch = Watch { version, members, database, zone_file, zone_s, tandem_members, differences };
         for member in seen.iter().flatten() {
-            watch.learn_zone(watch.own(settings, safeguards, &[]), member).await;
+            watch.learn_zone(watch.own(settings, &[]), member).await;
         }
         watch
     }
@@ -98,8 +92,8 @@ impl Watch {
         lists.await.iter().flatten().filter_map(Value::as_array).any(is_majority)
     }
 
-    fn own<'a>(&'a self, settings: &'a Settings, safeguards: &'a Safeguards, listed: &'a [String]) -> Own<'a> {
-        Own { settings, safeguards, version: self.version, database: Some(&self.database), listed }
+    fn own<'a>(&'a self, settings: &'a Settings, listed: &'a [String]) -> Own<'a> {
+        Own { settings, version: self.version, database: Some(&self.database), listed }
     }
 
     /// Returns whether there is no more to learn from this member.
@@ -119,7 +113,7 @@ impl Watch {
     }
 
     /// Runs until dropped. `present` returns the settings of this node with their changes since the start.
-    pub async fn run(&self, present: impl Fn() -> Option<(Settings, Safeguards)>) {
+    pub async fn run(&self, present: impl Fn() -> Option<Settings>) {
         let mut due = HashMap::<String, Instant>::new();
         loop {
             clock::next_tick(TICK).await;
@@ -130,9 +124,9 @@ impl Watch {
                 if !self.members.is_up(&address) || due.get(&address).is_some_and(|due| *due > Instant::now()) {
                     continue;
                 }
-                let Some((settings, safeguards)) = present() else { return };
+                let Some(settings) = present() else { return };
                 let Some(member) = survey::ask(&settings, &address).await.filter(|it| it.is_ready) else { continue };
-                let own = self.own(&settings, &safeguards, &listed);
+                let own = self.own(&settings, &listed);
                 let is_zone_known = self.learn_zone(own, &member).await;
                 let worst = own.differences(&member).await.into_iter().find(|it| it.effect == Effect::Refusal);
                 due.insert(

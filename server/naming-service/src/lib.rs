@@ -85,8 +85,8 @@ impl NamingService {
     /// Creates the service of a node with these settings.
     pub fn new(settings: &Settings, parts: Parts) -> Self {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
+        let compat = settings.compat.clone();
         let (growth_max, settings) = (settings.limits.client_body_bytes, settings.naming.clone());
-        let compat = Compat::default();
         NamingService {
             parts,
             is_standalone,
@@ -97,11 +97,6 @@ impl NamingService {
             group: OnceLock::new(),
             overriding: OnceLock::new(),
         }
-    }
-
-    /// The same, with the rules of another version of Nacos.
-    pub fn responding_as(self, compat: Compat) -> Self {
-        NamingService { compat, ..self }
     }
 
     /// Lets forwarded persistent writes wait for this replica from now on. Only the first call counts.

@@ -9,7 +9,6 @@ use tandem_cluster::lookup;
 use tandem_common::settings::exceptions::Allowance;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::ldap::LdapSettings;
-use tandem_common::settings::safeguards::Safeguards;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{LookupKind, Note, Settings};
 use tandem_database::Database;
@@ -35,10 +34,12 @@ pub struct Check {
 
 impl Check {
     pub(super) fn run(mut self, mut environment: Environment) -> anyhow::Result<ExitCode> {
-        let first = Sources::read(&self.flags, environment.clone())?;
-        // Invalid settings are shown first.
-        let cluster = Handle::current().block_on(nacos2::find(&first, &mut environment));
-        let advice = nacos2::after_finish(&first, &mut self.flags).unwrap_or_default();
+        // Invalid settings are reported below, after their values.
+        let written = Settings::load(&self.flags, environment.clone()).ok();
+        let cluster = written
+            .as_ref()
+            .map_or(Ok(None), |written| Handle::current().block_on(nacos2::find(written, &mut environment)));
+        let advice = written.and_then(|written| nacos2::after_finish(&written, &mut self.flags));
         let sources = Sources::read(&self.flags, environment)?;
         println!("Settings (all others have their defaults):");
         for (key, found) in sources.effective() {
@@ -58,22 +59,21 @@ impl Check {
         let grpc = settings.tls.as_ref().map(Tls::load).transpose()?;
         println!("Address:         {}{}", settings.address(), settings.context_path);
         println!("Mode:            {}", mode(&settings)?);
-        let compat = sources.compat()?;
+        let compat = &settings.compat;
         println!("Responds as:     Nacos {}", compat.version());
-        println!("Authentication:  {}", settings.auth.scope_with(sources.open_side()));
+        println!("Authentication:  {}", settings.auth.scope());
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
-        let safeguards = sources.safeguards()?;
-        let of_peers = safeguards.peer_tls.as_ref().map(|tls| if tls.is_required() { "required" } else { "optional" });
+        let of_peers = settings.members.tls.as_ref().map(|tls| if tls.is_required() { "required" } else { "optional" });
         println!("TLS of members:  {}", of_peers.unwrap_or("off"));
-        if let Some(port) = sources.istio()?.map(Istio::load).transpose()? {
+        if let Some(port) = settings.istio.clone().map(Istio::load).transpose()? {
             println!("Istio:           {port}");
         }
-        match sources.console_port() {
+        match &settings.console_port {
             Ok(None) => {}
             Ok(Some(console)) => println!("Console:         port {}", console.port),
             Err(error) => println!("Console:         no port of its own: {error}"),
         }
-        let has_directory = safeguards.ldap.as_ref().is_none_or(try_directory);
+        let has_directory = settings.ldap.as_ref().is_none_or(try_directory);
         println!("Storage:         {}", settings.storage.kind());
         let examined = Handle::current().block_on(examine_with_layouts(&settings.storage))?;
         let (servers, layouts): (Vec<_>, Vec<_>) = examined.into_iter().unzip();
@@ -81,25 +81,25 @@ impl Check {
             let finding = server.finding.clone().unwrap_or_else(|why| format!("cannot be used: {why}"));
             println!("  {}: {}", server.address, finding.replace(char::is_control, " "));
         }
-        if let Some(version) = layouts.iter().flatten().find_map(|layout| suggested_by_tables(&compat, layout)) {
+        if let Some(version) = layouts.iter().flatten().find_map(|layout| suggested_by_tables(compat, layout)) {
             println!("warning: {}", version.advice("tables"));
         }
         tandem_common::certificates::warnings().iter().for_each(|sentence| println!("warning: {sentence}"));
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
         ensure!(has_directory, "no directory of nacos.core.auth.ldap.url can be used");
-        Handle::current().block_on(conclude(cluster?.as_ref(), &settings, &safeguards))
+        Handle::current().block_on(conclude(cluster?.as_ref(), &settings))
     }
 }
 
 /// Compares the node with its members and its users, and says whether it can start.
-async fn conclude(cluster: Option<&Cluster>, settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<ExitCode> {
+async fn conclude(cluster: Option<&Cluster>, settings: &Settings) -> anyhow::Result<ExitCode> {
     if let Some(cluster) = cluster {
         print_members(cluster);
-        cluster.admit(settings, safeguards).await?;
+        cluster.admit(settings).await?;
         cluster.caveats().iter().for_each(|caveat| println!("warning: {caveat}"));
     }
-    let differences = comparison::differences(settings, safeguards, cluster).await;
-    let mut locked_out = locked_out_users(settings, safeguards).await?;
+    let differences = comparison::differences(settings, cluster).await;
+    let mut locked_out = locked_out_users(settings).await?;
     for difference in &differences {
         match difference.effect {
             Effect::Warning => println!("warning: {}", difference.text),
@@ -122,9 +122,9 @@ async fn conclude(cluster: Option<&Cluster>, settings: &Settings, safeguards: &S
 }
 
 /// A sentence for each login and permission in a database server that works only at official nodes.
-async fn locked_out_users(settings: &Settings, safeguards: &Safeguards) -> anyhow::Result<Vec<String>> {
-    let (auth, allowed) = (&settings.auth, &safeguards.allowed);
-    if !auth.closes_operator_api(safeguards.open_side) || settings.storage.servers().is_empty() {
+async fn locked_out_users(settings: &Settings) -> anyhow::Result<Vec<String>> {
+    let (auth, allowed) = (&settings.auth, &settings.allowances);
+    if !auth.closes_operator_api() || settings.storage.servers().is_empty() {
         return Ok(Vec::new());
     }
     let Some(database) = Database::look_at(settings, None).await? else { return Ok(Vec::new()) };

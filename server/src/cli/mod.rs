@@ -28,7 +28,6 @@ use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::flags::Flags;
-use tandem_common::settings::sources::Sources;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
@@ -42,7 +41,6 @@ use crate::{cli_probe, home};
 #[allow(missing_docs, reason = "clap would show it")]
 #[derive(Debug, Parser)]
 #[command(name = "tandem-server", args_conflicts_with_subcommands = true)]
-#[non_exhaustive]
 pub struct CommandLine {
     /// The flags of a node.
     #[command(flatten)]
@@ -50,46 +48,6 @@ pub struct CommandLine {
     /// Print every property and environment variable
     #[arg(long)]
     pub help_settings: bool,
-    /// What to do instead of running a node.
-    #[command(subcommand)]
-    pub command: Option<AnyCommand>,
-}
-
-// `Command` is released as an exhaustive enum, so further commands are added here.
-#[allow(missing_docs, reason = "clap would show it")]
-#[derive(Debug, Subcommand)]
-#[non_exhaustive]
-pub enum AnyCommand {
-    #[command(flatten)]
-    Released(Command),
-    /// Set a lost password, on the host of a running or stopped node
-    ResetPassword(reset_password::ResetPassword),
-    /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good
-    Finish(finish::Finish),
-}
-
-impl AnyCommand {
-    /// Runs the command.
-    ///
-    /// # Errors
-    /// One sentence with the way out.
-    pub fn run(self, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
-        match self {
-            AnyCommand::Released(command) => command.run(environment),
-            AnyCommand::ResetPassword(reset) => reset.run(environment).map(|()| ExitCode::SUCCESS),
-            AnyCommand::Finish(finish) => finish.run(environment).map(|()| ExitCode::SUCCESS),
-        }
-    }
-}
-
-// The command line with the commands of `Command` alone.
-#[allow(missing_docs, reason = "clap would show it")]
-#[derive(Debug, Parser)]
-#[command(name = "tandem-server", args_conflicts_with_subcommands = true)]
-pub struct Cli {
-    /// The flags of a node.
-    #[command(flatten)]
-    pub flags: Flags,
     /// What to do instead of running a node.
     #[command(subcommand)]
     pub command: Option<Command>,
@@ -110,6 +68,10 @@ pub enum Command {
     Inspect(inspect::Inspect),
     /// Make a stopped node a cluster of one with its data: after a lost majority, new addresses, or damage
     Recover(recover::Recover),
+    /// Set a lost password, on the host of a running or stopped node
+    ResetPassword(reset_password::ResetPassword),
+    /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good
+    Finish(finish::Finish),
 }
 
 /// Where the settings of a node are, as at its start.
@@ -135,10 +97,9 @@ impl Place {
 
     /// The settings with the storage and the time zone that a node in this home uses.
     fn with_storage(self, environment: Environment) -> anyhow::Result<Settings> {
-        let stated = Sources::read(&self.flags(), environment.clone())?.compat()?.stated();
         let mut settings = self.load(environment)?;
         home::settle(&mut settings)?;
-        let version = remembered_version(&settings.home).or(stated);
+        let version = remembered_version(&settings.home).or(settings.compat.stated());
         if let StorageSettings::MySql(servers) = &mut settings.storage
             && version.is_some_and(|it| it.has(Behaviour::ZoneOfJvm))
         {
@@ -150,27 +111,24 @@ impl Place {
         Ok(settings)
     }
 
-    /// The version of the cluster of Nacos 2.x or 3.x that the settings name, if any.
-    fn member_of(&self, environment: Environment) -> anyhow::Result<Option<Version>> {
-        Ok(Sources::read(&self.flags(), environment)?.compat()?.member_of())
-    }
-
     fn flags(&self) -> Flags {
         // Neither the address of the node nor its members matter here. Its mode does, for the storage.
         let this_host = Some("127.0.0.1".to_owned());
-        let (home, define) = (self.home.clone(), self.define.clone());
-        Flags { home, define, ip: this_host.clone(), members: this_host, ..Flags::default() }
+        // The commands call no member and no directory, so they work without the certificates of those.
+        let without_certificates = ["tandem.peer.tls.mode=off", "tandem.auth.ldap.ca="].map(str::to_owned);
+        let define = [&self.define[..], &without_certificates].concat();
+        Flags { home: self.home.clone(), define, ip: this_host.clone(), members: this_host, ..Flags::default() }
     }
 
     fn load(self, mut environment: Environment) -> anyhow::Result<Settings> {
+        let mut settings = Settings::load(&self.flags(), environment.clone())?;
         // A member responds as the version that it remembers.
-        let sources = Sources::read(&self.flags(), environment.clone())?;
-        if sources.compat()?.stated().is_none()
-            && let Some(version) = remembered_version(&sources.settings()?.home)
+        if settings.compat.stated().is_none()
+            && let Some(version) = remembered_version(&settings.home)
         {
             environment.insert("TANDEM_COMPAT".to_owned(), version.to_string());
+            settings = Settings::load(&self.flags(), environment)?;
         }
-        let settings = Settings::load(&self.flags(), environment)?;
         start_log(&settings);
         Ok(settings)
     }
@@ -207,6 +165,8 @@ impl Command {
             Command::Backup(backup) => backup.run(environment),
             Command::Restore(restore) => restore.run(environment),
             Command::Recover(recover) => recover.run(environment),
+            Command::ResetPassword(reset) => reset.run(environment),
+            Command::Finish(finish) => finish.run(environment),
             Command::Inspect(inspect) => return inspect.run(environment),
         }
         .map(|()| ExitCode::SUCCESS)

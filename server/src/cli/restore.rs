@@ -23,11 +23,10 @@ pub struct Restore {
 impl Restore {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<()> {
         let Restore { file, force, place } = self;
-        let stated = place.member_of(environment.clone())?;
         let settings = place.with_storage(environment)?;
         let unchanged = || format!("{} is not restored", file.display());
         let (header, contents) = backup::verify(&mut reading(&file, "verifying")?).with_context(unchanged)?;
-        let data = stored::to_restore(&settings.home, stated)?;
+        let data = stored::to_restore(&settings.home, settings.compat.member_of())?;
         let former = data.restore(&settings.home, &file, &settings.storage, force).with_context(unchanged)?;
         print!("{}{contents}", inspect::of_header(&file, &header));
         println!("Restored to {} and its {} database.", settings.home.display(), settings.storage.kind());

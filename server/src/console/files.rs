@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::Context as _;
-use tandem_common::compat::{Behaviour, Compat, Version};
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
 use zip::ZipArchive;
 
@@ -59,13 +59,9 @@ impl ConsoleFiles {
     /// The console that the operator names. One that cannot work gets a warning, and the built-in console is served.
     pub fn named_in(settings: &Settings) -> Option<Self> {
         let path = settings.console.as_ref().filter(|_| settings.has_console)?;
-        Self::open(path).inspect_err(|error| tracing::warn!("{error:#}; the built-in console is served instead")).ok()
-    }
-
-    /// As [`Self::named_in`], if the node has the API that the console calls.
-    pub(crate) fn usable_with(settings: &Settings, compat: &Compat) -> Option<Self> {
-        let files = Self::named_in(settings)?;
-        let is_lacking = |behaviour| files.generation.has(behaviour) && !compat.has(behaviour);
+        let warn = |error: &anyhow::Error| tracing::warn!("{error:#}; the built-in console is served instead");
+        let files = Self::open(path).inspect_err(warn).ok()?;
+        let is_lacking = |behaviour| files.generation.has(behaviour) && !settings.compat.has(behaviour);
         if [Behaviour::LaterV1, Behaviour::ConsolePort].into_iter().any(is_lacking) {
             let setting = files.generation.setting();
             tracing::warn!("the console in tandem.console needs {setting}; the built-in console is served instead");

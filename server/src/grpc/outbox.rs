@@ -157,7 +157,7 @@ impl Messages {
 impl Outbox {
     pub(super) fn new(asker: Asker, node: &Node) -> Arc<Self> {
         let (answers, count) = (Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
-        let longest_pause = node.safeguards().longest_pause.get();
+        let longest_pause = node.settings.naming.longest_push_pause.get();
         Arc::new(Outbox { asker, answers, count, longest_pause, messages: Mutex::default() })
     }
 

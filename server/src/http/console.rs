@@ -193,7 +193,7 @@ impl Host for Serving<'_> {
     }
 
     fn allowances(&self) -> Vec<&'static str> {
-        self.node.safeguards().allowed.iter().map(|it| it.name()).collect()
+        self.node.settings.allowances.iter().map(|it| it.name()).collect()
     }
 
     fn clients(&self) -> Vec<Client> {

@@ -14,21 +14,21 @@ pub(crate) fn suggested_by_tables(compat: &Compat, layout: &Layout) -> Option<Ve
 impl Node {
     /// The version of Nacos that this node stands in for.
     pub fn compat(&self) -> &Compat {
-        &self.compat
+        &self.settings.compat
     }
 
     /// The version that the settings should state.
     pub(crate) fn missing_version(&self) -> Option<Version> {
-        self.version_of_tables().or(self.compat.suggested())
+        self.version_of_tables().or(self.compat().suggested())
     }
 
     pub(super) fn version_of_tables(&self) -> Option<Version> {
-        suggested_by_tables(&self.compat, self.database.get().filter(|it| it.is_shared())?.layout())
+        suggested_by_tables(self.compat(), self.database.get().filter(|it| it.is_shared())?.layout())
     }
 
     /// A sentence about a member that responds as another version.
     pub(super) fn other_version(&self, peers: &[Member]) -> Option<String> {
-        let own = self.compat.version();
+        let own = self.compat().version();
         let mut running = peers.iter().filter(|peer| peer.state != MemberState::Down);
         let (peer, version) = running.find_map(|peer| {
             // Official nodes of later versions differ during their own upgrades.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tandem_cluster::lookup;
 use tandem_common::compat::{KEY, MEMBER_KEY};
+use tandem_common::settings::Settings;
 use tandem_common::settings::flags::Flags;
-use tandem_common::settings::sources::Sources;
 use tandem_nacos2::finish::{CarriedClients, Progress};
 use tandem_nacos2::survey::Cluster;
 
@@ -19,9 +19,10 @@ const VARIABLE: &str = "TANDEM_CLUSTER_NACOS";
 /// defaults, also those of authentication, so the settings must be read again.
 ///
 /// # Errors
-/// If the settings or the home cannot be read.
-pub async fn find(sources: &Sources, environment: &mut BTreeMap<String, String>) -> anyhow::Result<Option<Cluster>> {
-    let (mut settings, stated) = (sources.settings()?, sources.compat()?.member_of());
+/// If the home cannot be read.
+pub async fn find(settings: &Settings, environment: &mut BTreeMap<String, String>) -> anyhow::Result<Option<Cluster>> {
+    let mut settings = settings.clone();
+    let stated = settings.compat.member_of();
     if Progress::former_version(&settings.home).is_some() {
         return Ok(None);
     }
@@ -36,21 +37,17 @@ pub async fn find(sources: &Sources, environment: &mut BTreeMap<String, String>)
 }
 
 /// Adds the flags with which a node goes on after `tandem-server finish`, and returns what the operator should change.
-///
-/// # Errors
-/// If the settings cannot be read.
-pub fn after_finish(sources: &Sources, flags: &mut Flags) -> anyhow::Result<Option<String>> {
-    let (version, compat) = (Progress::former_version(&sources.settings()?.home), sources.compat()?);
-    let Some(version) = version.filter(|_| compat.member_of().is_some() || compat.stated().is_none()) else {
-        return Ok(None);
-    };
+pub fn after_finish(settings: &Settings, flags: &mut Flags) -> Option<String> {
+    let compat = &settings.compat;
+    let version = Progress::former_version(&settings.home)
+        .filter(|_| compat.member_of().is_some() || compat.stated().is_none())?;
     let version = compat.stated().unwrap_or(version);
     flags.define.extend([format!("{MEMBER_KEY}="), format!("{KEY}={version}")]);
     let ignored =
         if compat.member_of().is_some() { format!("{MEMBER_KEY} is ignored, so remove it. ") } else { String::new() };
-    Ok(Some(format!(
+    Some(format!(
         "this cluster has finished. {ignored}Set {KEY}={version} at all members, which a node without data needs"
-    )))
+    ))
 }
 
 impl Node {

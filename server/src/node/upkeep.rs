@@ -44,10 +44,8 @@ impl Node {
             Arc::clone(&self.subscribers),
             Arc::clone(&self.pushes),
             Arc::clone(&self.switches),
-            &self.settings.limits,
-        )
-        .responding_as(&self.compat)
-        .pausing_up_to(self.safeguards.longest_pause);
+            &self.settings,
+        );
         self.tasks.keep("push", push.run());
         let registry = Arc::clone(&self.registry);
         self.tasks.keep("times after a jump of the clock", async move {

@@ -72,6 +72,8 @@ pub struct AuthSettings {
     pub is_enabled: bool,
     /// `nacos.core.auth.admin.enabled` or `console.enabled`: callers must log in for at least one [`OperatorSide`].
     pub is_admin_enabled: bool,
+    /// The side that needs no login, although the other one does.
+    pub open_side: Option<OperatorSide>,
     /// `nacos.core.auth.caching.enabled`: users and permissions are kept in memory.
     pub is_cached: bool,
     /// `nacos.core.auth.default.token.secret.key`; random when it is unusable and clients need not log in.
@@ -93,6 +95,7 @@ impl Default for AuthSettings {
         AuthSettings {
             is_enabled: false,
             is_admin_enabled: false,
+            open_side: None,
             is_cached: true,
             key: SigningKey::random(),
             valid_seconds: 18_000,
@@ -104,25 +107,18 @@ impl Default for AuthSettings {
 impl AuthSettings {
     /// Who must log in, in words.
     pub fn scope(&self) -> &'static str {
-        match (self.is_enabled, self.is_admin_enabled) {
-            (true, _) => "on",
-            (false, true) => "on for operators, off for the API of clients",
-            (false, false) => "off",
-        }
-    }
-
-    /// Whether callers of the APIs of operators must log in, where one side may be open.
-    pub fn closes_operator_api(&self, open_side: Option<OperatorSide>) -> bool {
-        self.is_enabled || self.is_admin_enabled && open_side != Some(OperatorSide::Api)
-    }
-
-    /// As [`Self::scope`], where one side may be open.
-    pub fn scope_with(&self, open_side: Option<OperatorSide>) -> &'static str {
-        match open_side.filter(|_| !self.is_enabled && self.is_admin_enabled) {
+        match self.open_side {
+            _ if self.is_enabled => "on",
+            _ if !self.is_admin_enabled => "off",
+            None => "on for operators, off for the API of clients",
             Some(OperatorSide::Api) => "on for the console, off for all APIs",
             Some(OperatorSide::Console) => "on for the APIs of operators, off for the console and the API of clients",
-            None => self.scope(),
         }
+    }
+
+    /// Whether callers of the APIs of operators must log in.
+    pub fn closes_operator_api(&self) -> bool {
+        self.is_enabled || self.is_admin_enabled && self.open_side != Some(OperatorSide::Api)
     }
 
     /// Header and value that prove to other members that this node has the same key.
@@ -216,6 +212,7 @@ pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
     Ok(AuthSettings {
         is_enabled,
         is_admin_enabled: is_admin_enabled(layers)?,
+        open_side: open_side(layers)?,
         is_cached: layers.switch("nacos.core.auth.caching.enabled", true)?,
         key: key.unwrap_or_else(|_| SigningKey::random()),
         valid_seconds: layers.parsed("nacos.core.auth.default.token.expire.seconds", 18_000, right, |text| {
@@ -252,7 +249,7 @@ fn is_admin_enabled(layers: &Layers) -> Result<bool, SettingsError> {
 }
 
 /// The side whose switch is `false`, if the other one is on.
-pub(super) fn open_side(layers: &Layers) -> Result<Option<OperatorSide>, SettingsError> {
+fn open_side(layers: &Layers) -> Result<Option<OperatorSide>, SettingsError> {
     let (of_api, of_console) = (layers.switch(ADMIN_ENABLED[0], true)?, layers.switch(ADMIN_ENABLED[1], true)?);
     let side = if of_api { OperatorSide::Console } else { OperatorSide::Api };
     Ok((of_api != of_console && is_admin_enabled(layers)?).then_some(side))

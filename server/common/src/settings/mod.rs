@@ -14,7 +14,7 @@
 //! - `notes`: names what has no effect
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
-//! - [`safeguards`]: TLS between members, the audit log, the bound on history; [`exceptions`]: what the operator permits
+//! - `peer_tls`: TLS between members; [`exceptions`]: what the operator permits
 //! - [`ldap`]: the directory of users; [`istio`]: the port for Istio; [`console_port`]: that of the console
 //! - `compat`: the version of Nacos that the node stands in for
 //! - `self_ip`: finds the address of this node
@@ -39,9 +39,9 @@ pub mod layers;
 pub mod ldap;
 pub mod locks;
 mod notes;
+mod peer_tls;
 pub mod push;
 mod read;
-pub mod safeguards;
 mod self_ip;
 pub mod sources;
 pub mod storage;
@@ -50,20 +50,31 @@ pub mod trusted;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use auth::{Access, AuthSettings};
+use console_port::ConsolePort;
 use discovery::Discovery;
+use exceptions::{Allowance, Topic};
 use flags::Flags;
 use https::HttpsSettings;
+use istio::IstioSettings;
 use layers::{Origin, SettingsError};
+use ldap::LdapSettings;
+use locks::LockExpiry;
+use push::LongestPause;
 use sources::Sources;
 use storage::{Choice, StorageSettings};
 use tls::TlsSettings;
 use trusted::Trusted;
 
+use crate::compat::Compat;
 use crate::limits::Limits;
+use crate::peers::tls::PeerTls;
+use crate::telemetry::audit::AuditLog;
 
 /// The official default of `nacos.config.retention.days`.
 const HISTORY_RETENTION: Duration = Duration::from_secs(30 * 86_400);
@@ -94,6 +105,8 @@ pub struct Settings {
     pub standalone: bool,
     /// `nacos.functionMode`: `Some("naming")` if only naming is served. `/v1/console/server/state` shows it.
     pub function_mode: Option<String>,
+    /// `tandem.compat`: the version of Nacos that the node stands in for.
+    pub compat: Compat,
     /// The members and their monitoring.
     pub members: MemberSettings,
     /// Naming.
@@ -108,16 +121,33 @@ pub struct Settings {
     pub is_namespace_compatible: bool,
     /// `nacos.config.retention.days`: how long former versions of configurations are kept.
     pub history_retention: Duration,
+    /// `tandem.history.max-versions`: how many former versions of a configuration are kept. `None` for all.
+    pub history_versions: Option<NonZeroU32>,
+    /// `nacos.extension.ai.enabled`: whether there are registries of MCP servers and agents.
+    pub has_ai_registries: bool,
+    /// The times after which the locks of clients expire.
+    pub lock_expiry: LockExpiry,
+    /// The port for Istio. `None` if it is off.
+    pub istio: Option<IstioSettings>,
     /// Consensus on persistent data.
     pub raft: RaftSettings,
     /// `nacos.core.auth.server.identity.*`: header and value sent with naming calls to peers.
     pub identity: Option<(String, String)>,
     /// Logins of clients.
     pub auth: AuthSettings,
+    /// `tandem.auth.allow`: the behaviours of official nodes that the operator permits.
+    pub allowances: Vec<Allowance>,
+    /// The directory in which users are looked up. `None` for local users alone.
+    pub ldap: Option<LdapSettings>,
+    /// `tandem.audit.*`.
+    pub audit: AuditLog,
     /// `tandem.console`: a jar or folder with the official console.
     pub console: Option<PathBuf>,
     /// `tandem.console.enabled`: whether any console is served.
     pub has_console: bool,
+    /// The console's own port, if it has one. An error says why a setting that asks for one has no effect, and does not
+    /// prevent the start.
+    pub console_port: Result<Option<ConsolePort>, SettingsError>,
     /// Whether `/actuator/prometheus` is open (`management.endpoints.web.exposure.*`); official nodes keep it shut.
     pub prometheus: bool,
     /// Limits on everything from outside. Keys change only the size of heads and the number of connections.
@@ -145,6 +175,12 @@ pub struct MemberSettings {
     pub timeout: Duration,
     /// `tandem.peer.trusted`: further callers that count as members or operators.
     pub trusted: Trusted,
+    /// `tandem.peer.trust-loopback`: whether a caller on this host is an operator.
+    pub trusts_loopback: bool,
+    /// `tandem.peer.tls.*`, with its files already read. `None` if it is off.
+    pub tls: Option<Arc<PeerTls>>,
+    /// `tandem.cluster.tolerate`: differences between members that do not prevent the start.
+    pub tolerated: Vec<Topic>,
     /// The address server.
     pub address_server: AddressServer,
     /// Set if the members come from DNS.
@@ -162,6 +198,9 @@ impl Default for MemberSettings {
             fail_access_count: 3,
             timeout: Duration::from_millis(5_000),
             trusted: Trusted::default(),
+            trusts_loopback: true,
+            tls: None,
+            tolerated: Vec::new(),
             address_server: AddressServer { url: String::new(), attempts: 5, fail_count_max: 12 },
             discovery: None,
             is_in_pod: false,
@@ -212,6 +251,8 @@ pub struct NamingSettings {
     pub overrides_outlast: Duration,
     /// `nacos.prometheus.metrics.enabled`: whether Prometheus may discover instances.
     pub has_prometheus_discovery: bool,
+    /// The bound of the pauses that keep pushes from flooding subscribers.
+    pub longest_push_pause: LongestPause,
 }
 
 impl Default for NamingSettings {
@@ -226,6 +267,7 @@ impl Default for NamingSettings {
             checks_parameters: true,
             overrides_outlast: Duration::from_secs(60),
             has_prometheus_discovery: true,
+            longest_push_pause: LongestPause::default(),
         }
     }
 }
@@ -313,7 +355,7 @@ impl Settings {
         Sources::read(flags, environment)?.settings()
     }
 
-    /// A standalone node on loopback with default settings, for tests and tools.
+    /// A standalone node on loopback with default settings and without an audit log, for tests and tools.
     pub fn loopback(home: impl Into<PathBuf>, port: u16) -> Self {
         Settings {
             home: home.into(),
@@ -326,6 +368,7 @@ impl Settings {
             context_path: "/nacos".to_owned(),
             standalone: true,
             function_mode: None,
+            compat: Compat::default(),
             members: MemberSettings::default(),
             naming: NamingSettings::default(),
             distro: DistroSettings::default(),
@@ -333,11 +376,19 @@ impl Settings {
             storage_choice: Choice::Stated,
             is_namespace_compatible: true,
             history_retention: HISTORY_RETENTION,
+            history_versions: None,
+            has_ai_registries: true,
+            lock_expiry: LockExpiry::default(),
+            istio: None,
             raft: RaftSettings::default(),
             identity: None,
             auth: AuthSettings::default(),
+            allowances: Vec::new(),
+            ldap: None,
+            audit: AuditLog::default(),
             console: None,
             has_console: true,
+            console_port: Ok(None),
             prometheus: true,
             shutdown_delay: Duration::ZERO,
             log: LogSettings { json: false, level: "info".to_owned() },

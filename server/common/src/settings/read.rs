@@ -1,19 +1,25 @@
 //! Turns values into [`Settings`], or into one sentence about an invalid value.
 
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Resource, getrlimit};
 
 use super::discovery::{self, Discovery};
 use super::layers::{Found, Layers, SettingsError};
+use super::locks::LockExpiry;
+use super::push::LongestPause;
 use super::trusted::Trusted;
 use super::{
     AddressServer, DistroSettings, Endpoint, HISTORY_RETENTION, LogSettings, LookupKind, MemberSettings,
-    NamingSettings, Note, RaftSettings, Settings, auth, compat, environment, https, notes, self_ip, storage, tls,
+    NamingSettings, Note, RaftSettings, Settings, auth, compat, console_port, environment, exceptions, https, istio,
+    ldap, notes, peer_tls, self_ip, storage, tls,
 };
 use crate::limits::{CONNECTIONS_KEY, CONNECTIONS_MAX, Limits, SUBSCRIPTIONS_KEY};
 use crate::memory;
+use crate::telemetry::audit::AuditLog;
 
 /// Reads all settings from the values of all sources.
 pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, SettingsError> {
@@ -29,7 +35,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
     let members = members(layers, &home, standalone, &context_path, discovery)?;
     notes.extend(unused_for_members(layers, &home, members.lookup));
     notes.extend(auth::identity_warning(layers)?.filter(|_| !standalone));
-    notes.extend([auth::overruled(layers)?, super::exceptions::warnings(layers)?].concat());
+    notes.extend([auth::overruled(layers)?, exceptions::warnings(layers)?].concat());
     Ok(Settings {
         ip,
         port,
@@ -40,6 +46,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         context_path,
         standalone,
         function_mode: function_mode(layers)?,
+        compat: compat::read(layers)?,
         members,
         naming: naming(layers)?,
         distro: distro(layers)?,
@@ -47,11 +54,19 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         storage_choice,
         is_namespace_compatible: layers.switch("nacos.config.namespace.compatible.mode", true)?,
         history_retention: history_retention(layers)?,
+        history_versions: NonZeroU32::new(count(layers, "tandem.history.max-versions", 0, 0, 1_000_000)?),
+        has_ai_registries: layers.switch("nacos.extension.ai.enabled", true)?,
+        lock_expiry: LockExpiry::read(layers)?,
+        istio: istio::read(layers)?,
         raft: raft(layers)?,
         identity: auth::identity(layers)?,
         auth: auth::read(layers)?,
+        allowances: exceptions::allowed(layers)?,
+        ldap: ldap::read(layers)?,
+        audit: audit(layers, &home)?,
         console: layers.text("tandem.console")?.map(PathBuf::from),
         has_console: layers.switch("tandem.console.enabled", true)?,
+        console_port: console_port::read(layers),
         prometheus: exposed(layers, "prometheus")?,
         shutdown_delay: Duration::from_secs(number(layers, "tandem.shutdown-delay-secs", 0, 0, 600)?),
         log: log(layers)?,
@@ -175,6 +190,9 @@ fn members(
             "all, or addresses and networks such as 10.1.2.3,172.17.0.0/16",
             Trusted::parse,
         )?,
+        trusts_loopback: layers.switch("tandem.peer.trust-loopback", default.trusts_loopback)?,
+        tls: peer_tls::read(layers)?.map(Arc::new),
+        tolerated: exceptions::tolerated(layers)?,
         address_server: AddressServer {
             url: format!("http://{}:{address_port}{path}", domain.as_deref().unwrap_or("jmenv.tbsite.net")),
             attempts: count(layers, "nacos.core.address-server.retry", attempts, 1, 1_000)?,
@@ -217,6 +235,7 @@ fn naming(layers: &Layers) -> Result<NamingSettings, SettingsError> {
         )?,
         has_prometheus_discovery: layers
             .switch("nacos.prometheus.metrics.enabled", default.has_prometheus_discovery)?,
+        longest_push_pause: LongestPause::read(layers)?,
     })
 }
 
@@ -261,6 +280,14 @@ fn history_retention(layers: &Layers) -> Result<Duration, SettingsError> {
     let days = HISTORY_RETENTION.as_secs() / 86_400;
     let days = number(layers, "nacos.config.retention.days", days, 1, 36_500)?;
     Ok(Duration::from_secs(days * 86_400))
+}
+
+fn audit(layers: &Layers, home: &Path) -> Result<AuditLog, SettingsError> {
+    let folder = home.join(layers.text("tandem.audit.dir")?.as_deref().unwrap_or("logs"));
+    Ok(match number(layers, "tandem.audit.max-size-mb", 100, 0, 1_000_000)? {
+        0 => AuditLog::default(),
+        mebibytes => AuditLog::new(folder, mebibytes << 20),
+    })
 }
 
 /// Spring Boot exposes `health` and `info` unless told otherwise.

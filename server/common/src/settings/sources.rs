@@ -3,16 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::auth::{self, Access, OperatorSide};
-use super::console_port::{self, ConsolePort};
+use super::auth::{self, Access};
 use super::files::Files;
 use super::flags::Flags;
-use super::istio::{self, IstioSettings};
 use super::keys::{self, Use};
 use super::layers::{Found, Layers, SettingsError, masked};
-use super::safeguards::{self, Safeguards};
-use super::{Settings, compat, environment, ldap, notes, read};
-use crate::compat::Compat;
+use super::{Settings, environment, ldap, notes, read};
 
 /// All sources of one node at one moment.
 pub struct Sources {
@@ -47,38 +43,6 @@ impl Sources {
         read::settings(self.home.clone(), &self.layers)
     }
 
-    /// The settings that protect the cluster and its data.
-    ///
-    /// # Errors
-    /// As [`Settings::load`], also for an unusable certificate.
-    pub fn safeguards(&self) -> Result<Safeguards, SettingsError> {
-        safeguards::read(&self.home, &self.layers)
-    }
-
-    /// The port for Istio. `None` if it is off.
-    ///
-    /// # Errors
-    /// As [`Settings::load`].
-    pub fn istio(&self) -> Result<Option<IstioSettings>, SettingsError> {
-        istio::read(&self.layers)
-    }
-
-    /// The port of the console, if the node has one.
-    ///
-    /// # Errors
-    /// Why it has none although a setting asks for it. That is no reason not to start.
-    pub fn console_port(&self) -> Result<Option<ConsolePort>, SettingsError> {
-        console_port::read(&self.layers)
-    }
-
-    /// The version of Nacos that the node stands in for.
-    ///
-    /// # Errors
-    /// As [`Settings::load`].
-    pub fn compat(&self) -> Result<Compat, SettingsError> {
-        compat::read(&self.layers)
-    }
-
     /// The settings that a running node applies.
     ///
     /// # Errors
@@ -95,11 +59,6 @@ impl Sources {
             let said = keys.iter().filter(|key| self.layers.get(key) != Ok(None));
             said.map(|key| self.layers.switch(key, true).unwrap_or(true)).max()
         })
-    }
-
-    /// The side of operators that needs no login, although the other one does. `None` also for invalid values.
-    pub fn open_side(&self) -> Option<OperatorSide> {
-        auth::open_side(&self.layers).ok().flatten()
     }
 
     /// Every honoured key that has a value, by its main name. Secrets are masked.

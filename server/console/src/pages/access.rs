@@ -27,13 +27,13 @@ fn listed(visit: &Visit<'_>, template: &'static str, found: Page<Value>) -> Outc
 
 pub(super) async fn users(visit: &Visit<'_>) -> Outcome {
     let (user, page, size) = wanted(visit)?;
-    let found = visit.host.auth()?.users_by(Filter { user: &user, role: "", is_blur: true }, page, size).await?;
+    let found = visit.host.auth()?.users(Filter { user: &user, role: "", is_blur: true }, page, size).await?;
     listed(visit, "users", found.map(|it| context! { name => it.username }))
 }
 
 pub(super) async fn roles(visit: &Visit<'_>) -> Outcome {
     let (user, page, size) = wanted(visit)?;
-    let found = visit.host.auth()?.roles_by(Filter { user: &user, role: "", is_blur: true }, page, size).await?;
+    let found = visit.host.auth()?.roles(Filter { user: &user, role: "", is_blur: true }, page, size).await?;
     listed(
         visit,
         "roles",
@@ -43,7 +43,7 @@ pub(super) async fn roles(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn permissions(visit: &Visit<'_>) -> Outcome {
     let (role, page, size) = wanted(visit)?;
-    let found = visit.host.auth()?.permissions_by(Filter { user: "", role: &role, is_blur: true }, page, size).await?;
+    let found = visit.host.auth()?.permissions(Filter { user: "", role: &role, is_blur: true }, page, size).await?;
     listed(
         visit,
         "permissions",

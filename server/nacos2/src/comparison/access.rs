@@ -34,7 +34,7 @@ pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {
     let of_clients = if is_of_3 { OF_CLIENTS_3 } else { OF_CLIENTS };
     let mut paths = vec![(of_clients, "nacos.core.auth.enabled", auth.is_enabled)];
     if is_of_3 {
-        let is_here = auth.closes_operator_api(own.safeguards.open_side);
+        let is_here = auth.closes_operator_api();
         paths.push((OF_OPERATORS_3, "nacos.core.auth.admin.enabled", is_here));
     }
     let (mut findings, mut closed) = (Vec::new(), None);

@@ -17,7 +17,6 @@ use tandem_cluster::lookup;
 use tandem_common::compat::Version;
 use tandem_common::settings::Settings;
 use tandem_common::settings::exceptions::Topic;
-use tandem_common::settings::safeguards::Safeguards;
 use tandem_database::Database;
 
 use crate::questions::Asked;
@@ -61,7 +60,6 @@ impl Finding {
 #[derive(Clone, Copy)]
 pub(crate) struct Own<'a> {
     pub(crate) settings: &'a Settings,
-    pub(crate) safeguards: &'a Safeguards,
     pub(crate) version: Version,
     /// `None` while it cannot be read.
     pub(crate) database: Option<&'a Database>,
@@ -85,13 +83,13 @@ impl<'a> Own<'a> {
     }
 
     pub(crate) async fn differences(self, member: &Seen) -> Vec<Difference> {
-        weigh(self.findings(member).await, self.safeguards)
+        weigh(self.findings(member).await, self.settings)
     }
 }
 
 /// Compares a node that is about to start with the listed members. In a cluster that is not one of Nacos 2.x or 3.x,
 /// members find the other differences by their own protocol, so only authentication and the list itself are compared.
-pub async fn differences(settings: &Settings, safeguards: &Safeguards, cluster: Option<&Cluster>) -> Vec<Difference> {
+pub async fn differences(settings: &Settings, cluster: Option<&Cluster>) -> Vec<Difference> {
     let listed = lookup::listed(settings).unwrap_or_default();
     let mut findings = Vec::from_iter(names::listed_twice(settings));
     match cluster {
@@ -100,7 +98,7 @@ pub async fn differences(settings: &Settings, safeguards: &Safeguards, cluster: 
             let opened = Database::look_at(settings, Some(*version)).await;
             let database = opened.as_ref().ok().and_then(|it| it.as_deref());
             findings.extend(database::use_by_others(opened.as_ref().ok().map(|it| it.as_deref()), members).await);
-            let own = Own { settings, safeguards, version: *version, database, listed: &listed };
+            let own = Own { settings, version: *version, database, listed: &listed };
             findings.extend(join_all(members.iter().map(|member| own.findings(member))).await.into_iter().flatten());
         }
         None => {
@@ -109,12 +107,12 @@ pub async fn differences(settings: &Settings, safeguards: &Safeguards, cluster: 
             findings.extend(join_all(asked).await.into_iter().flatten());
         }
     }
-    weigh(findings, safeguards)
+    weigh(findings, settings)
 }
 
 /// A member that differs from this node and from another member must not keep this node from starting. Authentication is
 /// the exception: one closed member shows that the data is not for everybody.
-fn weigh(findings: Vec<Finding>, safeguards: &Safeguards) -> Vec<Difference> {
+fn weigh(findings: Vec<Finding>, settings: &Settings) -> Vec<Difference> {
     let (mut agreed, mut differences) = (Vec::new(), Vec::new());
     for finding in findings {
         match finding {
@@ -123,7 +121,7 @@ fn weigh(findings: Vec<Finding>, safeguards: &Safeguards) -> Vec<Difference> {
         }
     }
     for Difference { topic, effect, .. } in &mut differences {
-        if safeguards.tolerated.contains(topic) || agreed.contains(topic) && *topic != Topic::Authentication {
+        if settings.members.tolerated.contains(topic) || agreed.contains(topic) && *topic != Topic::Authentication {
             *effect = Effect::Warning;
         }
     }

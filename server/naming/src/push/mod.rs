@@ -33,8 +33,8 @@ pub use packet::acknowledged;
 use round::{Round, SentPackets};
 use sockets::Sockets;
 use tandem_common::clock::now_ms;
-use tandem_common::compat::{Behaviour, Compat};
-use tandem_common::limits::Limits;
+use tandem_common::compat::Behaviour;
+use tandem_common::settings::Settings;
 use tandem_common::settings::push::LongestPause;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
@@ -130,8 +130,10 @@ impl Push {
         subscribers: Arc<Subscribers>,
         count: Arc<PushCount>,
         switches: Arc<Switches>,
-        limits: &Limits,
+        settings: &Settings,
     ) -> Self {
+        let limits = &settings.limits;
+        let longest_pause = settings.naming.longest_push_pause;
         Push {
             registry,
             subscribers,
@@ -145,23 +147,13 @@ impl Push {
             unanswered: HashMap::new(),
             unanswered_max: limits.unanswered_pushes,
             lists_max: limits.lists_per_push,
-            has_later_lists: false,
-            longest_pause: LongestPause::default(),
-            pace: Pace::new(LongestPause::default()),
+            has_later_lists: settings.compat.has(Behaviour::LaterV1),
+            longest_pause,
+            pace: Pace::new(longest_pause),
             rounds: VecDeque::new(),
             sent: HashMap::new(),
             again: BTreeSet::new(),
         }
-    }
-
-    /// The same, with the lists of another version of Nacos.
-    pub fn responding_as(self, compat: &Compat) -> Self {
-        Push { has_later_lists: compat.has(Behaviour::LaterV1), ..self }
-    }
-
-    /// The same, with another bound for its pauses.
-    pub fn pausing_up_to(self, longest_pause: LongestPause) -> Self {
-        Push { longest_pause, pace: Pace::new(longest_pause), ..self }
     }
 
     /// Pushes until dropped. The system chooses the port, at which acknowledgements arrive as well.

@@ -1,3 +1,4 @@
+use tandem_common::limits::Limits;
 use tandem_test_support::wait::{eventually, on_paused_clock};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
@@ -5,6 +6,10 @@ use tokio::time::timeout;
 use super::pace::SPACING;
 use super::*;
 use crate::model::{Instance, ServiceState};
+
+fn settings() -> Settings {
+    Settings::loopback("/nowhere", 1)
+}
 
 struct Fixture {
     registry: Arc<Registry>,
@@ -40,7 +45,7 @@ async fn fixture_at(consumer: &str) -> Fixture {
     let registry = Arc::new(Registry::new());
     let subscribers = Arc::new(Subscribers::default());
     let count = Arc::new(PushCount::default());
-    let push = Push::new(registry.clone(), subscribers.clone(), count.clone(), Arc::default(), &Limits::default());
+    let push = Push::new(registry.clone(), subscribers.clone(), count.clone(), Arc::default(), &settings());
     let consumer = UdpSocket::bind(consumer).await.unwrap();
     let task = tokio::spawn(push.run());
     // The task must have subscribed to changes before the test makes some.
@@ -181,7 +186,7 @@ async fn an_equal_list_is_not_pushed_unless_the_subscriber_has_asked_since() {
 #[tokio::test(start_paused = true)]
 async fn a_round_of_many_subscribers_lets_another_service_pass() {
     let (subscribers, count) = (Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
-    let mut push = Push::new(Arc::default(), subscribers.clone(), count.clone(), Arc::default(), &Limits::default());
+    let mut push = Push::new(Arc::default(), subscribers.clone(), count.clone(), Arc::default(), &settings());
     let (sockets, quiet) = (Sockets::open().await.unwrap(), ServiceId::new("public", "g@@quiet"));
     let [many, one] = [(); 2].map(|()| std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
     for (service, socket, agents) in [(id(), &many, 1000), (quiet.clone(), &one, 1)] {
@@ -234,7 +239,7 @@ async fn zombies_are_not_pushed() {
 async fn a_packet_without_acknowledgement_is_sent_once_more_then_given_up() {
     let registry = Arc::new(Registry::new());
     let count = Arc::new(PushCount::default());
-    let mut push = Push::new(registry, Arc::default(), count.clone(), Arc::default(), &Limits::default());
+    let mut push = Push::new(registry, Arc::default(), count.clone(), Arc::default(), &settings());
     let (sockets, consumer) = (Sockets::open().await.unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
     let packet = push.pack(b"{}");
     push.push_one(&sockets, consumer.local_addr().unwrap(), packet).await;
@@ -255,7 +260,13 @@ async fn a_packet_without_acknowledgement_is_sent_once_more_then_given_up() {
 async fn unacknowledged_pushes_take_bounded_memory() {
     let limits = Limits { push_bytes: 1000, unacknowledged_pushes: 60, lists_per_push: 3, ..Limits::default() };
     let (subscribers, count) = (Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
-    let mut push = Push::new(Arc::default(), subscribers.clone(), count.clone(), Arc::default(), &limits);
+    let mut push = Push::new(
+        Arc::default(),
+        subscribers.clone(),
+        count.clone(),
+        Arc::default(),
+        &Settings { limits, ..settings() },
+    );
     let (sockets, silent) = (Sockets::open().await.unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
     for agent in 0..50 {
         for clusters in ["", "a", "b", "c", "d"] {
@@ -291,7 +302,13 @@ async fn unacknowledged_pushes_take_bounded_memory() {
 async fn a_host_that_did_not_ask_is_not_flooded() {
     let limits = Limits { unanswered_pushes: 5, ..Limits::default() };
     let (subscribers, count) = (Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
-    let mut push = Push::new(Arc::default(), subscribers.clone(), count.clone(), Arc::default(), &limits);
+    let mut push = Push::new(
+        Arc::default(),
+        subscribers.clone(),
+        count.clone(),
+        Arc::default(),
+        &Settings { limits, ..settings() },
+    );
     let sockets = Sockets::open().await.unwrap();
     let hosts = ["127.0.0.2:0", "127.0.0.3:0"].map(|address| std::net::UdpSocket::bind(address).unwrap());
     for (host, asked_from) in hosts.iter().zip([[127, 0, 0, 2], [127, 0, 0, 9]]) {

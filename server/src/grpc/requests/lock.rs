@@ -48,7 +48,7 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
         lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
     let operation = match action.as_str() {
         "ACQUIRE" => {
-            LockOperation::Acquire(now_ms() + node.safeguards.lock_expiry.granted_ms(expired_time.unwrap_or(-1)))
+            LockOperation::Acquire(now_ms() + node.settings.lock_expiry.granted_ms(expired_time.unwrap_or(-1)))
         }
         "RELEASE" => LockOperation::Release,
         _ => return Err(Refusal::answer(NO_CODE, "There is no Handler of such operations!")),

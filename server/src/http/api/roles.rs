@@ -36,7 +36,7 @@ fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let (page, size) = request.params.spring_page()?;
         let user = request.params.spring_optional("username", "");
         let filter = users::filter(&request.params).unwrap_or(Filter { user, ..Filter::default() });
-        Response::json(&node.auth()?.roles_by(filter, page, size).await?)
+        Response::json(&node.auth()?.roles(filter, page, size).await?)
     })
 }
 
@@ -66,7 +66,7 @@ pub(in crate::http) fn permissions<'a>(node: &'a Arc<Node>, request: &'a Request
         let (page, size) = request.params.spring_page()?;
         let role = request.params.spring_optional("role", "");
         let filter = users::filter(&request.params).unwrap_or(Filter { role, ..Filter::default() });
-        Response::json(&node.auth()?.permissions_by(filter, page, size).await?)
+        Response::json(&node.auth()?.permissions(filter, page, size).await?)
     })
 }
 

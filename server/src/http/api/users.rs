@@ -138,7 +138,7 @@ pub(in crate::http) async fn replace_password(node: &Node, request: &Request) ->
 fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let (page, size) = request.params.spring_page()?;
-        Response::json(&node.auth()?.users_by(filter(&request.params).unwrap_or_default(), page, size).await?)
+        Response::json(&node.auth()?.users(filter(&request.params).unwrap_or_default(), page, size).await?)
     })
 }
 

@@ -69,7 +69,7 @@ async fn change_password(call: Call<'_>) -> Outcome {
 
 async fn users(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
-    ok(call.node.auth()?.users_by(filter(call), page, size).await?)
+    ok(call.node.auth()?.users(filter(call), page, size).await?)
 }
 
 async fn users_like(call: Call<'_>) -> Outcome {
@@ -88,7 +88,7 @@ async fn remove_role(call: Call<'_>) -> Outcome {
 
 async fn roles(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
-    ok(call.node.auth()?.roles_by(filter(call), page, size).await?)
+    ok(call.node.auth()?.roles(filter(call), page, size).await?)
 }
 
 async fn roles_like(call: Call<'_>) -> Outcome {
@@ -119,5 +119,5 @@ pub(super) async fn has_permission(call: Call<'_>) -> Outcome {
 
 async fn permissions(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
-    ok(call.node.auth()?.permissions_by(filter(call), page, size).await?)
+    ok(call.node.auth()?.permissions(filter(call), page, size).await?)
 }

@@ -131,7 +131,7 @@ async fn server_state(call: Call<'_>) -> Outcome {
 /// The state of the node, with the fields by which an official console chooses its first page.
 pub(super) async fn state_for_consoles(node: &Node) -> serde_json::Value {
     let needs_login = node.needs_login_at(Some(OperatorSide::Console));
-    let may_keep_default = node.safeguards().allowed.contains(&Allowance::DefaultPassword);
+    let may_keep_default = node.settings.allowances.contains(&Allowance::DefaultPassword);
     let lacks_password = match node.auth() {
         Ok(auth) if needs_login && !may_keep_default => auth.is_set_up().await.is_ok_and(|is_set_up| !is_set_up),
         _ => false,

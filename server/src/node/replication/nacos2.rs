@@ -7,7 +7,6 @@ use futures::future::{BoxFuture, join_all};
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::Access;
-use tandem_common::settings::safeguards::Safeguards;
 use tandem_config::notices::Messenger;
 use tandem_database::Database;
 use tandem_nacos2::watch::Watch;
@@ -37,7 +36,7 @@ impl Nacos2Replication {
 
     async fn watch_members(&self, node: &Node, database: Arc<Database>) {
         let members = Arc::clone(&node.members);
-        let watch = Watch::begin((&node.settings, &node.safeguards), self.version, members, database).await;
+        let watch = Watch::begin(&node.settings, self.version, members, database).await;
         // An official member would take a report for a sign that this node serves.
         join_all(watch.tandem_members().iter().map(|address| node.reporter.introduce(address))).await;
         let (watch, this) = (Arc::clone(self.watch.get_or_init(|| watch.into())), node.this.clone());
@@ -48,18 +47,19 @@ impl Nacos2Replication {
 }
 
 /// The settings with the changes to authentication since the start.
-fn present_settings(node: &Node) -> (Settings, Safeguards) {
-    let (mut settings, mut safeguards) = (node.settings.clone(), node.safeguards.clone());
+fn present_settings(node: &Node) -> Settings {
+    let mut settings = node.settings.clone();
     if let Some(Access { auth, identity }) = node.changed_access.lock().clone() {
-        (settings.auth, settings.identity, safeguards.open_side) = (auth, identity, *node.open_side.lock());
+        settings.auth = auth;
+        settings.identity = identity;
     }
-    (settings, safeguards)
+    settings
 }
 
 impl Replication for Nacos2Replication {
     fn start<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, anyhow::Result<()>> {
         Box::pin(async move {
-            let database = node.open_database(Some(self.version)).await?;
+            let database = node.open_database().await?;
             self.watch_members(node, Arc::clone(&database)).await;
             let parts = Parts {
                 members: Arc::clone(&node.members),

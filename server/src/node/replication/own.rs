@@ -41,7 +41,7 @@ impl Replication for OwnReplication {
             if !node.settings.standalone {
                 node.start_reporter();
             }
-            let database = node.open_database(node.compat.stated()).await?;
+            let database = node.open_database().await?;
             // Old rows of a cluster that has finished are dated in this zone.
             remembered_zone(&node.settings.home).inspect(|offset_s| database.follow_zone_of_members(*offset_s));
             if let Some(version) = node.version_of_tables() {

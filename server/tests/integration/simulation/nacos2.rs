@@ -8,8 +8,6 @@ use tandem_cluster::reporter::Reporter;
 use tandem_common::compat::{Compat, MEMBER_KEY, Version};
 use tandem_common::settings::Settings;
 use tandem_common::settings::flags::Flags;
-use tandem_common::settings::safeguards::Safeguards;
-use tandem_common::settings::sources::Sources;
 use tandem_nacos2::{MemberProtocol, Parts};
 use tandem_server::node::Node;
 
@@ -18,14 +16,16 @@ use super::network::Host;
 fn compat() -> Compat {
     let flags = Flags {
         home: Some("/nowhere".into()),
+        ip: Some("127.0.0.1".into()),
+        members: Some("127.0.0.1".into()),
         define: vec![format!("{MEMBER_KEY}={}", Version::V2)],
         ..Flags::default()
     };
-    Sources::read(&flags, BTreeMap::new()).unwrap().compat().unwrap()
+    Settings::load(&flags, BTreeMap::new()).unwrap().compat
 }
 
 pub(super) fn node(settings: Settings) -> Arc<Node> {
-    Node::with(settings, Safeguards::default(), compat())
+    Node::new(Settings { compat: compat(), ..settings })
 }
 
 /// Takes the steps of a real start.
