@@ -9,12 +9,8 @@
 //! The program starts itself under valgrind, for few and for many repetitions of a task. The difference is
 //! free of everything that happens once.
 
-#[path = "../launcher/cargo.rs"]
-mod cargo;
-
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
@@ -71,7 +67,7 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).filter(|one| one != "--bench").collect();
     let done = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["--task", task, times] => run(task, times),
-        _ if cfg!(debug_assertions) => run_optimised(),
+        _ if cfg!(debug_assertions) => Err("the stored counts are of optimised code: use the profile bench".into()),
         ["--save"] => count().and_then(|counts| Ok(std::fs::write(STORED, toml::to_string(&counts)?)?)),
         [] => count().and_then(|counts| compare(&counts)),
         _ => Err("usage: cargo bench -p tandem-benches --bench instructions [-- --save]".into()),
@@ -83,13 +79,6 @@ fn main() -> ExitCode {
             ExitCode::from(2)
         }
     }
-}
-
-/// The stored counts are of optimised code, but a released command line has `--profile dev`.
-fn run_optimised() -> Outcome<()> {
-    let mut cargo = cargo::bench(&["--bench", "instructions"]);
-    // With debug assertions in the user's own profile, this program would start itself for ever.
-    Err(cargo.env("CARGO_PROFILE_BENCH_DEBUG_ASSERTIONS", "false").exec().into())
 }
 
 fn count() -> Outcome<BTreeMap<String, u64>> {

@@ -4,10 +4,11 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-/// `cargo bench --package tandem-benches` with these options, and with the arguments of this process for the benches.
-pub(crate) fn bench(options: &[&str]) -> Command {
+/// `cargo bench --package tandem-benches` with the arguments of this process for the benches.
+pub(crate) fn bench() -> Command {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["bench", "--package", "tandem-benches"]).args(options);
+    // The harness has no benches. Selecting it gives most libraries the features that `cargo tandem` compiled.
+    cargo.args(["bench", "--package", "tandem-benches", "--package", "tandem"]);
     cargo.arg("--").args(env::args_os().skip(1).filter(|it| it != "--bench"));
     // A bench starts in the folder of its package, where a relative `CARGO_TARGET_DIR` would name another folder.
     if let Some(root) = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|it| it.join("Cargo.lock").exists()) {

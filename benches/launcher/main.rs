@@ -13,6 +13,5 @@ fn main() -> std::io::Result<()> {
     if !std::env::args().any(|it| it == "--bench") {
         return Ok(());
     }
-    // The harness has no benches. Selecting it gives most libraries the features that `cargo tandem` compiled.
-    Err(cargo::bench(&["--package", "tandem"]).exec())
+    Err(cargo::bench().exec())
 }

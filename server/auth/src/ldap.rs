@@ -112,7 +112,7 @@ impl Auth {
             return Err(Denied::Failed(format!("a name has at most {} characters", NAME_CHARS_MAX - PREFIX.len())));
         }
         let password = format!("{:032x}", rand::random::<u128>());
-        let hash = self.passwords.dated_hash(&password, self.accounts.was_deleted(&local), asker).await?;
+        let hash = self.passwords.hash(&password, self.accounts.was_deleted(&local), asker).await?;
         if self.add_user(&local, &hash, None).await? {
             audit::done("user.create", &local);
             return Ok(local);

@@ -295,7 +295,7 @@ impl Auth {
                  tandem.peer.trusted, or by tandem.auth.password"
             )));
         }
-        let hash = self.passwords.dated_hash(password, has_users && !self.database.is_untouched(), asker).await?;
+        let hash = self.passwords.hash(password, has_users && !self.database.is_untouched(), asker).await?;
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
         let is_first = if has_users {
             let update = update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH);

@@ -167,7 +167,7 @@ impl Auth {
             if self.user_exists(name).await? {
                 return Err(taken());
             }
-            let hash = self.passwords.dated_hash(usable(password)?, self.accounts.was_deleted(name), asker).await?;
+            let hash = self.passwords.hash(usable(password)?, self.accounts.was_deleted(name), asker).await?;
             if self.add_user(name, &hash, None).await? { Ok(()) } else { Err(taken()) }
         };
         audit::changed("user.create", name, create.await)
@@ -206,7 +206,7 @@ impl Auth {
             if self.has_directory() && super::ldap::is_of_directory(name) {
                 return Err(ManageError::Illegal(format!("the password of {name} is kept in the LDAP directory")));
             }
-            let hash = self.passwords.hash(usable(password)?, asker).await?;
+            let hash = self.passwords.hash(usable(password)?, true, asker).await?;
             Ok(self.change(Subject::User(name.into()), vec![password_of(name, &hash)]).await?)
         };
         audit::changed("user.password", name, change.await)

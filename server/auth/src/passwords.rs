@@ -123,16 +123,8 @@ impl Passwords {
         check
     }
 
-    /// The hash of a password that replaces another one now.
-    ///
-    /// # Errors
-    /// Too many computations are waiting.
-    pub async fn hash(&self, password: &str, asker: Asker) -> Result<String, Denied> {
-        self.dated_hash(password, true, asker).await
-    }
-
     /// The hash of a new password. A first one ends no token: clients may bring theirs from the cluster that they leave.
-    pub(crate) async fn dated_hash(&self, password: &str, replaces: bool, asker: Asker) -> Result<String, Denied> {
+    pub(crate) async fn hash(&self, password: &str, replaces: bool, asker: Asker) -> Result<String, Denied> {
         let (password, seconds) = (password.to_owned(), if replaces { now_ms() / 1000 } else { 0 });
         self.compute(asker, move || hash_at(&password, seconds)).await?
     }
@@ -190,7 +182,7 @@ mod tests {
         let passwords = Passwords::new(Shares { all: 4, reserved: 0 });
         assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
         assert_eq!(passwords.is_right("nacos", None, "nacos", ASKER).await, Ok(false));
-        let hash = passwords.hash("Y!k+#t@3%&Z", ASKER).await.unwrap();
+        let hash = passwords.hash("Y!k+#t@3%&Z", true, ASKER).await.unwrap();
         assert!(hash.starts_with("$2a$10$") && hash.len() == 60, "{hash}");
         assert!(changed_s(&hash).is_some_and(|seconds| (0..600).contains(&(now_ms() / 1000 - seconds))));
         assert_eq!(changed_s(DEFAULT_HASH), None);

@@ -18,12 +18,6 @@ pub enum Flaw {
     KeepsToItself,
     /// Failed messages are not repeated; only checksums repair them.
     DropsRetry,
-}
-
-/// A planted bug in the replication of connected clients.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ClientFlaw {
     /// The registration of an old connection stays listed after its client has moved and deregistered.
     NeverDoubts,
     /// A doubted connection is not asked for a sign of life.
@@ -37,13 +31,7 @@ pub enum ClientFlaw {
 }
 
 #[cfg(feature = "simulation")]
-pub use crate::simulation::{has_client_flaw, is_broken};
-
-/// Whether a test planted this bug.
-#[cfg(not(feature = "simulation"))]
-pub const fn has_client_flaw(_: ClientFlaw) -> bool {
-    false
-}
+pub use crate::simulation::is_broken;
 
 /// Whether a test planted this bug.
 #[cfg(not(feature = "simulation"))]

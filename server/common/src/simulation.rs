@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use rand::{RngExt, SeedableRng};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-use crate::flaw::{ClientFlaw, Flaw};
+use crate::flaw::Flaw;
 use crate::peers::transport::{AnswerBody, Call, PeerError};
 
 /// The wall time at the beginning of every world, ms since the epoch.
@@ -49,7 +49,6 @@ pub struct Process {
     network: Arc<dyn Network>,
     scheduler: Arc<Scheduler>,
     flaw: Option<Flaw>,
-    client_flaw: OnceLock<ClientFlaw>,
     /// Offset of the wall clock of the node, ms.
     clock_ahead_ms: i64,
     /// Cancelled when the node is killed.
@@ -74,12 +73,7 @@ impl Process {
         clock_ahead_ms: i64,
     ) -> Arc<Self> {
         let (died, paused) = (CancellationToken::new(), Mutex::new(None));
-        Arc::new(Process { node, network, scheduler, flaw, client_flaw: OnceLock::new(), clock_ahead_ms, died, paused })
-    }
-
-    /// Plants a bug in the replication of connected clients. Only the first call counts.
-    pub fn plant(&self, flaw: ClientFlaw) {
-        self.client_flaw.get_or_init(|| flaw);
+        Arc::new(Process { node, network, scheduler, flaw, clock_ahead_ms, died, paused })
     }
 
     /// Stops all tasks of the node until [`Self::resume`].
@@ -138,11 +132,6 @@ pub fn current() -> Option<Arc<Process>> {
 /// Whether a test planted this bug in the current process.
 pub fn is_broken(flaw: Flaw) -> bool {
     CURRENT.with_borrow(|current| current.as_ref().is_some_and(|process| process.flaw == Some(flaw)))
-}
-
-/// As [`is_broken`], for the replication of connected clients.
-pub fn has_client_flaw(flaw: ClientFlaw) -> bool {
-    CURRENT.with_borrow(|current| current.as_ref().is_some_and(|process| process.client_flaw.get() == Some(&flaw)))
 }
 
 /// The wall time in a world. `None` outside of simulations.

@@ -17,7 +17,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tandem_common::flaw::{ClientFlaw, has_client_flaw};
+use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::{CLIENT_CHANGES, CLIENTS};
 use tandem_common::telemetry::metrics;
@@ -137,7 +137,7 @@ async fn push(distro: &Distro, peer: &str) {
         let has_change = timeout(PERIOD, revision.wait_for(|revision| *revision > sent)).await.is_ok();
         // Members that cannot call this node learn only by a push that it is alive.
         let is_unheard = sent > 0 && distro.exchange.pulled.lock().is_none_or(|at| at.elapsed() > SUSPENDED);
-        if !has_change && (!is_unheard || has_client_flaw(ClientFlaw::NeverPulls)) {
+        if !has_change && (!is_unheard || is_broken(Flaw::NeverPulls)) {
             continue;
         }
         if failures == 0 {
@@ -197,7 +197,7 @@ async fn pull(distro: &Distro, peer: &str) {
 
 /// Pulls until the peer has no further parts. Returns whether that peer has loaded the clients of the others.
 async fn catch_up(distro: &Distro, peer: &str) -> Result<bool, PeerError> {
-    if has_client_flaw(ClientFlaw::NeverPulls) {
+    if is_broken(Flaw::NeverPulls) {
         return Ok(true);
     }
     let mut turn = None;

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tandem_cluster::members::Members;
 use tandem_cluster::reach::Reach;
 use tandem_common::clock;
-use tandem_common::flaw::{ClientFlaw, has_client_flaw};
+use tandem_common::flaw::{Flaw, is_broken};
 use tokio::time::Instant;
 
 const PERIOD: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ impl<'a> Certainty<'a> {
 
     /// For how long this node has known the clients of a majority, and those of all members.
     fn lasted(&self) -> [Option<Duration>; 2] {
-        let reach = if has_client_flaw(ClientFlaw::CleansAlone) { Reach::All } else { self.members.reach() };
+        let reach = if is_broken(Flaw::CleansAlone) { Reach::All } else { self.members.reach() };
         let (now, Seen { at, majority, all }) = (Instant::now(), &mut *self.seen.lock());
         let is_awake = std::mem::replace(at, now) + SUSPENDED > now;
         [(majority, Reach::Majority), (all, Reach::All)].map(|(since, needed)| {

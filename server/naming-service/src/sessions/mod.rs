@@ -13,7 +13,7 @@ use std::time::Duration;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
-use tandem_common::flaw::{ClientFlaw, has_client_flaw};
+use tandem_common::flaw::{Flaw, is_broken};
 use tandem_naming::model::{Instance, ServiceId};
 
 pub use self::session::{Ending, Session};
@@ -136,7 +136,7 @@ impl Sessions {
         loop {
             for id in self.naming.parts.distro.clients().doubted().await {
                 let session = self.open.lock().sessions.get(&id).cloned();
-                if let Some(session) = session.filter(|_| !has_client_flaw(ClientFlaw::NeverConfirms)) {
+                if let Some(session) = session.filter(|_| !is_broken(Flaw::NeverConfirms)) {
                     session.doubt();
                 }
             }

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use indexmap::IndexMap;
 use smol_str::SmolStr;
-use tandem_common::flaw::{ClientFlaw, has_client_flaw};
+use tandem_common::flaw::{Flaw, is_broken};
 
 use super::publication::{Publication, Registrations};
 use crate::model::origin::REGISTRATIONS_MAX;
@@ -155,7 +155,7 @@ impl Connected {
         address.claims.retain(|claim| claim.held.is_some() || Some(claim.of.at) == latest);
         let is_shared = address.claims.len() > DOUBTED_MAX;
         for claim in address.claims.iter_mut().filter(|claim| claim.held.is_some()) {
-            let is_spared = is_shared && !claim.of.is_leaving || has_client_flaw(ClientFlaw::NeverDoubts);
+            let is_spared = is_shared && !claim.of.is_leaving || is_broken(Flaw::NeverDoubts);
             if Some(claim.of.confirmed) >= latest || is_spared {
                 claim.doubted = None;
             } else if claim.of.is_leaving {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tandem_common::flaw::{ClientFlaw, has_client_flaw};
+use tandem_common::flaw::{Flaw, is_broken};
 
 use super::Header;
 use super::lists::Lists;
@@ -46,7 +46,7 @@ pub(super) struct Replica {
 
 impl Replica {
     pub(super) fn is_gone(&self) -> bool {
-        self.silence >= GONE_TICKS && !has_client_flaw(ClientFlaw::KeepsDeadHolders)
+        self.silence >= GONE_TICKS && !is_broken(Flaw::KeepsDeadHolders)
     }
 
     pub(super) fn is_missing(&self) -> bool {

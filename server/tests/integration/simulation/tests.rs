@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use tandem_common::flaw::{ClientFlaw, Flaw};
+use tandem_common::flaw::Flaw;
 use tandem_test_support::sweep;
 
 use super::checks::Violation;
 use super::plan::{BY_PORT, OF_NACOS_2, ONE_VICTIM};
-use super::world::{Bug, Outcome, run};
+use super::world::{Outcome, run};
 
 /// Number of worlds in which a planted bug must be found.
 const BROKEN_WORLDS: u64 = 400;
@@ -20,7 +20,7 @@ const FAILED_MAX: usize = 10;
 /// Runs these worlds on all cores until `failed_max` have failed. Returns the failed ones by seed.
 fn run_all(
     seeds: std::ops::Range<u64>,
-    flaw: Option<Bug>,
+    flaw: Option<Flaw>,
     failed_max: usize,
 ) -> Result<Outcome, Vec<(u64, Violation)>> {
     let next = AtomicU64::new(seeds.start);
@@ -154,7 +154,7 @@ fn equal_seeds_make_equal_worlds_and_others_differ() {
 
 /// Checks that the flaw is found in one of the worlds from `first` on, that the same world finds it again, and that this
 /// world succeeds without the flaw.
-fn is_caught(flaw: Bug, first: u64) {
+fn is_caught(flaw: Flaw, first: u64) {
     let Err(failed) = run_all(first..first + BROKEN_WORLDS, Some(flaw), 1) else { panic!("{flaw:?} is not found") };
     let (seed, violation) = failed.into_iter().next().unwrap();
     println!("{flaw:?}: seed {seed}: {}", violation.0);
@@ -163,26 +163,26 @@ fn is_caught(flaw: Bug, first: u64) {
 }
 
 macro_rules! caught {
-    ($($name:ident: $bug:ident($flaw:expr) from $first:literal,)*) => {
+    ($($name:ident: $flaw:ident from $first:literal,)*) => {
         $(#[test]
         fn $name() {
-            is_caught(Bug::$bug($flaw), $first);
+            is_caught(Flaw::$flaw, $first);
         })*
     };
 }
 
 // Each search begins at a seed that is known to find the flaw. After a change of the server, another one may.
 caught! {
-    checksums_never_sent_are_caught: InLists(Flaw::NeverVerifies) from 168,
-    forgotten_removals_are_caught: InLists(Flaw::ForgetsRemovals) from 0,
-    lists_kept_from_their_new_owner_are_caught: InLists(Flaw::KeepsToItself) from 0,
-    judging_services_of_others_is_caught: InLists(Flaw::JudgesOthers) from 1,
-    judging_copies_of_beats_is_caught: InLists(Flaw::JudgesCopies) from 325,
-    an_ignored_snapshot_is_caught: InLists(Flaw::IgnoresSnapshot) from 0,
-    a_dropped_retry_is_caught: InLists(Flaw::DropsRetry) from 3,
-    an_old_connection_that_stays_listed_is_caught: InClients(ClientFlaw::NeverDoubts) from 1_000_002,
-    a_live_connection_that_is_not_confirmed_is_caught: InClients(ClientFlaw::NeverConfirms) from 1_000_002,
-    clients_that_are_never_pulled_are_caught: InClients(ClientFlaw::NeverPulls) from 0,
-    clients_of_a_dead_node_that_stay_are_caught: InClients(ClientFlaw::KeepsDeadHolders) from 35,
-    a_cleaner_without_a_majority_is_caught: InClients(ClientFlaw::CleansAlone) from 2_000_001,
+    checksums_never_sent_are_caught: NeverVerifies from 168,
+    forgotten_removals_are_caught: ForgetsRemovals from 0,
+    lists_kept_from_their_new_owner_are_caught: KeepsToItself from 0,
+    judging_services_of_others_is_caught: JudgesOthers from 1,
+    judging_copies_of_beats_is_caught: JudgesCopies from 325,
+    an_ignored_snapshot_is_caught: IgnoresSnapshot from 0,
+    a_dropped_retry_is_caught: DropsRetry from 3,
+    an_old_connection_that_stays_listed_is_caught: NeverDoubts from 1_000_002,
+    a_live_connection_that_is_not_confirmed_is_caught: NeverConfirms from 1_000_002,
+    clients_that_are_never_pulled_are_caught: NeverPulls from 0,
+    clients_of_a_dead_node_that_stay_are_caught: KeepsDeadHolders from 35,
+    a_cleaner_without_a_majority_is_caught: CleansAlone from 2_000_001,
 }

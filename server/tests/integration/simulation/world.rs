@@ -11,7 +11,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::ring::Ring;
-use tandem_common::flaw::{ClientFlaw, Flaw};
+use tandem_common::flaw::Flaw;
 use tandem_common::peers::transport::Call;
 use tandem_common::settings::discovery::Discovery;
 use tandem_common::settings::{LookupKind, Settings};
@@ -69,18 +69,11 @@ pub(super) struct Outcome {
     pub(super) ended_settings: u64,
 }
 
-/// A planted bug.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Bug {
-    InLists(Flaw),
-    InClients(ClientFlaw),
-}
-
 /// A world.
 pub(super) struct World {
     pub(super) plan: Plan,
     pub(super) network: Arc<Network>,
-    flaw: Option<Bug>,
+    flaw: Option<Flaw>,
     /// The members in the list of the operators.
     pub(super) listed: Mutex<BTreeSet<usize>>,
     starts: Mutex<u64>,
@@ -91,7 +84,7 @@ pub(super) struct World {
 
 /// Runs a world: first faults, then healing, after which all invariants must hold. With `keeps_log`, returns the events
 /// as well.
-pub(super) fn run(seed: u64, flaw: Option<Bug>, keeps_log: bool) -> (Result<Outcome, Violation>, Vec<String>) {
+pub(super) fn run(seed: u64, flaw: Option<Flaw>, keeps_log: bool) -> (Result<Outcome, Violation>, Vec<String>) {
     simulated(async {
         let (seed, is_of_nacos_2) = (seed % OF_NACOS_2, seed >= OF_NACOS_2);
         let mut rng = SmallRng::seed_from_u64(seed);
@@ -126,7 +119,7 @@ pub(super) fn simulated<T>(work: impl Future<Output = T>) -> T {
 }
 
 impl World {
-    pub(super) fn new(plan: Plan, seed: u64, flaw: Option<Bug>, keeps_log: bool) -> Arc<Self> {
+    pub(super) fn new(plan: Plan, seed: u64, flaw: Option<Flaw>, keeps_log: bool) -> Arc<Self> {
         let network = Network::new(plan.clone(), seed, keeps_log);
         network.record(|| format!("{plan:?}"));
         let listed = Mutex::new((0..plan.nodes).collect());
@@ -306,11 +299,7 @@ impl World {
         *self.starts.lock() += 1;
         let connected = Arc::new(Connected(Arc::clone(&self.network)));
         let scheduler = Arc::clone(&self.network.scheduler);
-        let in_lists = if let Some(Bug::InLists(flaw)) = self.flaw { Some(flaw) } else { None };
-        let process = Process::new(node, connected, scheduler, in_lists, self.plan.clocks_ahead_ms[node]);
-        if let Some(Bug::InClients(flaw)) = self.flaw {
-            process.plant(flaw);
-        }
+        let process = Process::new(node, connected, scheduler, self.flaw, self.plan.clocks_ahead_ms[node]);
         let (is_of_nacos_2, mut settings) = (self.plan.is_of_nacos_2, self.settings(node));
         let is_official = is_of_nacos_2 && self.plan.officials_return && self.network.random(0..3) == 0;
         settings.distro.peer_stream &= !is_official;
