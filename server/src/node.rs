@@ -113,7 +113,7 @@ pub struct Node {
     /// Where the member list comes from.
     pub lookup: Lookup,
     /// Departures of members that this node has announced.
-    pub departures: Departures,
+    pub(crate) departures: Departures,
     /// Whether clients are served.
     pub status: Arc<Status>,
     /// HTTP client for messages about the member list. Clones share its connections.
@@ -133,7 +133,7 @@ pub struct Node {
     /// The official console, if the operator names one.
     pub console: OnceLock<ConsoleFiles>,
     /// The figures of the last minutes, for the built-in console.
-    pub trends: tandem_console::trends::Trends,
+    pub(crate) trends: tandem_console::trends::Trends,
     /// The configuration service, once it loaded everything.
     pub configs: Arc<OnceLock<Arc<Configs>>>,
     ai_names: NameIndex,
@@ -302,7 +302,7 @@ impl Node {
 
     /// Whether this node serves configurations. Beside official members it needs a MySQL server for them: they do not
     /// execute the transactions of an embedded database.
-    pub fn serves_configs(&self) -> bool {
+    pub(crate) fn serves_configs(&self) -> bool {
         let is_embedded = self.settings.storage == StorageSettings::Embedded;
         self.settings.function_mode.is_none() && (!is_embedded || self.members.all_may_be_tandem())
     }
@@ -328,7 +328,7 @@ impl Node {
     ///
     /// # Errors
     /// While an embedded one lacks changes that other nodes have.
-    pub fn current_database(&self) -> Result<&Arc<Database>, DatabaseError> {
+    pub(crate) fn current_database(&self) -> Result<&Arc<Database>, DatabaseError> {
         // The users are read when the log has been applied.
         match self.auth.get().is_some() && !self.has_stale_configs() {
             true => self.database(),
@@ -350,17 +350,17 @@ impl Node {
     }
 
     /// The audit log.
-    pub fn audit(&self) -> &AuditLog {
+    pub(crate) fn audit(&self) -> &AuditLog {
         &self.settings.audit
     }
 
     /// Whether all callers must log in.
-    pub fn needs_login(&self) -> bool {
+    pub(crate) fn needs_login(&self) -> bool {
         self.logins[0].load(Ordering::Relaxed)
     }
 
     /// Whether callers must log in at least for the APIs of operators.
-    pub fn needs_operator_login(&self) -> bool {
+    pub(crate) fn needs_operator_login(&self) -> bool {
         self.needs_login_at(Some(OperatorSide::Api))
     }
 
@@ -371,7 +371,7 @@ impl Node {
     }
 
     /// Applies changed settings of authentication.
-    pub async fn reconfigure(&self, access: &Access) {
+    pub(crate) async fn reconfigure(&self, access: &Access) {
         match (self.members.secret(), discovery::secret(access.identity.as_ref())) {
             (Some(secret), Some(value)) => secret.set(value),
             (Some(_), None) => {
@@ -412,12 +412,12 @@ impl Node {
     }
 
     /// Whether its database server does not answer. Clients are still served from memory.
-    pub fn lacks_database(&self) -> bool {
+    pub(crate) fn lacks_database(&self) -> bool {
         self.settings.function_mode.is_none() && self.database.get().is_some_and(|database| database.is_unreachable())
     }
 
     /// Whether this node has stopped applying the changes of persistent data.
-    pub fn is_behind(&self) -> bool {
+    pub(crate) fn is_behind(&self) -> bool {
         self.raft().and_then(RaftHost::trouble).is_some()
     }
 
@@ -434,7 +434,7 @@ impl Node {
     }
 
     /// Whether a quorum of other members may have newer configurations than this node can get.
-    pub fn has_stale_configs(&self) -> bool {
+    pub(crate) fn has_stale_configs(&self) -> bool {
         self.settings.storage == StorageSettings::Embedded && self.shedding().is_some()
     }
 

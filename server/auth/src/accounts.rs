@@ -21,11 +21,11 @@ static NEEDS_EXPRESSIONS: Seldom = Seldom::every(Duration::from_secs(30));
 
 /// A user with all permissions of its roles.
 #[derive(Default, Clone, PartialEq)]
-pub struct Account {
+pub(crate) struct Account {
     /// BCrypt hash.
-    pub password: Arc<str>,
+    pub(crate) password: Arc<str>,
     /// Whether the user has the role [`ADMIN`].
-    pub is_admin: bool,
+    pub(crate) is_admin: bool,
     roles: Vec<Role>,
     /// When the password replaced another one, seconds since the epoch. 0 if that is not known.
     pub(crate) changed_s: i64,
@@ -60,7 +60,7 @@ impl Account {
     }
 
     /// Whether any permission concerns this namespace. A pattern begins with the namespace.
-    pub fn has_permission_in(&self, namespace: &str) -> bool {
+    pub(crate) fn has_permission_in(&self, namespace: &str) -> bool {
         let concerns = |given: &Permission| {
             resource::is_match(given.resource.split(':').next().unwrap_or_default(), resource::namespace(namespace))
                 || self.has_expressions && given.expression.reaches(&given.resource, namespace)
@@ -69,7 +69,7 @@ impl Account {
     }
 
     /// Whether the user may do this.
-    pub fn may(&self, resource: &str, action: Action) -> bool {
+    pub(crate) fn may(&self, resource: &str, action: Action) -> bool {
         if self.is_for_data && resource::parts(resource).is_none() {
             return false;
         }

@@ -22,7 +22,7 @@ use super::guesses::Guesses;
 const COST: u32 = 10;
 /// Hash of the password `nacos` in the official schema. Passwords of unknown users are compared with it, so that
 /// response times do not reveal which users exist.
-pub const DEFAULT_HASH: &str = tandem_database::tables::FIRST_PASSWORD;
+pub(crate) const DEFAULT_HASH: &str = tandem_database::tables::FIRST_PASSWORD;
 /// The text of [`Denied::Failed`] for a caller that has sent too many wrong passwords.
 pub const TOO_MANY_GUESSES: &str = "too many wrong passwords for this user from this address; try again later";
 const SALT_MARK: [u8; 3] = *b"Tdm";
@@ -34,7 +34,7 @@ type Checks = HashMap<(String, [u8; 32]), Weak<OnceCell<bool>>>;
 
 /// Hashes and compares passwords, without letting logins take all processors.
 #[derive(Debug)]
-pub struct Passwords {
+pub(crate) struct Passwords {
     /// Running and waiting computations, shared by client addresses.
     waiting: Arc<Budget>,
     /// Running computations.
@@ -49,7 +49,7 @@ pub struct Passwords {
 
 impl Passwords {
     /// At most `waiting` hashes at once.
-    pub fn new(waiting: Shares) -> Self {
+    pub(crate) fn new(waiting: Shares) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Passwords {
             waiting: Budget::new(waiting),
@@ -65,7 +65,13 @@ impl Passwords {
     ///
     /// # Errors
     /// Too many computations are waiting, or the caller has sent too many wrong passwords.
-    pub async fn is_right(&self, user: &str, hash: Option<&str>, password: &str, asker: Asker) -> Result<bool, Denied> {
+    pub(crate) async fn is_right(
+        &self,
+        user: &str,
+        hash: Option<&str>,
+        password: &str,
+        asker: Asker,
+    ) -> Result<bool, Denied> {
         let (compared, pair) = (hash.unwrap_or(DEFAULT_HASH), self.guesses.pair(user, asker.address));
         let seal = self.seal(compared, password);
         let is_confirmed = || hash.is_some() && self.confirmed.lock().get(user) == Some(&seal);

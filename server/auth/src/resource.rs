@@ -12,7 +12,7 @@ pub enum Action {
 
 impl Action {
     /// The letter that the action of a permission (`r`, `w` or `rw`) must contain.
-    pub fn letter(self) -> char {
+    pub(crate) fn letter(self) -> char {
         match self {
             Action::Read => 'r',
             Action::Write => 'w',
@@ -22,7 +22,6 @@ impl Action {
 
 /// The kinds of data in a namespace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Kind {
     /// Configurations.
     Config,
@@ -44,7 +43,7 @@ impl Kind {
 }
 
 /// Prefix of resources for administrators only.
-pub const CONSOLE: &str = "console/";
+pub(crate) const CONSOLE: &str = "console/";
 /// Data of all namespaces. In official nodes this resource guards SQL on the embedded database.
 pub const ADMIN: &str = "nacos/admin";
 /// Changing a password. Every user may do it; the endpoint checks whose password it is.

@@ -17,7 +17,6 @@ static NOTED: Mutex<BTreeMap<String, BTreeMap<String, i64>>> = Mutex::new(BTreeM
 
 /// The end of a certificate's validity.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Expiry {
     /// The setting that names its file.
     pub setting: String,
@@ -37,7 +36,7 @@ pub fn note(setting: &str, certificates: &[CertificateDer<'_>]) {
 }
 
 /// The expiry of every certificate.
-pub fn expiries() -> Vec<Expiry> {
+pub(crate) fn expiries() -> Vec<Expiry> {
     let mut all = Vec::new();
     for (setting, subjects) in NOTED.lock().iter() {
         all.extend(subjects.iter().map(|(subject, &at_s)| Expiry {

@@ -59,7 +59,7 @@ pub async fn next_tick(period: Duration) {
 }
 
 /// The time since the clock last showed a whole number of periods.
-pub fn since_tick(period: Duration) -> Duration {
+pub(crate) fn since_tick(period: Duration) -> Duration {
     let period_ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX).max(1);
     Duration::from_millis(now_ms().unsigned_abs() % period_ms)
 }

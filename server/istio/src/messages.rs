@@ -12,7 +12,6 @@ use prost::Message;
 pub const METHOD: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct DiscoveryRequest {
     #[prost(message, optional, tag = "2")]
     pub node: Option<Node>,
@@ -25,24 +24,21 @@ pub struct DiscoveryRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct Node {
     #[prost(string, tag = "1")]
     pub id: String,
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct Status {
     #[prost(string, tag = "2")]
     pub message: String,
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct DiscoveryResponse {
     #[prost(string, tag = "1")]
-    pub version_info: String,
+    pub(crate) version_info: String,
     /// Each is an encoded [`Any`] with a [`Resource`].
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub resources: Vec<Bytes>,
@@ -53,7 +49,6 @@ pub struct DiscoveryResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct Any {
     #[prost(string, tag = "1")]
     pub type_url: String,
@@ -68,7 +63,6 @@ impl Any {
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct Resource {
     #[prost(message, optional, tag = "1")]
     pub metadata: Option<Metadata>,
@@ -78,7 +72,6 @@ pub struct Resource {
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct Metadata {
     #[prost(string, tag = "1")]
     pub name: String,
@@ -93,14 +86,12 @@ pub struct Metadata {
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
-#[non_exhaustive]
 pub struct Timestamp {
     #[prost(int64, tag = "1")]
     pub seconds: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct ServiceEntry {
     #[prost(string, repeated, tag = "1")]
     pub hosts: Vec<String>,
@@ -109,13 +100,12 @@ pub struct ServiceEntry {
     #[prost(int32, tag = "4")]
     pub location: i32,
     #[prost(int32, tag = "5")]
-    pub resolution: i32,
+    pub(crate) resolution: i32,
     #[prost(message, repeated, tag = "6")]
     pub endpoints: Vec<WorkloadEntry>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct ServicePort {
     #[prost(uint32, tag = "1")]
     pub number: u32,
@@ -126,7 +116,6 @@ pub struct ServicePort {
 }
 
 #[derive(Clone, PartialEq, Message)]
-#[non_exhaustive]
 pub struct WorkloadEntry {
     #[prost(string, tag = "1")]
     pub address: String,

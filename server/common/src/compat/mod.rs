@@ -123,7 +123,6 @@ impl fmt::Display for Version {
 
 /// The rows of the tables of this module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the table explains them")]
 pub enum Behaviour {
     LaterV1,
@@ -180,7 +179,6 @@ impl Behaviour {
 
 /// A part of `/v1` and `/v2` that Nacos 3 switches on and off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Api {
     /// What the SDKs of 1.x send.
     Client,

@@ -9,7 +9,6 @@ pub(crate) const METADATA_CHARS: usize = 1024;
 
 /// A kind of parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the official names")]
 pub enum Parameter {
     Namespace,

@@ -57,7 +57,6 @@ impl Access {
 
 /// One of the two ways in for operators. Nacos 3 has a switch for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OperatorSide {
     /// `nacos.core.auth.admin.enabled`: the APIs that SDKs do not call.
     Api,

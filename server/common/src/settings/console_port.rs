@@ -8,7 +8,6 @@ const PORT: &str = "nacos.console.port";
 
 /// Where the console and its API are served.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ConsolePort {
     /// `nacos.console.port`.
     pub port: u16,

@@ -6,7 +6,7 @@ use super::layers::{Layers, Origin, SettingsError, environment_names};
 use super::{files, flags, keys};
 
 /// Property name for the value of `NACOS_SERVERS`, which is only a variable in official nodes.
-pub const SERVERS: &str = "NACOS_SERVERS";
+pub(crate) const SERVERS: &str = "NACOS_SERVERS";
 
 enum Effect {
     /// The value belongs to this key.
@@ -224,7 +224,7 @@ pub fn ignored(layers: &Layers) -> Vec<(&'static str, &'static str)> {
 
 /// Unknown variables that resemble a known one, with that one. An environment contains many unrelated variables, so
 /// only near misses are reported: two errors, or two swapped letters in a short name.
-pub fn misspelt(layers: &Layers) -> Vec<(String, String)> {
+pub(crate) fn misspelt(layers: &Layers) -> Vec<(String, String)> {
     /// Shorter names may differ in two letters and mean something else, such as `MODE` and `NODE`.
     const LENGTH_FOR_SLIPS: usize = 8;
     const SLIPS_MAX: usize = 2;
@@ -290,7 +290,7 @@ pub(super) fn table() -> impl Iterator<Item = Variable> {
 }
 
 /// The table for `--help-settings`.
-pub fn help() -> String {
+pub(crate) fn help() -> String {
     let line = |(name, effect, help): &(&str, Effect, &str)| match effect {
         Ignored(_) => None,
         Key(key) if help.is_empty() => Some(format!("  {name}: {key}\n")),

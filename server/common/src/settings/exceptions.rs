@@ -8,7 +8,6 @@ const TOLERATE: &str = "tandem.cluster.tolerate";
 
 /// A behaviour of official nodes that is unsafe (compat/DIFFERENCES.md A6, L11, A10).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Allowance {
     /// The password `nacos` counts from every host.
     DefaultPassword,
@@ -47,7 +46,6 @@ impl Allowance {
 
 /// Something that all members of a cluster must have in common.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the names explain them")]
 pub enum Topic {
     Authentication,

@@ -93,7 +93,7 @@ impl Flags {
 }
 
 /// Parses `key=value`. As in java, a `key` alone is a property with an empty value.
-pub fn definition(word: &str) -> Option<(&str, &str)> {
+pub(crate) fn definition(word: &str) -> Option<(&str, &str)> {
     let (key, value) = word.split_once('=').unwrap_or((word, ""));
     (!key.is_empty()).then_some((key, value))
 }

@@ -11,7 +11,6 @@ const SUFFIX_MAX: usize = 100;
 
 /// What Istio gets, and how.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct IstioSettings {
     /// `mcp.server.port`.
     pub port: u16,

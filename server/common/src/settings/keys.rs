@@ -27,7 +27,7 @@ const TOMCAT: &str = "applies only to Tomcat and Spring";
 const MODULE: &str = "belongs to a module this node does not have";
 
 /// The keys in the order of `--help-settings`. A name that ends with `.` or `[` stands for all keys with this beginning.
-pub const KEYS: &[(&str, Use)] = &[
+pub(crate) const KEYS: &[(&str, Use)] = &[
     (
         "tandem.compat",
         Honoured(
@@ -386,7 +386,7 @@ pub const KEYS: &[(&str, Use)] = &[
 ];
 
 /// The names that later versions have for a key of [`KEYS`], the newest last.
-pub const NEWER_NAMES: &[(&str, &str)] = &[
+pub(crate) const NEWER_NAMES: &[(&str, &str)] = &[
     ("server.port", "nacos.server.main.port"),
     ("server.servlet.context-path", "nacos.server.contextPath"),
     ("server.max-http-header-size", "server.max-http-request-header-size"),
@@ -440,7 +440,8 @@ const FIRST_VERSIONS: [(&str, Version); 15] = [
 const PEER_TLS: &str = "members have TLS by tandem.peer.tls.*: set those keys, and remove this one";
 
 /// Switches that prevent the start when they are on, with the reason.
-pub const NOT_OFFERED: &[(&str, &str)] = &[("nacos.remote.peer.rpc.tls.enableTls", PEER_TLS), ("tls.enable", PEER_TLS)];
+pub(crate) const NOT_OFFERED: &[(&str, &str)] =
+    &[("nacos.remote.peer.rpc.tls.enableTls", PEER_TLS), ("tls.enable", PEER_TLS)];
 
 /// The beginnings of the keys about storage, authentication and TLS.
 const CRITICAL: [&str; 16] = [
@@ -482,7 +483,7 @@ fn rest(key: &str, beginning: &str) -> Option<String> {
 }
 
 /// Whether a key is about storage, authentication or TLS.
-pub fn is_critical(key: &str) -> bool {
+pub(crate) fn is_critical(key: &str) -> bool {
     CRITICAL.iter().any(|beginning| rest(key, beginning).is_some())
 }
 
@@ -492,7 +493,7 @@ pub(super) fn first_version(key: &str) -> Option<Version> {
 }
 
 /// The name that [`KEYS`] has for a key.
-pub fn main_name(key: &str) -> &str {
+pub(crate) fn main_name(key: &str) -> &str {
     let key = match key.split_at_checked(DATASOURCE.len()) {
         Some((beginning, own)) if beginning.eq_ignore_ascii_case(DATASOURCE) && rest(own, "db.").is_some() => own,
         _ => key,
@@ -521,7 +522,7 @@ pub(super) fn honoured_names() -> impl Iterator<Item = &'static str> {
 }
 
 /// The known key that is most similar to an unknown one, if it is similar enough.
-pub fn nearest(wrong: &str) -> Option<&'static str> {
+pub(crate) fn nearest(wrong: &str) -> Option<&'static str> {
     /// Keys with more differences count as different.
     const SLIPS_MAX: usize = 3;
     within(wrong, SLIPS_MAX)
@@ -529,7 +530,7 @@ pub fn nearest(wrong: &str) -> Option<&'static str> {
 
 /// The honoured key that is most similar to an unknown one. Spring has hundreds of keys that this node ignores on
 /// purpose, so the match must be close.
-pub fn nearest_honoured(wrong: &str) -> Option<&'static str> {
+pub(crate) fn nearest_honoured(wrong: &str) -> Option<&'static str> {
     within(wrong, 2).filter(|right| matches!(usage(right), Some(Honoured(_))))
 }
 

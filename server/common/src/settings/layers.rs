@@ -54,14 +54,14 @@ pub struct SettingsError(pub String);
 
 impl SettingsError {
     /// The error for an invalid value: key, value, origin, and what would be valid.
-    pub fn wrong(key: &str, found: &Found, right: &str) -> Self {
+    pub(crate) fn wrong(key: &str, found: &Found, right: &str) -> Self {
         let value = masked(key, &found.value);
         SettingsError(format!("{key} is \"{value}\" (from {}), but it must be {right}", found.origin))
     }
 }
 
 /// A value as messages show it: without secrets and control characters.
-pub fn masked(key: &str, value: &str) -> String {
+pub(crate) fn masked(key: &str, value: &str) -> String {
     const MASK: &str = "***";
     static IN_URL: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r"(?i)((?:password|pwd)[a-z0-9]*=)[^&]*|(//[^/:@]*:)[^?]*(@)").ok());
@@ -118,7 +118,7 @@ impl Layers {
     }
 
     /// Whether a value has a placeholder with this name.
-    pub fn is_placeholder(&self, name: &str) -> bool {
+    pub(crate) fn is_placeholder(&self, name: &str) -> bool {
         let placeholders = [format!("${{{name}}}"), format!("${{{name}:")];
         self.values.values().any(|(_, found)| placeholders.iter().any(|it| found.value.contains(it)))
     }
@@ -129,7 +129,7 @@ impl Layers {
     }
 
     /// Names of all environment variables.
-    pub fn environment_set(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn environment_set(&self) -> impl Iterator<Item = &str> {
         self.environment.keys().map(String::as_str)
     }
 
@@ -250,7 +250,7 @@ fn switch(text: &str) -> Option<bool> {
 }
 
 /// The environment variables that Spring checks for a property, in its order.
-pub fn environment_names(key: &str) -> Vec<String> {
+pub(crate) fn environment_names(key: &str) -> Vec<String> {
     let dotless = key.replace('.', "_");
     let plain = key.replace(['.', '-', '[', ']'], "_").trim_end_matches('_').to_owned();
     let mut names = vec![key.to_owned(), dotless.clone(), plain.clone(), dotless.to_uppercase(), plain.to_uppercase()];

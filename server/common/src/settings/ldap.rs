@@ -26,7 +26,6 @@ const ROLE_CHARS_MAX: usize = 50;
 
 /// How users are found in a directory.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct LdapSettings {
     /// `url`: the servers, in the order in which they are tried.
     pub urls: Vec<Url>,

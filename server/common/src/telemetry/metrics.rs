@@ -232,7 +232,6 @@ impl Drop for GrpcRequest {
 
 /// The gRPC clients of a node, summed up.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct GrpcClients {
     /// Connections that are set up.
     pub connections: usize,
