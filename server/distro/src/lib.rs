@@ -21,7 +21,7 @@
 //! The registry is both the served and the replicated data. Official nodes keep a second copy, which can diverge
 //! (compat/spec/distro.md §8.4).
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,7 +97,7 @@ pub struct Distro {
     /// Digests over the lists of each owner.
     digests: verify::Digests,
     /// Peers that have not received all changes yet.
-    behind: Mutex<HashSet<String>>,
+    behind: Mutex<BTreeSet<String>>,
     /// The connected clients of all nodes, and their replication.
     clients: Arc<Clients>,
     exchange: clients::Exchange,

@@ -284,11 +284,17 @@ impl Stopwatch {
 
 /// Counts a change that a peer acknowledged `age` after it was made.
 pub fn synced(peer: &str, age: Duration) {
+    if HANDLE.get().is_none() {
+        return;
+    }
     histogram!(SYNC_LATENCY, "peer" => peer.to_owned()).record(age);
 }
 
 /// Counts a message of this size that a peer acknowledged.
 pub fn sync_sent(peer: &str, bytes: usize, instances: usize) {
+    if HANDLE.get().is_none() {
+        return;
+    }
     counter!(SYNC_BYTES, "peer" => peer.to_owned()).increment(bytes as u64);
     counter!(SYNC_INSTANCES, "peer" => peer.to_owned()).increment(instances as u64);
 }
@@ -309,6 +315,9 @@ pub fn sync_failed(peer: &str) {
 
 /// Unacknowledged changes of a peer: the number of services, and the age of the oldest change.
 pub fn sync_backlog(peer: &str, services: usize, oldest: Duration) {
+    if HANDLE.get().is_none() {
+        return;
+    }
     gauge!(SYNC_QUEUE, "peer" => peer.to_owned()).set(services as f64);
     gauge!(SYNC_LAG, "peer" => peer.to_owned()).set(oldest);
 }

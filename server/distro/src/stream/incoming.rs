@@ -1,7 +1,7 @@
 //! Handles messages of the stream: validates them against the local lists and applies them.
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -75,7 +75,7 @@ struct Since {
 /// The current sessions of the peers.
 #[derive(Debug, Default)]
 pub(crate) struct Incoming {
-    sessions: Mutex<HashMap<String, Arc<Mutex<Session>>>>,
+    sessions: Mutex<BTreeMap<String, Arc<Mutex<Session>>>>,
 }
 
 /// The current session of a sender. Locked while a message is applied, so that messages keep their order.
