@@ -145,6 +145,10 @@ pub(super) fn of_yaml(text: &str) -> Result<Vec<Vec<Property>>, SyntaxError> {
             _ if key.contains(is_invisible) => {
                 return Err("a key has a blank or an invisible character".to_owned());
             }
+            // YAML takes such a line for the value of its parent key.
+            _ if value.contains(":\u{a0}") => {
+                return Err("a colon is followed by a no-break space: replace that by a blank".to_owned());
+            }
             _ => documents[document].push(Property { key: key.to_owned(), value, line }),
         }
         Ok(())

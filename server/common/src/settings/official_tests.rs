@@ -148,6 +148,7 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
         ("conf/application.yml", b"a: 1 # \xe4\ndb.password: 'p #\xe4'".to_vec(), "line 2: it is not UTF-8"),
         (PROPERTIES, "db.password＝hidden".into(), "line 1 has a character that is not ASCII"),
         ("conf/application.yml", on.into(), "line 1: it is no `key: value`"),
+        ("conf/application.yml", "nacos:\n  core.auth.enabled:\u{a0}true".into(), "line 2: a colon is followed by"),
         ("conf/application.yml", "nacos:\n\tcore: 1".into(), "line 2"),
         ("conf/application.yml", "nacos:\n\u{a0}\u{a0}core.auth.enabled: true".into(), "line 2: a key has a blank"),
     ] {
