@@ -10,7 +10,7 @@ use super::finish::until_finished;
 use super::moving::on_mysql;
 use super::node::{Node, cluster_with, standalone_with, start_cluster};
 
-const GRPC: &str = "-Dtandem.grpc=true";
+pub(super) const GRPC: &str = "-Dtandem.grpc=true";
 const LONG_MS: i64 = 1_000_000;
 
 fn sdk(node: &Node) -> Sdk {
@@ -22,7 +22,7 @@ fn ask(sdk: &Sdk, operation: &str, lock: Value) -> Value {
 }
 
 /// `None` for an error.
-fn acquire(sdk: &Sdk, key: &str, ms: i64) -> Option<bool> {
+pub(super) fn acquire(sdk: &Sdk, key: &str, ms: i64) -> Option<bool> {
     ask(sdk, "ACQUIRE", json!({"key": key, "lockType": "NACOS_LOCK", "expiredTime": ms}))["result"].as_bool()
 }
 
@@ -31,7 +31,7 @@ fn release(sdk: &Sdk, key: &str) -> Option<bool> {
 }
 
 /// A client of a node that knows a leader.
-fn served_sdk(node: &Node) -> Sdk {
+pub(super) fn served_sdk(node: &Node) -> Sdk {
     let sdk = sdk(node);
     node.until("it serves locks", |_| release(&sdk, "unused").is_some());
     sdk

@@ -31,7 +31,7 @@ fn simultaneous_writes_at_all_members_outlive_snapshots_and_kills() {
     let mut nodes: [Node; 3] =
         std::array::from_fn(|_| Node { flags: vec!["-Dtandem.check-interval-secs=1".to_owned()], ..Node::new() });
     start_cluster(&mut nodes);
-    nodes[0].write("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false");
+    nodes[0].write("PUT /v1/ns/operator/switches", "entry=check&value=false");
     std::thread::scope(|threads| {
         for (node, first) in nodes.iter().zip([100, 200, 300]) {
             threads.spawn(move || {
@@ -64,7 +64,7 @@ fn simultaneous_writes_at_all_members_outlive_snapshots_and_kills() {
 #[test]
 fn the_log_and_a_backup_have_each_instance_once() {
     let mut node = standalone();
-    node.write("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false");
+    node.write("PUT /v1/ns/operator/switches", "entry=check&value=false");
     (1..=200).for_each(|port| node.write("POST /v1/ns/instance", &form(port)));
     node.write("DELETE /v1/ns/instance", &form(1));
     assert_eq!((logged(&node, "127.0.0.9#100#"), logged(&node, INSTANCE)), (1, 185), "16 writes of a short list");

@@ -47,6 +47,7 @@ mod peer_tls;
 mod postgres;
 mod reach;
 mod relay;
+mod released;
 mod restarts;
 mod rows;
 mod settings;

@@ -316,7 +316,7 @@ impl Node {
     pub(super) fn fill(&self, number: u32) {
         let config = format!("dataId=app{number}&group=G");
         for (line, form) in [
-            ("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false".to_owned()),
+            ("PUT /v1/ns/operator/switches", "entry=check&value=false".to_owned()),
             ("POST /v1/ns/service", format!("serviceName=db{number}&protectThreshold=0.25&metadata=tier%3Ddata")),
             (
                 "PUT /v1/ns/cluster",

@@ -1,11 +1,10 @@
 //! An operator's changes to instances are small entries of the log, and outlast restarts.
 
-use std::path::Path;
-
 use serde_json::Value;
 
 use super::kinds::Kind;
-use super::node::{Node, cluster, copy, files};
+use super::node::{Node, cluster, files};
+use super::released::Fixture;
 
 /// The last octet of each instance with this value, sorted.
 fn having(node: &Node, service: &str, field: &str, value: impl Into<Value>) -> Vec<usize> {
@@ -59,7 +58,9 @@ fn a_health_that_was_set_by_hand_outlasts_restarts_and_ends_with_its_instance() 
     }
 }
 
-at_both_kinds!(a_change_of_health_undoes_no_registration);
+at_both_kinds!(
+    a_change_of_health_undoes_no_registration (nacos2 at night),
+);
 
 fn a_change_of_health_undoes_no_registration(kind: &Kind) {
     let nodes = kind.cluster();
@@ -102,7 +103,7 @@ fn stop_hooks_that_meet_all_succeed_and_a_late_one_writes_no_more_than_an_early_
 #[test]
 fn changes_of_format_3_are_continued_by_address() {
     let mut node = Node::new();
-    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/released/data/ee24a25/data"), &node.data());
+    Fixture::unpack_at(&node, "ee24a25");
     node.start().until_ready();
     node.write("PATCH /v1/ns/instance", &format!("{}&enabled=false", instance("orders", 2)));
     node.snapshot();

@@ -1,95 +1,18 @@
-//! Data of former releases opens whole, that of newer ones is left alone, and a member gets no entry that it cannot
-//! apply. The scenario `rolling-upgrade` does the last with the former programs themselves.
+//! Data of newer releases is left alone, and a member gets no entry that it cannot apply.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use prost::Message as _;
-use serde::Deserialize;
 use tandem_persistent::entries::{self, NEEDS, TRANSACTION};
 use tandem_raft::core::store::{Change, Store as _};
 use tandem_raft::format::FORMAT;
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
 use tandem_raft::{Entry, Payload};
-use tandem_test_support::mariadb::MariaDb;
 
-use super::moving::on_mysql;
-use super::node::{Node, PROGRAM, cluster, copy, files, list_members, standalone, text};
+use super::node::{PROGRAM, cluster, copy, files, standalone};
 use super::upgrade::{former_cluster, former_program, restart_with};
-
-/// A request, and what the former release answered.
-#[derive(Deserialize)]
-struct Expected {
-    path: String,
-    status: u16,
-    #[serde(default)]
-    contains: Vec<String>,
-    #[serde(default)]
-    lacks: Vec<String>,
-}
-
-/// A data folder of `compat/released`.
-struct Fixture(PathBuf);
-
-impl Fixture {
-    /// Gives the node a copy of the folder with this name.
-    fn copy_to(node: &Node, name: &str) -> Self {
-        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/released/data").join(name);
-        copy(&fixture.join("data"), &node.data());
-        Fixture(fixture)
-    }
-
-    /// Starts the node, which must respond as the former release did.
-    #[track_caller]
-    fn is_served_by(&self, node: &mut Node) {
-        let expected: Vec<Expected> = serde_json::from_slice(&fs::read(self.0.join("expected.json")).unwrap()).unwrap();
-        node.start().until_ready();
-        for Expected { path, status, contains, lacks } in &expected {
-            let (found, body) = node.get(path.strip_prefix("/nacos").unwrap());
-            let is_right = contains.iter().all(|it| body.contains(it)) && !lacks.iter().any(|it| body.contains(it));
-            assert!(found == *status && is_right, "{}: {path}: {found} {body}", self.0.display());
-        }
-    }
-}
-
-#[test]
-fn the_folders_of_former_releases_open_whole() {
-    for (release, format) in
-        [("26ea54e", "format 1 or 2"), ("1f58d26", "format 1 or 2"), ("ee24a25", "format 3"), ("57eccb3", "format 4")]
-    {
-        let (mut node, mut restored) = (Node::new(), Node::new());
-        let fixture = Fixture::copy_to(&node, release);
-        let backup = node.home.path().join("backup");
-        assert!(node.run(&["inspect"]).contains(format));
-        node.run(&["backup", text(&backup)]);
-        fixture.is_served_by(&mut node);
-        node.snapshot();
-        fixture.is_served_by(&mut node);
-        restored.run(&["restore", text(&backup)]);
-        fixture.is_served_by(&mut restored);
-    }
-}
-
-#[test]
-fn the_folder_of_a_former_member_of_nacos_2_opens_whole() {
-    let mut member = Node::new();
-    let fixture = Fixture::copy_to(&member, "57eccb3-member-of-2.3.2");
-    let said = member.run(&["inspect"]);
-    assert!(said.contains("Nacos 2.3.2") && said.contains(" 8 persistent instances"), "{said}");
-    assert_eq!(said.matches("of format 4").count(), 4, "{said}");
-
-    let Some(server) = MariaDb::start() else { return };
-    member.flags = on_mysql(&server, "nacos2");
-    // The other members are gone, and this one has another address.
-    member.run(&["recover"]);
-    list_members(std::slice::from_ref(&member));
-    fixture.is_served_by(&mut member);
-    let (backup, mut restored) = (member.home.path().join("backup"), Node::with(&["-Dtandem.compat=2.3"]));
-    member.run(&["backup", text(&backup)]);
-    restored.run(&["restore", text(&backup)]);
-    fixture.is_served_by(&mut restored);
-}
 
 #[test]
 #[ignore = "needs the program of a former release with the present format"]
@@ -179,7 +102,7 @@ fn a_write_waits_for_a_member_of_an_older_format() {
     for node in &nodes[..2] {
         let (status, said) = node.try_publish("refused", "1");
         assert!(status == 500 && said.contains("is refused") && said.contains(&address), "{said}");
-        node.write("PUT /v1/ns/operator/switches", "entry=healthCheckEnabled&value=false");
+        node.write("PUT /v1/ns/operator/switches", "entry=check&value=false");
     }
     nodes[2].start().until_ready();
     nodes[0].publish("app", "after");
