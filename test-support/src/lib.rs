@@ -5,6 +5,8 @@
 #[cfg(feature = "programs")]
 pub mod browser;
 #[cfg(feature = "programs")]
+mod installed;
+#[cfg(feature = "programs")]
 pub mod mariadb;
 #[cfg(feature = "programs")]
 pub mod postgres;

@@ -6,9 +6,13 @@ use std::process::{Child, Command, Stdio};
 
 use mysql_async::prelude::Queryable as _;
 
+use crate::installed::install_or_copy;
 use crate::process::{Signal, ports, send_signal};
 use crate::wait::{PATIENCE, eventually_ok};
 use crate::{Need, skip};
+
+/// The usual redo log has 96 MiB, which every test would copy.
+const SMALL_LOG: &str = "--loose-innodb-log-file-size=16M";
 
 /// A MariaDB of our own on a free port, killed when dropped. The user `probe` with the password `secret` may change the
 /// database `nacos`, which is empty.
@@ -59,15 +63,15 @@ impl MariaDb {
         // A starting MariaDB removes the temporary files of all others in this folder.
         let temporary = dir.path().join("tmp");
         std::fs::create_dir(&temporary).unwrap();
-        let installed = Command::new(install)
+        let mut installer = Command::new(install);
+        installer
             .env("TMPDIR", &temporary)
             .arg("--no-defaults")
             .args(empty)
+            .arg(SMALL_LOG)
             .arg(format!("--datadir={}", data.display()))
-            .arg(format!("--user={}", user.trim()))
-            .output()
-            .unwrap();
-        assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+            .arg(format!("--user={}", user.trim()));
+        install_or_copy(&mut installer, &data);
         let init = dir.path().join("init.sql");
         let made = "CREATE USER 'probe'@'%' IDENTIFIED BY 'secret';\nCREATE DATABASE nacos;\nGRANT ALL ON nacos.* TO 'probe'@'%';\n";
         std::fs::write(&init, made).unwrap();
@@ -78,6 +82,8 @@ impl MariaDb {
             .args(["--no-defaults", "--bind-address=127.0.0.1", "--skip-name-resolve", "--innodb-buffer-pool-size=16M"])
             // Dozens of nodes may share one server.
             .args(["--loose-mysqlx=OFF", "--max-connections=1000"])
+            // A commit outlasts the kill of the server without a wait for the disk.
+            .args([SMALL_LOG, "--innodb-flush-log-at-trx-commit=2"])
             .args(flags)
             .arg(format!("--datadir={}", data.display()))
             .arg(format!("--user={}", user.trim()))

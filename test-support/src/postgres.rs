@@ -7,6 +7,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use crate::installed::install_or_copy;
 use crate::mariadb::{key_file, missing};
 use crate::process::{Process, Signal, ports, send_signal};
 use crate::wait::until;
@@ -68,11 +69,9 @@ impl Postgres {
             command
         };
         write("password", PASSWORD.as_bytes());
-        let made = command("initdb")
-            .args(["-D", "data", "-U", "probe", "--pwfile=password", "-E", "UTF8", "--no-sync", "--no-locale"])
-            .output()
-            .unwrap();
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        let mut installer = command("initdb");
+        installer.args(["-D", "data", "-U", "probe", "--pwfile=password", "-E", "UTF8", "--no-sync", "--no-locale"]);
+        install_or_copy(&mut installer, &dir.path().join("data"));
         write("data/pg_hba.conf", b"hostssl all all 127.0.0.1/32 scram-sha-256\n");
         write("data/server.crt", &fs::read(key_file("certificate.pem")).unwrap());
         write("data/server.key", &fs::read(key_file("key.pem")).unwrap());
