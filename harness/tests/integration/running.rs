@@ -113,6 +113,7 @@ async fn tls_proxy(node: &str, files: &Path) -> (String, JoinSet<()>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long; .ci/nightly runs it"]
 async fn benchmarks_log_in_over_tls_with_each_protocol_and_show_no_secret() {
     let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/cases/grpc/tls");
     let (cluster, user, certificate) = (guarded().await, User::new(), tls.join("certificate.pem"));
@@ -222,6 +223,16 @@ async fn the_first_403_ends_the_run_and_names_its_cause() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_text_of_a_server_reaches_the_terminal_without_control_characters() {
+    shows_no_control_characters("bench push --samples 1 --rounds 1 --protocol v1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long; .ci/nightly runs it"]
+async fn so_do_its_responses_to_cases() {
+    shows_no_control_characters("conform --recordings-only --case UN22.1 -v").await;
+}
+
+async fn shows_no_control_characters(line: &str) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let server = tokio::spawn(async move {
@@ -235,11 +246,8 @@ async fn the_text_of_a_server_reaches_the_terminal_without_control_characters() 
             let _ = stream.write_all(answer.as_bytes()).await;
         }
     });
-    let user = User::new();
-    for line in ["bench push --samples 1 --rounds 1 --protocol v1", "conform --recordings-only --case UN22.1 -v"] {
-        let (_, said) = user.run(&format!("{line} http://{address}")).await;
-        assert!(said.contains("␛]0;title") && !said.contains(['\x1b', '\x07', '\0', '\r']), "{line}: {said:?}");
-    }
+    let (_, said) = User::new().run(&format!("{line} http://{address}")).await;
+    assert!(said.contains("␛]0;title") && !said.contains(['\x1b', '\x07', '\0', '\r']), "{line}: {said:?}");
     server.abort();
 }
 
@@ -322,21 +330,27 @@ async fn leaves_nothing(target: &str, bench: &str, [short, long]: [&str; 2], sho
     tokio::join!(ends(&[None]), ends(&[Some(Signal::INT), Some(Signal::KILL)]));
 }
 
+const SAMPLES: [&str; 2] = ["--samples 2 --rounds 1", "--samples 10000 --rounds 1"];
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_used_server_is_the_same_after_benchmarks_however_they_end() {
-    let samples = ["--samples 2 --rounds 1", "--samples 10000 --rounds 1"];
+async fn a_used_server_is_the_same_after_a_benchmark_however_it_ends() {
+    leaves_nothing("tandem", "push", SAMPLES, "-push-latency-").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long; .ci/nightly runs it"]
+async fn so_it_is_after_every_other_benchmark() {
     let short_ones = async {
         let load = "--kind query --kind read --protocol v1 --max-rate 1000 --rounds 1 --duration";
         leaves_nothing("tandem", "load", [&format!("{load} 1s"), &format!("{load} 60s")], "-fixture-").await;
-        leaves_nothing("tandem", "push", samples, "-push-latency-").await;
-        leaves_nothing("tandem", "config", samples, "-config-").await;
+        leaves_nothing("tandem", "config", SAMPLES, "-config-").await;
         let bursts = ["--instances 50 --services 5 --rounds 1", "--instances 50 --services 5 --rounds 1000"];
         leaves_nothing("tandem", "burst", bursts, "-burst-").await;
         let writes = ["--max-rate 2000 --rounds 1 --reads 1 --duration 1s --transfers 1", "--max-rate 2000 --reads 0"];
         leaves_nothing("tandem", "persistent", writes, "-cp-").await;
     };
     let of_clusters = async {
-        leaves_nothing("2xtandem", "latency", samples, "-sync-latency-").await;
+        leaves_nothing("2xtandem", "latency", SAMPLES, "-sync-latency-").await;
         leaves_nothing("2xtandem", "agreement", ["--ops 60 --no-pairs --watch 1s", "--no-pairs"], "-agree-").await;
     };
     let of_sizes = async {

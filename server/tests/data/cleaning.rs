@@ -11,8 +11,8 @@ use super::node::{Node, standalone_with};
 use super::relay::{Relay, behind_relays};
 
 at_both_kinds!(
-    a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing,
-    the_services_of_a_member_that_nobody_can_call_move_to_the_others
+    a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing (both at night),
+    the_services_of_a_member_that_nobody_can_call_move_to_the_others (nacos2 at night),
 );
 
 /// Settings outlast their instances by a second.

@@ -14,7 +14,11 @@ use tandem_test_support::sweep;
 use super::kinds::Kind;
 use super::node::{Node, copy, files, standalone, start_cluster};
 
-at_both_kinds!(a_cluster_heals_missing_files, a_cluster_heals_files_that_are_cut_short, a_cluster_heals_changed_files);
+at_both_kinds!(
+    a_cluster_heals_missing_files (nacos2 at night),
+    a_cluster_heals_files_that_are_cut_short (nacos2 at night),
+    a_cluster_heals_changed_files (nacos2 at night),
+);
 
 #[derive(Debug, Clone, Copy)]
 enum Way {

@@ -6,9 +6,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use rand::SeedableRng as _;
+use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::ports;
+use tandem_test_support::sweep;
 
 use super::clients::grpc::Client;
 use super::clients::{Api, PASSWORD, closing};
@@ -67,6 +70,7 @@ async fn connect(nodes: &[Node], ports: std::ops::Range<u16>) -> Vec<Client> {
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn under_load_no_write_is_lost_and_no_list_lacks_a_client() {
     let _cores = LOAD.write();
     let Some(server) = MariaDb::start() else { return };
@@ -232,9 +236,10 @@ fn logins_and_rights_stay_and_then_the_members_come_from_dns() {
 
 #[test]
 fn any_member_may_die_at_any_stage() {
-    let _cores = LOAD.write();
+    let _cores = sweep::size(false, true).then(|| LOAD.write());
     let Some(server) = MariaDb::start() else { return };
     let cases = [0, 2].into_iter().flat_map(|victim| ["frozen", "decided", "finished"].map(|stage| (victim, stage)));
+    let cases = sweep::sample(cases, 1, &mut SmallRng::seed_from_u64(1)).into_iter();
     let run = |victim: usize, fatal: &str| {
         let flags = [on_mysql(&server, &format!("{fatal}{victim}")), vec![STATED.to_owned()]].concat();
         let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });

@@ -9,7 +9,9 @@ use super::health::relayed_cluster;
 use super::kinds::Kind;
 use super::node::Node;
 
-at_both_kinds!(a_member_that_starts_with_old_settings_checks_nothing);
+at_both_kinds!(
+    a_member_that_starts_with_old_settings_checks_nothing (nacos2 at night),
+);
 
 /// So many that every member owns one, whether services or addresses have owners.
 const INSTANCES: usize = 40;
@@ -69,6 +71,7 @@ fn a_member_that_starts_with_old_settings_checks_nothing(kind: &Kind) {
 
 /// Such a cluster has the settings in one Raft group and the health in another.
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn a_member_of_nacos_2_that_has_missed_new_settings_stores_no_result() {
     let Some(kind) = Kind::nacos2() else { return };
     let (nodes, [raft, _others @ ..]) = relayed_cluster(&kind, &[""; 0]);

@@ -19,22 +19,24 @@ pub(super) enum Kind {
     Nacos2(Arc<MariaDb>),
 }
 
-/// Makes two tests of each function that takes a [`Kind`].
+/// Makes two tests of each function that takes a [`Kind`]. `(nacos2 at night)` after its name leaves the second test to
+/// `.ci/nightly`, and `(both at night)` both.
 macro_rules! at_both_kinds {
-    ($($test:ident),+ $(,)?) => {
+    ($($test:ident $(($which:ident at night))?),+ $(,)?) => {
         mod own {
-            $(#[test]
-            fn $test() {
+            $(at_both_kinds!(@test own $($which)?, fn $test() {
                 super::$test(&crate::kinds::Kind::Own);
-            })+
+            });)+
         }
         mod nacos2 {
-            $(#[test]
-            fn $test() {
+            $(at_both_kinds!(@test nacos2 $($which)?, fn $test() {
                 crate::kinds::Kind::nacos2().inspect(super::$test);
-            })+
+            });)+
         }
     };
+    (@test own nacos2, $test:item) => { #[test] $test };
+    (@test $kind:ident, $test:item) => { #[test] $test };
+    (@test $kind:ident $which:ident, $test:item) => { #[test] #[ignore = "takes long; .ci/nightly runs it"] $test };
 }
 
 impl Kind {

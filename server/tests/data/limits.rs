@@ -186,12 +186,14 @@ fn the_embedded_database_keeps_what_it_acknowledges() {
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn mysql_keeps_what_it_acknowledges() {
     let Some(server) = MariaDb::start() else { return };
     keeps_what_it_acknowledges(database_of("2.5", &server), 2);
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn postgres_keeps_what_it_acknowledges() {
     let Some(server) = Postgres::start() else { return };
     drop(standalone_with(server.flags()));

@@ -5,8 +5,7 @@ use tandem_test_support::postgres::Postgres;
 
 use super::clients::{Api, PASSWORD, closing};
 use super::moving::on_mysql;
-use super::node::{Node, PROGRAM, standalone, standalone_with};
-use super::upgrade::former_program;
+use super::node::{Node, standalone, standalone_with, text};
 
 fn tag_content(number: usize) -> String {
     format!("{number:x}").repeat(10_000_000)
@@ -24,6 +23,7 @@ fn serves_tags(node: &Node, count: usize) {
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn releases_that_no_query_can_hold_are_served() {
     let mut node = standalone();
     publish_tags(&node, 7);
@@ -32,16 +32,31 @@ fn releases_that_no_query_can_hold_are_served() {
     serves_tags(&node, 7);
 }
 
+/// Tandem 0.1.0 and official nodes accept that many.
 #[test]
-#[ignore = "needs the program of a former release"]
-fn releases_of_a_former_release_are_served_beyond_the_limit() {
-    let mut node = Node { program: former_program(), ..Node::new() };
-    node.start().until_ready();
-    publish_tags(&node, 15);
-    node.program = PROGRAM.into();
-    node.start().until_ready();
-    serves_tags(&node, 15);
-    assert!(node.try_publish("big", "x&tag=more").1.contains("at most 128 MiB"));
+#[ignore = "takes long; .ci/nightly runs it"]
+fn stored_releases_beyond_the_limit_are_served() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut shared = standalone_with(on_mysql(&server, "nacos"));
+    shared.publish("big", "old");
+    shared.kill();
+    for number in 0..15 {
+        let content = format!("REPEAT('{number:x}', 10000000)");
+        server.sql(&format!(
+            "INSERT INTO nacos.config_info_tag (data_id, group_id, tag_id, content, md5) \
+             VALUES ('big', 'G', 't{number}', {content}, MD5({content}))"
+        ));
+    }
+    shared.start().until_ready();
+    let backup = shared.home.path().join("backup");
+    shared.run(&["backup", text(&backup)]);
+    let mut embedded = Node::new();
+    embedded.run(&["restore", text(&backup)]);
+    embedded.start().until_ready();
+    for node in [&shared, &embedded] {
+        serves_tags(node, 15);
+        assert!(node.try_publish("big", "x&tag=more").1.contains("at most 128 MiB"));
+    }
 }
 
 #[test]

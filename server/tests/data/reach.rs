@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use regex::{Regex, RegexSet};
 use serde_json::{Value, json};
 use tandem_server::http::routes::{self, Family, Route};
+use tandem_test_support::sweep;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, encoded};
 use super::node::FORM;
@@ -303,15 +304,18 @@ fn stays_within(resources: &[&str], own: Thing, foreign: &[Thing]) {
 
 #[test]
 fn the_rights_to_one_namespace() {
-    stays_within(&["own:*:*"], ["own", "G", "d"], &[["other", "G", "d"], ["", "G", "d"]]);
+    let foreign = [["other", "G", "d"], ["", "G", "d"]];
+    stays_within(&["own:*:*"], ["own", "G", "d"], &foreign[..sweep::size(1, 2)]);
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn the_rights_to_one_group() {
     stays_within(&["own:G:*"], ["own", "G", "d"], &[["own", "GH", "d"], ["own", "DEFAULT_GROUP", "d"]]);
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn the_rights_to_one_name() {
     stays_within(&["own:G:config/d", "own:G:naming/d"], ["own", "G", "d"], &[["own", "G", "de"], ["other", "G", "d"]]);
 }

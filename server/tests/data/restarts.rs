@@ -16,11 +16,11 @@ use super::relay::behind_relays;
 at_both_kinds!(
     no_registration_fails_while_a_member_restarts,
     a_client_that_has_moved_from_a_dead_member_can_deregister,
-    members_have_one_id_and_compare_their_replicas,
+    members_have_one_id_and_compare_their_replicas (nacos2 at night),
     a_backup_without_a_quorum_says_so,
     the_only_copy_is_kept_when_a_majority_loses_its_disks,
-    a_running_leader_that_the_others_no_longer_list_leaves_the_voters,
-    a_removed_leader_passes_over_a_voter_whose_raft_port_hangs,
+    a_running_leader_that_the_others_no_longer_list_leaves_the_voters (nacos2 at night),
+    a_removed_leader_passes_over_a_voter_whose_raft_port_hangs (nacos2 at night),
 );
 
 fn anybody(node: &Node) -> Api<'_> {

@@ -15,11 +15,11 @@ use super::kinds::Kind;
 use super::node::{Node, PROGRAM, files, start_cluster, text, tool};
 
 at_both_kinds!(
-    in_a_restore,
-    in_a_recovery,
-    in_scaling_up_and_down,
-    in_an_upgrade,
-    members_with_their_former_data_stop_beside_a_restored_node_in_any_order,
+    in_a_restore (nacos2 at night),
+    in_a_recovery (nacos2 at night),
+    in_scaling_up_and_down (nacos2 at night),
+    in_an_upgrade (nacos2 at night),
+    members_with_their_former_data_stop_beside_a_restored_node_in_any_order (nacos2 at night),
 );
 
 /// How long the operator waits for a node before going on.

@@ -25,6 +25,7 @@ pub(crate) async fn empty(database: &Database) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long; .ci/nightly runs it"]
 async fn the_recordings_hold_on_postgresql() {
     let Some(server) = Postgres::start() else { return };
     config::replay(storage(&server.flags())).await;
@@ -40,6 +41,7 @@ async fn the_recordings_hold_on_mysql_with_tls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long; .ci/nightly runs it"]
 async fn nodes_on_one_postgresql_serve_the_same() {
     let Some(server) = Postgres::start() else { return };
     let cluster = config::Cluster::start(&server.flags());

@@ -9,6 +9,7 @@ use crate::node::{Node, text};
 const APP: &str = "ns=dev&group=DEFAULT_GROUP&dataId=app.yaml";
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn an_administrator_does_every_task_and_a_reader_changes_nothing() {
     let node = closed_node(&[]);
     let Some(mut tab) = Tab::open(&node) else { return };

@@ -28,7 +28,9 @@ fn a_stored_page_runs_no_script_in_the_browser_of_an_administrator() {
     }
 }
 
-at_both_kinds!(a_logout_ends_that_login_at_every_member_and_no_other);
+at_both_kinds!(
+    a_logout_ends_that_login_at_every_member_and_no_other (nacos2 at night),
+);
 
 fn a_logout_ends_that_login_at_every_member_and_no_other(kind: &Kind) {
     let mut nodes = kind.cluster_with(&closing(&[PASSWORD]));

@@ -161,6 +161,7 @@ fn address(port: u16) -> SocketAddr {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long; .ci/nightly runs it"]
 async fn nodes_join_leave_and_return_with_their_disks_while_no_request_fails() {
     let mut cluster = Cluster::new(Kind::Discovered);
     let load = cluster.load().await;
@@ -205,6 +206,7 @@ fn own_members_restart_join_and_leave_while_no_request_fails() {
 }
 
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn members_from_nacos_2_restart_join_and_leave_while_no_request_fails() {
     let Some(kind) = Kind::nacos2() else { return };
     listed_members_restart_join_and_leave_while_no_request_fails(kind);
