@@ -139,6 +139,15 @@ no_unlinted_language() {
   fi
 }
 
+# Fails for a crate without a row of its own in .ci/groups.txt, and for a row with an unknown group.
+every_crate_has_groups() {
+  local crates known named
+  crates=$(git ls-files '*/Cargo.toml' | grep -v benches/launcher | sed 's/Cargo.toml$/*/')
+  known=$(.ci/nightly --list | cut -d' ' -f1) || return
+  named=$(awk '!/^#/ { for (i = 2; i <= NF; i++) if ($i != "-") print $i }' .ci/groups.txt)
+  ! grep -vxFf <(cut -d' ' -f1 .ci/groups.txt) <<<"$crates" && ! grep -vxF "$known" <<<"$named"
+}
+
 # Fails for a tracked file above 2 MB, or a tree above 20 MB.
 light_tree() {
   git ls-tree -r --long HEAD | awk '{ sum += $4 } $4 > 2e6 { print $5 " has " $4 " bytes"; large = 1 }
@@ -156,4 +165,5 @@ nothing_left() {
     return 1
   fi
 }
-export -f install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript lint_python no_unlinted_language nothing_left
+export -f every_crate_has_groups install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript lint_python
+export -f no_unlinted_language nothing_left

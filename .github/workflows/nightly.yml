@@ -23,7 +23,7 @@ jobs:
       - id: list
         run: |
           echo "::warning::The groups chart and kubernetes do not run on hosted runners"
-          echo "groups=$(.ci/nightly --list | jq -Rnc '[inputs] - ["chart", "kubernetes"]')" >>"$GITHUB_OUTPUT"
+          echo "groups=$(.ci/nightly --list | cut -d' ' -f1 | jq -Rnc '[inputs] - ["chart", "kubernetes"]')" >>"$GITHUB_OUTPUT"
 
   group:
     needs: list
