@@ -27,6 +27,8 @@ pub(super) struct Spell<'a> {
     pub(super) seated: Option<(Us, &'a str)>,
     /// When each official node that the fault has restarted loaded the clients of another member.
     pub(super) loaded: HashMap<usize, Us>,
+    /// When which node of Nacos 2.2 has dropped a live client after this replacement.
+    pub(super) drops: Vec<(Us, usize)>,
     /// The checks of the rehearsal that failed after this replacement: time, line and words.
     pub(super) failed_checks: Vec<(Us, Line, &'a str)>,
 }
@@ -231,6 +233,7 @@ fn spells(events: &[Event]) -> Vec<Spell<'_>> {
                 proofs: Vec::new(),
                 seated: None,
                 loaded: HashMap::new(),
+                drops: Vec::new(),
                 failed_checks: Vec::new(),
             }),
             Event::Healed { at, fault } if let Some(spell) = numbered(&mut spells, *fault) => {
@@ -245,6 +248,9 @@ fn spells(events: &[Event]) -> Vec<Spell<'_>> {
             }
             Event::SnapshotLoaded { at, fault, node } if let Some(spell) = numbered(&mut spells, *fault) => {
                 spell.loaded.insert(*node, *at);
+            }
+            Event::ClientDropped { at, fault, node } if let Some(spell) = numbered(&mut spells, *fault) => {
+                spell.drops.push((*at, *node));
             }
             Event::CheckFailed { at, fault, what } if let Some(spell) = numbered(&mut spells, *fault) => {
                 spell.failed_checks.push((*at, line, what));
@@ -269,6 +275,7 @@ pub(super) fn latest(event: &Event) -> Us {
         | Event::Proof { at, .. }
         | Event::NodeReplaced { at, .. }
         | Event::SnapshotLoaded { at, .. }
+        | Event::ClientDropped { at, .. }
         | Event::CheckFailed { at, .. }
         | Event::GaveUp { at, .. } => *at,
         Event::Fault(it) => it.at,
@@ -294,6 +301,7 @@ fn describe(event: &Event) -> String {
         }
         Event::NodeReplaced { fault, by, .. } => format!("fault {fault} had an effect: {by} has taken the seat"),
         Event::SnapshotLoaded { node, .. } => format!("node {node} has loaded the clients of another member"),
+        Event::ClientDropped { node, .. } => format!("node {node} has dropped a live client of another one"),
         Event::CheckFailed { what, .. } => format!("a check failed: {what}"),
         Event::Op(op) => {
             let what = match op.kind {

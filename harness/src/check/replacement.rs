@@ -2,19 +2,20 @@
 //!
 //! For *no-lost-instance*, every look counts then. A look has a *gap* if it lacks an instance that has been owed for the
 //! [settling time](super::lifetimes::settling_time), or shows it as unhealthy. Official nodes that replace each other have
-//! three kinds of gap. A gap is excused only for the instances of the official node that causes it:
+//! four kinds of gap. A gap is excused only for the instances of the official node that causes it:
 //!
 //! | an official node | the gap | lasts until |
 //! |---|---|---|
 //! | stops | the instances of its connections are missing | [`SPREAD`] after their client has registered again |
 //! | starts | the HTTP clients that it owns expire, because it takes no heartbeats yet | [`RENEWAL`] after it answers |
 //! | hangs | the same | [`RENEWAL`] after a look that it has left unanswered for [`HANG`] |
+//! | of 2.2 drops a live client | that node lacks instances of other official nodes | [`RESENT`] after its log says so |
 //!
 //! For *agreement*, a check of the rehearsal that has failed is a violation.
 
 use std::collections::BTreeSet;
 
-use super::finding::{Finding, when};
+use super::finding::{Figure, Finding, when};
 use super::history_index::{HistoryIndex, Spell};
 use super::looks::Seen;
 use super::origin;
@@ -28,6 +29,12 @@ pub(crate) const RENEWAL: Us = 20_000_000;
 
 /// A node that answers nothing for so long misses a heartbeat of most of its clients.
 const HANG: Us = 4_000_000;
+
+/// The next verification is due within 5 s, and has the client sent again.
+const RESENT: Us = 5_000_000 + SPREAD;
+
+/// The harness reads the logs twice a second, so a look can notice a drop first.
+const LOG_DELAY: Us = 1_000_000;
 
 fn replacements<'a, 'b>(history: &'b HistoryIndex<'a>) -> impl Iterator<Item = &'b Spell<'a>> {
     history.faults.iter().filter(|it| it.fault.kind == "become" && history.has_later_nacos)
@@ -50,7 +57,9 @@ pub(super) fn gaps(history: &HistoryIndex<'_>, finding: &mut Finding) -> Option<
             let missing = look.short(history.settled).map(|it| (history.instance(service, it), true));
             let unhealthy = look.unhealthy.iter().map(|it| (history.instance(service, *it), false));
             for (instance, is_missing) in missing.chain(unhealthy.filter(|it| history.is_owed(it.0, look))) {
-                if is_missing && is_withdrawn(history, instance, look) || has_no_owner(history, instance, look.sent) {
+                let is_taken_away =
+                    || is_withdrawn(history, instance, look) || is_dropped(history, node, instance, look);
+                if is_missing && is_taken_away() || has_no_owner(history, instance, look.sent) {
                     excused.insert(look.line);
                 } else if reported.insert(instance) {
                     finding.of_tandem += 1;
@@ -65,7 +74,21 @@ pub(super) fn gaps(history: &HistoryIndex<'_>, finding: &mut Finding) -> Option<
             }
         }
     }
+    let drops = replacements(history).map(|spell| spell.drops.len()).sum::<usize>();
+    if drops > 0 {
+        finding.figures.push(Figure::new("live clients that Nacos 2.2 dropped", "1", vec![drops as f64]));
+    }
     Some(excused.len())
+}
+
+/// Whether this node has just dropped a live client, and the instance is of another official node.
+fn is_dropped(history: &HistoryIndex<'_>, node: usize, instance: u32, look: &Seen<'_>) -> bool {
+    let mut drops = replacements(history).flat_map(|spell| &spell.drops);
+    drops.any(|&(at, dropping)| dropping == node && at <= look.done + LOG_DELAY && look.sent <= at + RESENT)
+        && history
+            .holders(instance, look.sent)
+            .last()
+            .is_some_and(|&(_, holder)| holder != node && !history.was_tandem(holder, look.sent))
 }
 
 /// Whether the client had its connection at an official node that has stopped, and has only just registered again.

@@ -23,10 +23,22 @@ impl LogMark {
 
     /// The text written since the mark; `None` when it cannot be read.
     pub(crate) fn written_since(&self) -> Option<String> {
+        Some(String::from_utf8_lossy(&self.bytes_since()?).into_owned())
+    }
+
+    /// The whole lines written since the mark, which moves behind them.
+    pub(crate) fn take_lines(&mut self) -> String {
+        let mut bytes = self.bytes_since().unwrap_or_default();
+        bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1));
+        self.end += bytes.len() as u64;
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    fn bytes_since(&self) -> Option<Vec<u8>> {
         let mut file = File::open(&self.file).ok()?;
         file.seek(SeekFrom::Start(self.end)).ok()?;
         let mut bytes = Vec::new();
         file.take(LOG_BYTES_MAX).read_to_end(&mut bytes).ok()?;
-        Some(String::from_utf8_lossy(&bytes).into_owned())
+        Some(bytes)
     }
 }

@@ -178,8 +178,8 @@ impl Node {
         ![NodeKind::Tandem, NodeKind::Url].contains(&self.kind) && !self.version.starts_with("3.")
     }
 
-    /// Whether gRPC clients must register persistent instances over HTTP, as before Nacos 2.3.
-    pub(crate) fn lacks_persistent_requests(&self) -> bool {
+    /// Whether this is an official node of 2.0 to 2.2. Its gRPC clients must register persistent instances over HTTP.
+    pub(crate) fn is_nacos_2_before_2_3(&self) -> bool {
         self.kind == NodeKind::Nacos && ["2.0.", "2.1.", "2.2."].iter().any(|it| self.version.starts_with(it))
     }
 }

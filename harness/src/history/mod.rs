@@ -73,6 +73,15 @@ pub enum Event {
         /// Position of the node.
         node: usize,
     },
+    /// In a cluster of Nacos 2.2 without Tandem nodes, a node has dropped a live gRPC client of another one.
+    ClientDropped {
+        /// Time at which its log said so.
+        at: Us,
+        /// Number of the fault that is the latest replacement.
+        fault: usize,
+        /// Position of the node.
+        node: usize,
+    },
     /// A check of the rehearsal has failed.
     CheckFailed {
         /// Time of the check.

@@ -316,7 +316,7 @@ impl Clients {
                     pause: spec.pause.get(),
                 },
                 servers: all.clone(),
-                writes_over_http: cluster.nodes.iter().any(Node::lacks_persistent_requests),
+                writes_over_http: cluster.nodes.iter().any(Node::is_nacos_2_before_2_3),
                 population: spread("kept", spec.registers),
                 recorder: clients.recorder.clone(),
                 seed: context.seed,

@@ -116,6 +116,13 @@ impl Applications {
         &self.services
     }
 
+    /// The services of the clients that speak gRPC.
+    pub(super) fn grpc_services(&self) -> Vec<String> {
+        let running = self.running.lock();
+        let of_grpc = running.iter().zip(&self.services).filter(|(application, _)| application.speaks_grpc);
+        of_grpc.map(|(_, service)| service.clone()).collect()
+    }
+
     /// Ends the stay of the clients, which then register and publish once more. Returns all that went wrong.
     pub(super) async fn end(&self) -> Vec<String> {
         let running = std::mem::take(&mut *self.running.lock());

@@ -1,14 +1,15 @@
 //! The operator's own data: a service with settings and persistent instances, and one with HTTP clients. In these and in the
 //! service of each application, the first instance serves and the second one is offline. That must outlast every replacement.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
 use http::Method;
+use parking_lot::Mutex;
 use serde::Deserialize;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{SPREAD_LIMIT, within};
 use crate::client::call::Expect;
@@ -54,6 +55,8 @@ pub(super) struct Estate {
     busy: String,
     /// The services with an offline instance.
     services: Vec<String>,
+    /// From when a bug of official nodes puts the offline instance of a service back.
+    returns: Mutex<HashMap<String, Instant>>,
 }
 
 impl Estate {
@@ -62,7 +65,7 @@ impl Estate {
         let [stored, of_http, busy] = ["stored", "http", "busy"].map(|it| format!("{tag}-{it}"));
         let services = [stored.clone(), of_http.clone()].into_iter().chain(applications.iter().cloned()).collect();
         let nodes = cluster.nodes.iter().map(|it| it.client()).collect();
-        let estate = Self { nodes, tag: tag.to_owned(), stored, of_http, busy, services };
+        let estate = Self { nodes, tag: tag.to_owned(), stored, of_http, busy, services, returns: Mutex::default() };
         // Official nodes refuse a write for some seconds after their start, and until they know the one before.
         let write = async |method: Method, path: &str, query: &[(&str, &str)]| {
             within(SPREAD_LIMIT, || async { estate.ask(0, method.clone(), path, query).await.map(drop) }).await
@@ -108,6 +111,13 @@ impl Estate {
                 }
             }
             sleep(WATCH_PAUSE).await;
+        }
+    }
+
+    /// Lets the offline instances of these services return to service from that time on.
+    pub(super) fn expect_return(&self, services: Vec<String>, from: Instant) {
+        for service in services {
+            self.returns.lock().entry(service).or_insert(from);
         }
     }
 
@@ -181,7 +191,11 @@ impl Estate {
     /// The ports of the instances in service, with `!` if one is unhealthy.
     async fn listed(&self, node: usize, service: &str) -> Result<String> {
         let list = self.ask(node, Method::GET, "/v1/ns/instance/list", &[("serviceName", service)]).await?;
-        let hosts = serde_json::from_str::<List>(&list)?.hosts.into_iter().filter(|it| it.enabled);
+        let mut hosts = serde_json::from_str::<List>(&list)?.hosts;
+        if self.returns.lock().get(service).is_some_and(|from| *from <= Instant::now()) {
+            hosts.retain(|host| host.port.to_string() != OFFLINE.1);
+        }
+        let hosts = hosts.into_iter().filter(|it| it.enabled);
         let ports: BTreeSet<_> = hosts.map(|it| format!("{}{}", it.port, if it.healthy { "" } else { "!" })).collect();
         Ok(Vec::from_iter(ports).join(" "))
     }

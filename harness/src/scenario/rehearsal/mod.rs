@@ -3,10 +3,12 @@
 //!
 //! - `estate`: the operator's own data, with offline instances
 //! - `applications`: official Java clients that stay through the run; `connections`: moves them between nodes
+//! - `drops`: notices a bug of Nacos 2.2
 //! - `settings`: the copy of an operator's settings
 
 mod applications;
 mod connections;
+mod drops;
 mod estate;
 mod settings;
 
@@ -15,12 +17,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use self::applications::Applications;
 pub(crate) use self::applications::Program;
+use self::drops::{DropWatch, Dropped};
 use self::estate::{Estate, SERVING};
 pub(crate) use self::settings::Settings;
 use crate::check::RENEWAL;
@@ -34,6 +38,12 @@ const SPREAD_LIMIT: Duration = Duration::from_secs(40);
 
 /// Time in which a node has announced its last publish. An official node that stops announces nothing any more.
 const ANNOUNCED: Duration = Duration::from_secs(2);
+
+/// Time between two looks at the logs of the nodes.
+const LOG_PAUSE: Duration = Duration::from_millis(500);
+
+/// Time from the end of a client until official nodes delete an operator's changes to its instances, less [`LOG_PAUSE`].
+const CHANGES_KEPT: Duration = Duration::from_secs(60).saturating_sub(LOG_PAUSE);
 
 /// Who goes with a rehearsal.
 #[derive(Default)]
@@ -59,6 +69,9 @@ pub(super) struct Rehearsal {
     inspections: Option<mpsc::Sender<Inspection>>,
     /// Number of the fault that is the latest replacement.
     replacement: AtomicUsize,
+    /// The nodes since that replacement.
+    nodes: Mutex<Vec<Node>>,
+    drops: Mutex<DropWatch>,
 }
 
 impl Rehearsal {
@@ -71,12 +84,48 @@ impl Rehearsal {
     ) -> Result<Self> {
         let applications = Applications::start(cluster, programs, tag).await?;
         let estate = Estate::create(cluster, tag, applications.services()).await?;
-        Ok(Self { recorder, configs, estate, applications, inspections, replacement: AtomicUsize::new(0) })
+        Ok(Self {
+            recorder,
+            configs,
+            estate,
+            applications,
+            inspections,
+            replacement: AtomicUsize::new(0),
+            nodes: Mutex::default(),
+            drops: Mutex::default(),
+        })
     }
 
-    /// Watches the offline instances until `over` is cancelled.
+    /// Watches the offline instances and the logs until `over` is cancelled.
     pub(super) async fn watch(self: Arc<Self>, over: CancellationToken) {
-        over.run_until_cancelled(self.estate.watch(|what| self.failed(what))).await;
+        let offline = self.estate.watch(|what| self.failed(what));
+        over.run_until_cancelled(futures::future::join(offline, self.watch_drops())).await;
+    }
+
+    /// Records the clients that Nacos 2.2 drops. That also ends the offline state of an application's instance.
+    async fn watch_drops(&self) {
+        loop {
+            sleep(LOG_PAUSE).await;
+            let dropped = self.drops.lock().dropped();
+            let noticed = Instant::now();
+            let fault = self.replacement.load(Ordering::Relaxed);
+            for Dropped { node, .. } in &dropped {
+                self.recorder.add(Event::ClientDropped { at: self.recorder.now(), fault, node: *node });
+            }
+            if self.is_of_an_application(&dropped).await {
+                self.estate.expect_return(self.applications.grpc_services(), noticed + CHANGES_KEPT);
+            }
+        }
+    }
+
+    async fn is_of_an_application(&self, dropped: &[Dropped]) -> bool {
+        if dropped.is_empty() {
+            return false;
+        }
+        let nodes = self.nodes.lock().clone();
+        let lists = futures::future::join_all(nodes.iter().map(connections::at)).await;
+        let of_applications: Vec<String> = lists.into_iter().flatten().flatten().collect();
+        dropped.iter().any(|client| of_applications.contains(&client.connection))
     }
 
     /// Prepares the stop of a node, which the fault of this number replaces.
@@ -95,6 +144,8 @@ impl Rehearsal {
     /// Notes that another process has taken the seat.
     pub(super) fn seated(&self, cluster: &Cluster, node: usize) {
         self.spare(None);
+        self.nodes.lock().clone_from(&cluster.nodes);
+        *self.drops.lock() = DropWatch::of(&cluster.nodes);
         self.applications.withdrawals.end(applications::RETURN);
         let members: Vec<_> = cluster.nodes.iter().map(|it| it.address.as_str()).collect();
         let owner = responsible(&format!("{}:{}", SERVING.0, SERVING.1), &members);
