@@ -136,11 +136,13 @@ fn add(sum: &mut Outcome, one: Outcome) {
     sum.changes += one.changes;
 }
 
-/// `RAFT_WORLDS` sets the number of worlds.
+/// `RAFT_WORLDS` sets the number of worlds, and `RAFT_FIRST` the first seed.
 #[test]
 fn troubled_worlds_keep_every_promise() {
     let worlds = std::env::var("RAFT_WORLDS").map_or(sweep::size(400, 1_500), |worlds| worlds.parse().unwrap());
-    let sum = run_all(0..worlds, None, false).unwrap_or_else(|(seed, violation)| panic!("seed {seed}: {violation:?}"));
+    let first = std::env::var("RAFT_FIRST").map_or(0, |seed| seed.parse().unwrap());
+    let sum = run_all(first..first + worlds, None, false)
+        .unwrap_or_else(|(seed, violation)| panic!("seed {seed}: {violation:?}"));
     println!("{sum:?}");
     // A simulation without enough events proves nothing.
     assert!(sum.writes > 20 * worlds && sum.reads > 6 * worlds && sum.elections > 2 * worlds, "{sum:?}");
