@@ -1,9 +1,9 @@
-//! Tests with short timeouts, which other tests would make them miss. Cargo runs one test program at a time, and this one
-//! runs one test at a time, so no other test waits for them.
+//! Tests with short timeouts, which other tests would make them miss. Cargo runs one test program at a time, so no
+//! other test waits for them.
 
 #![allow(clippy::unwrap_used, reason = "a test panics where it fails, in its helpers as well")]
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 mod agreement;
 mod capacity;
@@ -12,8 +12,14 @@ mod capacity;
 mod common;
 mod nemesis;
 
+static MACHINE: RwLock<()> = RwLock::new(());
+
 /// Keeps the other tests of this program from running.
-fn alone() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock()
+fn alone() -> RwLockWriteGuard<'static, ()> {
+    MACHINE.write()
+}
+
+/// For a test that only waits for conditions. Such tests run side by side, while none runs [`alone`].
+fn beside_others() -> RwLockReadGuard<'static, ()> {
+    MACHINE.read_recursive()
 }

@@ -13,7 +13,7 @@ use tandem::cluster::{Cluster, LaunchOptions, Network, launch};
 use tandem_test_support::wait::eventually_ok;
 use tandem_test_support::{Need, skip};
 
-use crate::alone;
+use crate::{alone, beside_others};
 
 /// Generous, for a machine that is busy with other tests.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -29,7 +29,6 @@ where
     if let Err(why) = network::check() {
         return skip(Need::Namespaces, why);
     }
-    let _alone = alone();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(network::inside(test)).unwrap();
 }
@@ -80,6 +79,7 @@ async fn wait_until_all_show(clients: &[NacosClient], service: &str, instance: &
 
 #[test]
 fn a_partition_keeps_what_is_registered_on_one_side_from_the_other_until_it_heals() {
+    let _beside = beside_others();
     with_namespaces(async |side| {
         let mut cluster = launched("3xtandem", side).await;
         let clients = clients(&cluster);
@@ -106,6 +106,7 @@ fn a_partition_keeps_what_is_registered_on_one_side_from_the_other_until_it_heal
 
 #[test]
 fn a_delayed_link_delays_what_is_sent_over_it_and_nothing_else() {
+    let _alone = alone();
     with_namespaces(async |side| {
         let mut cluster = launched("3xtandem", side).await;
         let clients = clients(&cluster);
@@ -136,6 +137,7 @@ async fn done(cluster: &mut Cluster, action: Action) {
 
 #[test]
 fn every_fault_of_a_process_is_proven() {
+    let _beside = beside_others();
     with_namespaces(async |side| {
         let mut cluster = launched("3xtandem", side).await;
         let nodes = vec![1];
@@ -156,6 +158,7 @@ fn every_fault_of_a_process_is_proven() {
 
 #[test]
 fn a_data_folder_can_be_full_read_only_and_lost() {
+    let _beside = beside_others();
     with_namespaces(async |side| {
         let mut cluster = launched("3xtandem", side).await;
         let nodes = vec![0, 2];
@@ -177,6 +180,7 @@ fn a_data_folder_can_be_full_read_only_and_lost() {
 
 #[test]
 fn the_clock_of_one_node_jumps_and_comes_back() {
+    let _beside = beside_others();
     if let Err(why) = find_library() {
         return skip(Need::Faketime, why);
     }
@@ -193,6 +197,7 @@ fn the_clock_of_one_node_jumps_and_comes_back() {
 
 #[test]
 fn what_cannot_be_done_is_said_beforehand() {
+    let _beside = beside_others();
     with_namespaces(async |_side| {
         let node = |port: u16| tandem::cluster::Node {
             kind: tandem::cluster::NodeKind::Url,
@@ -224,6 +229,7 @@ fn what_cannot_be_done_is_said_beforehand() {
 
 #[test]
 fn the_switch_carries_thousands_of_instances() {
+    let _alone = alone();
     with_namespaces(async |side| {
         let cluster = launched("3xtandem", side).await;
         let clients = clients(&cluster);
