@@ -8,18 +8,12 @@ fn main() {
     let commit = match std::env::var("TANDEM_COMMIT").unwrap_or_default().as_str() {
         // A stamp that follows the checkout would compile both programs and their tests again after every commit.
         "" if std::env::var("PROFILE").is_ok_and(|it| it == "debug") => "dev".to_owned(),
-        "" | "HEAD" => of_package().or_else(of_checkout).unwrap_or_else(|| "unknown".to_owned()),
+        "" | "HEAD" => of_checkout().unwrap_or_else(|| "unknown".to_owned()),
         given => given.to_owned(),
     };
     let commit = commit.trim();
     println!("cargo:rustc-env=COMMIT={commit}");
     println!("cargo:rustc-env=SHORT_COMMIT={}", commit.get(..7).unwrap_or(commit));
-}
-
-/// `cargo package` records the commit as `"sha1": "…"`.
-fn of_package() -> Option<String> {
-    let info = read_to_string(".cargo_vcs_info.json").ok()?;
-    Some(info.split_once("\"sha1\"")?.1.split('"').nth(1)?.to_owned())
 }
 
 fn of_checkout() -> Option<String> {

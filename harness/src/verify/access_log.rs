@@ -51,7 +51,7 @@ const PARAMETERS: &str = "dataId group groupName tenant namespaceId tag beta sho
     selector hasIpCount withInstances serviceNameParam groupNameParam instance checkNamespaceIdExist customNamespaceId";
 
 /// The table of the routes that Tandem serves.
-const TANDEM_ROUTES: &str = include_str!("../../api.md");
+const TANDEM_ROUTES: &str = include_str!("../../../docs/api.md");
 /// Nacos takes a request head of 512 KiB.
 const LINE_BYTES_MAX: u64 = 1 << 20;
 /// Most distinct reads, and the most bytes of one.
