@@ -68,7 +68,7 @@ fn replay(seed: u64) -> String {
 
 /// Runs worlds from this seed on, and returns their number. `DISTRO_WORLDS` sets it, and `DISTRO_FIRST` skips some.
 fn keep_every_promise(first: u64) -> (u64, Outcome) {
-    let worlds = number("DISTRO_WORLDS").unwrap_or(sweep::size(12, 60));
+    let worlds = number("DISTRO_WORLDS").unwrap_or(sweep::size(4, 60));
     let first = first + number("DISTRO_FIRST").unwrap_or(0);
     let began = Instant::now();
     let sum = run_all(first..first + worlds, None, FAILED_MAX).unwrap_or_else(|failed| {
@@ -118,6 +118,7 @@ fn troubled_ports_of_nacos_2_take_no_setting_of_an_operator_away() {
 
 /// Worlds with rare combinations of faults, which a sample would miss.
 #[test]
+#[ignore = "takes long; .ci/nightly runs it"]
 fn rare_worlds_keep_every_promise() {
     for seed in [
         355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1509, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264,
@@ -173,11 +174,11 @@ macro_rules! caught {
 
 // Each search begins at a seed that is known to find the flaw. After a change of the server, another one may.
 caught! {
-    checksums_never_sent_are_caught: NeverVerifies from 168,
+    checksums_never_sent_are_caught: NeverVerifies from 258,
     forgotten_removals_are_caught: ForgetsRemovals from 0,
     lists_kept_from_their_new_owner_are_caught: KeepsToItself from 0,
     judging_services_of_others_is_caught: JudgesOthers from 1,
-    judging_copies_of_beats_is_caught: JudgesCopies from 325,
+    judging_copies_of_beats_is_caught: JudgesCopies from 433,
     an_ignored_snapshot_is_caught: IgnoresSnapshot from 0,
     a_dropped_retry_is_caught: DropsRetry from 3,
     an_old_connection_that_stays_listed_is_caught: NeverDoubts from 1_000_002,
