@@ -8,7 +8,7 @@
 //! time after each earlier heal, unless the next fault begins before. In the last looks, every instance whose client
 //! sends heartbeats must also be healthy, because clients do not call unhealthy instances.
 //!
-//! [`origin`] tells where a violation began. [`replacement`] has a further rule.
+//! [`origin`] tells where a violation began. [`replacement`] has further rules.
 
 use std::collections::BTreeMap;
 
@@ -88,7 +88,7 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
             return None;
         }
         let begin = looks.partition_point(|it| it.sent < healed);
-        let is_wrong = |it: &Seen<'_>| wrong(history, service, it).is_some();
+        let is_wrong = |it: &Seen<'_>| wrong(history, node, service, it).is_some();
         let Some(bad) = looks.iter().skip(begin).rposition(is_wrong).map(|it| it + begin) else { continue };
         match looks.get(bad + 1) {
             Some(right) if right.sent - healed <= after => {}
@@ -120,7 +120,7 @@ fn between_faults(history: &HistoryIndex<'_>, finding: &mut Finding) {
         let judged = |it: &Seen<'_>| it.sent >= due && it.done < next.fault.at;
         for (node, looks) in history.nodes.iter().enumerate() {
             let first = looks.services.iter().enumerate().find_map(|(service, looks)| {
-                Some((service, looks.iter().position(|it| judged(it) && wrong(history, service, it).is_some())?))
+                Some((service, looks.iter().position(|it| judged(it) && wrong(history, node, service, it).is_some())?))
             });
             if let Some((service, bad)) = first {
                 let how = format!("more than {} after the heal and before the next fault", seconds(due - whole));
@@ -142,7 +142,7 @@ fn weigh(
     let mut is_of_tandem = BTreeMap::<u32, bool>::new();
     for (service, looks) in history.nodes.get(node).into_iter().flat_map(|it| it.services.iter().enumerate()) {
         for (_, look) in looks.iter().enumerate().filter(|(at, it)| is_judged(it, looks.get(at + 1))) {
-            for Wrong { instance, is_missing, .. } in errors(history, service, look) {
+            for Wrong { instance, is_missing, .. } in errors(history, node, service, look) {
                 let known = is_of_tandem.entry(instance).or_default();
                 *known = *known || !origin::is_official(history, instance, look.sent, is_missing);
             }
@@ -154,7 +154,7 @@ fn weigh(
 
 fn disagrees(history: &HistoryIndex<'_>, node: usize, service: usize, bad: usize, finding: &mut Finding, how: &str) {
     let Some(look) = history.nodes.get(node).and_then(|it| it.services.get(service)?.get(bad)) else { return };
-    let Some(wrong) = wrong(history, service, look) else { return };
+    let Some(wrong) = wrong(history, node, service, look) else { return };
     finding.violated(history, || {
         let verb = if wrong.is_missing { "lacks" } else { "shows" };
         let (name, at) = (history.node_name_at(node, look.sent), when(look.done, look.line));
@@ -164,12 +164,13 @@ fn disagrees(history: &HistoryIndex<'_>, node: usize, service: usize, bad: usize
     });
 }
 
-fn wrong(history: &HistoryIndex<'_>, service: usize, look: &Seen<'_>) -> Option<Wrong> {
-    errors(history, service, look).next()
+fn wrong(history: &HistoryIndex<'_>, node: usize, service: usize, look: &Seen<'_>) -> Option<Wrong> {
+    errors(history, node, service, look).next()
 }
 
-fn errors(history: &HistoryIndex<'_>, service: usize, look: &Seen<'_>) -> impl Iterator<Item = Wrong> {
+fn errors(history: &HistoryIndex<'_>, node: usize, service: usize, look: &Seen<'_>) -> impl Iterator<Item = Wrong> {
     let missing = look.short(history.settled).map(move |local| history.instance(service, local));
+    let missing = missing.filter(move |instance| !replacement::is_dropped(history, node, *instance, look));
     let departed = look.extra.iter().filter_map(move |local| {
         let instance = history.instance(service, *local);
         let lifetime = history.lifetimes.get(instance as usize)?;

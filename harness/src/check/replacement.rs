@@ -11,7 +11,7 @@
 //! | hangs | the same | [`RENEWAL`] after a look that it has left unanswered for [`HANG`] |
 //! | of 2.2 drops a live client | that node lacks instances of other official nodes | [`RESENT`] after its log says so |
 //!
-//! For *agreement*, a check of the rehearsal that has failed is a violation.
+//! For *agreement*, a check of the rehearsal that has failed is a violation, and the gap of a dropped client is none.
 
 use std::collections::BTreeSet;
 
@@ -82,7 +82,7 @@ pub(super) fn gaps(history: &HistoryIndex<'_>, finding: &mut Finding) -> Option<
 }
 
 /// Whether this node has just dropped a live client, and the instance is of another official node.
-fn is_dropped(history: &HistoryIndex<'_>, node: usize, instance: u32, look: &Seen<'_>) -> bool {
+pub(super) fn is_dropped(history: &HistoryIndex<'_>, node: usize, instance: u32, look: &Seen<'_>) -> bool {
     let mut drops = replacements(history).flat_map(|spell| &spell.drops);
     drops.any(|&(at, dropping)| dropping == node && at <= look.done + LOG_DELAY && look.sent <= at + RESENT)
         && history

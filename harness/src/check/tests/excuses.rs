@@ -317,16 +317,20 @@ fn an_official_node_that_hangs_excuses_only_the_clients_that_it_owns() {
 #[test]
 fn a_dropped_client_excuses_only_that_node_for_some_seconds() {
     // Node 2 becomes a Tandem node. The client of instance 3 is at node 0, that of 4 at node 1, and that of 5 at node 2.
-    let missing = |node, instance, from, until| {
-        let mut tale = replaced("nacos", "tandem", &[(node, instance, from, until, false)]);
-        tale.others.push(Event::ClientDropped { at: 50 * S, fault: 0, node: 1 });
-        passes(&tale)
-    };
-    assert!(missing(1, 3, 50, 57));
-    assert!(!missing(1, 3, 47, 52) && !missing(1, 3, 50, 60), "it is missing before the drop, or for too long");
-    assert!(!missing(2, 3, 50, 57), "another node lacks it");
-    assert!(!missing(1, 4, 50, 57), "the node lacks its own client");
-    assert!(!missing(1, 5, 50, 57), "a Tandem node had to send it");
+    for check in [Check::NoLostInstance, Check::Agreement] {
+        let missing = |node, instance, from, until| {
+            let mut tale = replaced("nacos", "tandem", &[(node, instance, from, until, false)]);
+            tale.header.checks = vec![check.name().to_owned()];
+            tale.header.agree_within_us = S;
+            tale.others.push(Event::ClientDropped { at: 50 * S, fault: 0, node: 1 });
+            passes(&tale)
+        };
+        assert!(missing(1, 3, 50, 57));
+        assert!(!missing(1, 3, 47, 52) && !missing(1, 3, 50, 60), "it is missing before the drop, or for too long");
+        assert!(!missing(2, 3, 50, 57), "another node lacks it");
+        assert!(!missing(1, 4, 50, 57), "the node lacks its own client");
+        assert!(!missing(1, 5, 50, 57), "a Tandem node had to send it");
+    }
 }
 
 #[test]
