@@ -340,11 +340,6 @@ impl Members {
         self.contacts.reach(&Vec::from_iter(list.keys().map(String::as_str).filter(|it| *it != self.self_address)))
     }
 
-    /// Whether the last report to a member has found no process at its address.
-    pub fn refuses(&self, address: &str) -> bool {
-        self.contacts.refuses(address)
-    }
-
     /// Lets the outcome of a report count for [`Members::reach`] alone.
     pub fn note_contact(&self, address: &str, outcome: Outcome) {
         let list = self.list.read();

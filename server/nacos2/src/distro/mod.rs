@@ -71,10 +71,8 @@ struct Table {
     in_service: HashMap<ServiceId, BTreeSet<SmolStr>>,
     /// For each peer, the clients whose change it lacks.
     due: HashMap<String, IndexMap<SmolStr, Due>>,
-    /// For each peer, when a partition may last have separated this node from it.
+    /// For each peer, when this node last reached neither it nor a majority.
     cut_off: HashMap<String, Instant>,
-    /// The peers that are down because their process has ended.
-    stopped: HashSet<String>,
     /// Until a snapshot is loaded: the clients that have ended, which it may still have.
     ended: Option<HashSet<SmolStr>>,
     last_revision: i32,
@@ -136,7 +134,6 @@ impl Distro {
             in_service: HashMap::new(),
             due: HashMap::new(),
             cut_off: HashMap::new(),
-            stopped: HashSet::new(),
             ended: Some(HashSet::new()),
             last_revision,
             needed: Instant::now(),
@@ -174,23 +171,6 @@ impl Distro {
 
     fn lacks_majority(&self, table: &Table) -> bool {
         2 * table.due.keys().filter(|peer| self.parts.members.is_up(peer)).count() < table.due.len()
-    }
-
-    /// Notes the peers at which clients can deregister without this node hearing of it. A peer without a process takes no request.
-    fn note_partitions(&self, table: &mut Table) {
-        let members = &self.parts.members;
-        let lacks_majority = self.lacks_majority(table);
-        table.stopped.retain(|peer| !members.is_up(peer));
-        for peer in table.due.keys().filter(|peer| !members.is_up(peer)) {
-            if members.refuses(peer) {
-                table.stopped.insert(peer.clone());
-            }
-            if lacks_majority || !table.stopped.contains(peer) {
-                table.cut_off.insert(peer.clone(), Instant::now());
-            } else {
-                table.cut_off.remove(peer);
-            }
-        }
     }
 
     /// Has a change of this node sent to all peers.
@@ -237,7 +217,11 @@ impl Distro {
             let was_suspended = asleep.elapsed() > 3 * TICK || clock::jumped_at() != jumped_at;
             let (mut table, mut silent) = (self.table.lock(), Vec::new());
             self.follow_members(&mut table);
-            self.note_partitions(&mut table);
+            if self.lacks_majority(&table) {
+                let Table { due, cut_off, .. } = &mut *table;
+                let down = due.keys().filter(|peer| !self.parts.members.is_up(peer));
+                cut_off.extend(down.map(|peer| (peer.clone(), Instant::now())));
+            }
             let by_address = self.parts.members.owns_by_address();
             for (id, client) in &mut table.clients {
                 let is_responsible = self.is_responsible(id, client);

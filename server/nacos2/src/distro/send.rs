@@ -44,7 +44,6 @@ impl Distro {
         let mut table = self.table.lock();
         table.due.remove(peer);
         table.cut_off.remove(peer);
-        table.stopped.remove(peer);
         metrics::sync_backlog(peer, 0, Duration::ZERO);
     }
 
@@ -127,7 +126,7 @@ impl Distro {
         true
     }
 
-    /// The time since this node was cut off from a peer, up to [`UNHEARD_MAX`].
+    /// The time since this node was cut off from a peer and the majority, up to [`UNHEARD_MAX`].
     fn since_partition(&self, peer: &str) -> Option<Duration> {
         self.table.lock().cut_off.get(peer).map(Instant::elapsed).filter(|since| *since < UNHEARD_MAX)
     }

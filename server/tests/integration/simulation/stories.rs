@@ -47,21 +47,12 @@ fn keep_empty_client(host: &Host, port: i32) {
 
 #[test]
 fn an_owner_that_was_cut_off_brings_back_only_the_clients_that_it_hears_again() {
-    an_owner_brings_back_only_the_clients_that_it_hears_again([(0, 1), (0, 2), (1, 0), (2, 0)], &[1, 2]);
-}
-
-#[test]
-fn so_does_an_owner_in_the_majority() {
-    an_owner_brings_back_only_the_clients_that_it_hears_again([(1, 0), (1, 2), (0, 1), (2, 1)], &[1]);
-}
-
-/// Node 0 owns two clients. One of them deregisters at node 1, which is among the nodes `beyond` the cut links.
-fn an_owner_brings_back_only_the_clients_that_it_hears_again(links: [(usize, usize); 4], beyond: &'static [usize]) {
-    simulated(async move {
+    simulated(async {
         let world = World::new(three_members_of_nacos_2(), 0, None, false);
         let (network, seconds) = (&world.network, Duration::from_secs);
         let node = |at| network.host(at).unwrap().node;
         let shows = |at, port| shown(&node(at), &service(0)).iter().any(|one| one.port == port);
+        let links = [(0, 1), (0, 2), (1, 0), (2, 0)];
         world.begin();
         sleep(seconds(20)).await;
         let mut owned = (1..900).filter(|port| node(0).members.responsible(&format!("{CLIENT_IP}:{port}"), true));
@@ -74,7 +65,7 @@ fn an_owner_brings_back_only_the_clients_that_it_hears_again(links: [(usize, usi
         probe(network, 1, Method::DELETE, leaves).await;
         sleep(seconds(2)).await;
         for port in [leaves, stays] {
-            keep_empty_client(&network.host(*beyond.last().unwrap()).unwrap(), port);
+            keep_empty_client(&network.host(2).unwrap(), port);
         }
         links.iter().for_each(|(from, to)| network.mend(*from, *to));
 
@@ -83,7 +74,7 @@ fn an_owner_brings_back_only_the_clients_that_it_hears_again(links: [(usize, usi
                 probe(network, 0, Method::POST, stays).await;
             }
             sleep(seconds(1)).await;
-            assert!(!beyond.iter().any(|at| shows(*at, leaves)), "back after {second} s");
+            assert!(!shows(1, leaves) && !shows(2, leaves), "back after {second} s");
             assert!(second < 20 || shows(1, stays) && shows(2, stays), "missing after {second} s");
         }
         assert!(!shows(0, leaves));
