@@ -6,17 +6,17 @@
 //! From the top down; a part imports only those below it.
 //! - [`cli`]: subcommands and flags
 //! - [`doctor`]: checks the machine, and the harness' own checks
-//! - [`compare`]: runs every experiment at every target, alternating
+//! - `compare`: runs every experiment at every target, alternating
 //! - [`report`]: renders `results.json` as Markdown, HTML and JUnit; compares with a baseline
 //! - `verify`: compares what the nodes of running clusters serve
 //! - [`conformance`]: API cases as data, run live against every target; [`experiment`]: latency, load, capacity
-//! - [`scenario`]: fault scenarios as files, and the engine that runs them
+//! - `scenario`: fault scenarios as files, and the engine that runs them
 //! - [`check`]: judges a history; `workload`: simulated clients and observers that write it
 //! - [`cluster`]: the grammar of targets; starts, breaks and releases clusters
 //! - [`history`]: the events of a run; [`results`]: its record
 //! - [`client`]: the client of all protocols
 //!
-//! Helpers: `compat` finds the folder with cases and recordings, `named` gives enums names, `unpacked` opens compressed files, and [`spelling`] finds the
+//! Helpers: `compat` finds the folder with cases and recordings, `named` gives enums names, `unpacked` opens compressed files, and `spelling` finds the
 //! nearest known word.
 
 pub use tandem_client as client;

@@ -3,9 +3,9 @@
 //! A [`Cluster`] owns everything that was started for it: processes, ports, directories, containers. It releases them
 //! when it is shut down or dropped. If the harness is killed, its guard process does it.
 //!
-//! - [`spec`]: the grammar; [`options`]: launch options; [`launch()`]: starts a cluster from both
-//! - [`remote`]: clusters that run already; [`access`]: protocol and credentials; [`guest`]: finds and removes the
-//!   harness' data at a cluster that lives on; [`secrets`]: keeps passwords of a command line out of all output
+//! - [`spec`]: the grammar; `options`: launch options; [`launch()`]: starts a cluster from both
+//! - `remote`: clusters that run already; `access`: protocol and credentials; `guest`: finds and removes the
+//!   harness' data at a cluster that lives on; `secrets`: keeps passwords of a command line out of all output
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
 //! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database
@@ -13,9 +13,9 @@
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `swap`: the steps of the guide that replace one; `dump`: an operator's data; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
 //! - `ring`: the member that owns a service
-//! - [`guard`]: releases everything when the harness itself is killed
+//! - `guard`: releases everything when the harness itself is killed
 //! - [`network`]: a network between the nodes that the harness can break; [`nemesis`]: faults, each with a proof of its
-//!   effect; [`recorder`]: records the messages between members
+//!   effect; `recorder`: records the messages between members
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

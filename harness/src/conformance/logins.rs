@@ -18,7 +18,7 @@ pub(crate) const PROPERTIES: [(&str, &str); 3] = [
 /// The user of every new server, with its password.
 pub const DEFAULT: (&str, &str) = ("nacos", "nacos");
 
-/// [`PROPERTIES`] for launch options.
+/// `PROPERTIES` for launch options.
 pub fn properties() -> impl Iterator<Item = (String, String)> {
     PROPERTIES.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned()))
 }

@@ -2,30 +2,30 @@
 //!
 //! - [`case`]: the case files (`compat/cases`, format in its README)
 //! - `later`: adapts the cases of 1.x to 2.x and 3.x
-//! - [`group`]: endpoint and group of parameters of a case
-//! - [`recording`]: recorded answers of real servers (`compat/recordings`)
-//! - [`answer`]: the compared parts of an answer
-//! - [`normal`]: placeholders for addresses and for values that differ between any two servers
-//! - [`compare`]: the differences between two answers, by level
+//! - `group`: endpoint and group of parameters of a case
+//! - `recording`: recorded answers of real servers (`compat/recordings`)
+//! - `answer`: the compared parts of an answer
+//! - `normal`: placeholders for addresses and for values that differ between any two servers
+//! - `compare`: the differences between two answers, by level
 //! - [`logins`]: servers at which callers must log in
 //! - `meaning`: decides whether a client would notice a difference
-//! - [`client_calls`]: the calls of official clients, and what they read of the answers
-//! - [`place`]: addresses of the server, and ports for health checks
-//! - [`play`]: sends the cases of a sequence to one target
+//! - `client_calls`: the calls of official clients, and what they read of the answers
+//! - `place`: addresses of the server, and ports for health checks
+//! - `play`: sends the cases of a sequence to one target
 //! - `taken`: texts of earlier answers in later requests
-//! - [`raw`]: cases of raw bytes, and conversations on their connections; `grpc`: those of gRPC clients
-//! - [`runner`]: runs reference and subjects side by side
+//! - `raw`: cases of raw bytes, and conversations on their connections; `grpc`: those of gRPC clients
+//! - `runner`: runs reference and subjects side by side
 //! - `verdict`: the expected answer of a case and the verdict
 //! - [`session`]: the whole run, including the start and end of servers
-//! - [`visit`]: puts a running server back as it was; `confined`: the cases that a server with data gets
-//! - [`record`]: new recordings
-//! - [`clients`]: conformance as official SDKs see it
+//! - `visit`: puts a running server back as it was; `confined`: the cases that a server with data gets
+//! - `record`: new recordings
+//! - `clients`: conformance as official SDKs see it
 //! - [`random`]: random sequences on a reference and a subject; differences are shrunk to cases
 //! - [`members`]: requests between the members of a mixed cluster
-//! - [`hostile`]: attacks and their effect on a normal client
-//! - [`difference`]: known differences (`compat/DIFFERENCES.md`)
-//! - [`hole`]: known security holes
-//! - [`kept`]: required answers where Tandem differs on purpose
+//! - `hostile`: attacks and their effect on a normal client
+//! - `difference`: known differences (`compat/DIFFERENCES.md`)
+//! - `hole`: known security holes
+//! - `kept`: required answers where Tandem differs on purpose
 
 pub(crate) mod answer;
 pub mod case;

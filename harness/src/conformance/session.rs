@@ -42,7 +42,7 @@ pub struct Session {
     pub subjects: Vec<Kind>,
     /// Whether real Nacos runs beside the subjects. Otherwise, the recordings are the expectation.
     pub live_reference: bool,
-    /// The [sequences](ALL_SEQUENCES) to run.
+    /// The sequences to run.
     pub sequences: Vec<&'static str>,
     /// The topologies to run, one after the other.
     pub topologies: Vec<Topology>,

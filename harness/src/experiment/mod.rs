@@ -1,20 +1,20 @@
 //! Measurements: each experiment runs once per round at one cluster and returns its observations.
 //!
-//! - [`startup`], [`memory`]: resources a cluster uses before any load; `foreign_cpu`: what else ran meanwhile
-//! - [`latency`]: time until a single change at one node shows at every node, or subscribers have received it
-//! - [`burst_convergence`]: time until thousands of changes show at every node
-//! - [`load`]: latency at a fixed rate, and the highest rate the cluster sustains; [`persistent`]: the same for
+//! - `startup`, `memory`: resources a cluster uses before any load; `foreign_cpu`: what else ran meanwhile
+//! - `latency`: time until a single change at one node shows at every node, or subscribers have received it
+//! - `burst_convergence`: time until thousands of changes show at every node
+//! - [`load`]: latency at a fixed rate, and the highest rate the cluster sustains; `persistent`: the same for
 //!   persistent instances
-//! - [`capacity`]: the highest number of live instances
-//! - [`expiry`]: time until a missing heartbeat or a closed port shows at every node
-//! - [`agreement`]: random operations, then a comparison of all nodes
-//! - [`configs`]: time until listeners are told a published configuration
+//! - `capacity`: the highest number of live instances
+//! - `expiry`: time until a missing heartbeat or a closed port shows at every node
+//! - `agreement`: random operations, then a comparison of all nodes
+//! - `configs`: time until listeners are told a published configuration
 //! - `fleet`: costs and staleness while thousands of applications subscribe to a service that is deployed
-//! - [`scaling`]: costs of an operation against the size of the data and the number of nodes
-//! - [`fixture`]: the instances that the load works on
-//! - [`bulk`], [`census`], [`visibility`]: shared by several experiments
+//! - `scaling`: costs of an operation against the size of the data and the number of nodes
+//! - `fixture`: the instances that the load works on
+//! - `bulk`, `census`, `visibility`: shared by several experiments
 //!
-//! Each experiment implements [`Experiment`], and its texts for reports are listed in [`about`]. An experiment never
+//! Each experiment implements [`Experiment`], and its texts for reports are listed in `about`. An experiment never
 //! judges and never compares. It stops early when its [`Session`] is over, and adds a note.
 
 pub(crate) mod about;
@@ -96,7 +96,7 @@ pub trait Experiment: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Whether the experiment works on the instances of the [`Fixture`].
+    /// Whether the experiment works on the instances of the `Fixture`.
     fn needs_fixture(&self) -> bool {
         false
     }

@@ -1,13 +1,13 @@
 //! Simulated clients, and observers of the servers. All of them write to one history
 //! ([`crate::history`]) with monotonic times.
 //!
-//! - [`Population`]: services and instances, and their wire format
-//! - [`Load`]: clients of ephemeral instances, over HTTP or gRPC (`connected`); [`Subscribers`]: receivers of pushes; [`Registers`]: persistent data
-//! - [`Settings`]: an operator's settings of the load's services and instances; [`Locks`]: clients that contend for locks
-//! - [`Configs`]: publishes of configurations; `edits`: their updates and removals, with listeners
-//! - [`Observer`]: repeated reads of a node's services; [`Probe`]: latency of single changes
+//! - `Population`: services and instances, and their wire format
+//! - `Load`: clients of ephemeral instances, over HTTP or gRPC (`connected`); `Subscribers`: receivers of pushes; `Registers`: persistent data
+//! - `Settings`: an operator's settings of the load's services and instances; `Locks`: clients that contend for locks
+//! - `Configs`: publishes of configurations; `edits`: their updates and removals, with listeners
+//! - `Observer`: repeated reads of a node's services; `Probe`: latency of single changes
 //! - `scripts`: instances whose updates, heartbeats and ports follow a script
-//! - [`PushSocket`]: the receiving end of pushes
+//! - `PushSocket`: the receiving end of pushes
 //! - [`replicas`]: reads the data of all nodes, and finds where they differ
 
 mod configs;

@@ -28,7 +28,7 @@ pub enum Caller {
     Client,
     /// Members, whose messages change the view of the cluster. Other callers get answers as well, because official
     /// members behind address translation look like strangers. Their messages count only if the member concerned
-    /// confirms them ([`Request::is_member`]).
+    /// confirms them (`Request::is_member`).
     Member,
     /// Operators, and members that forward the requests of operators. Other callers must log in and need a permission.
     Operator,

@@ -60,7 +60,7 @@ pub struct Kubernetes {
 /// The pods that send a load.
 #[derive(Debug, Clone)]
 pub struct Workers {
-    /// How many, from 1 to [`WORKERS_MAX`].
+    /// How many, from 1 to `WORKERS_MAX`.
     pub count: usize,
     /// An image with `tandem` of this version in its `PATH`.
     pub image: String,

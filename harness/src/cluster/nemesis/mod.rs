@@ -45,7 +45,7 @@ pub enum Action {
         nodes: Vec<usize>,
     },
     /// Sends SIGTERM to nodes of a former commit, and starts the program of this tree on their data. Needs
-    /// [`Cluster::prepare_upgrade`]. Does not wait until the nodes are usable.
+    /// `Cluster::prepare_upgrade`. Does not wait until the nodes are usable.
     Upgrade {
         /// Nodes to upgrade.
         nodes: Vec<usize>,

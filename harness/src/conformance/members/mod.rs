@@ -1,20 +1,20 @@
 //! Conformance between members, in a cluster of two real nodes and one node of the subject. The requests between the
 //! members are recorded and compared.
 //!
-//! Every case runs several times with the same steps and different roles ([`roles`]). The first run uses only the real
+//! Every case runs several times with the same steps and different roles (`roles`). The first run uses only the real
 //! nodes and gives the expectation. One more run follows for each role of the subject. Three things are compared: the
 //! answer to the harness, the request between members that the harness' request caused, and the other member's answer
 //! to it.
 //!
 //! - [`case`]: the case files (`compat/cases/cluster`)
-//! - [`roles`]: roles of the members and owners of the services
-//! - [`foreign`]: the harness in the role of a member
-//! - [`request`]: the compared parts of a request between members
-//! - [`play`]: runs the cases of a file
-//! - [`traffic`]: requests that members send on their own
-//! - [`consensus`]: requests to the Raft port in every role
-//! - [`failures`]: owners that hang or are dead
-//! - [`membership`]: edits of the member list, and a member that the harness plays
+//! - `roles`: roles of the members and owners of the services
+//! - `foreign`: the harness in the role of a member
+//! - `request`: the compared parts of a request between members
+//! - `play`: runs the cases of a file
+//! - `traffic`: requests that members send on their own
+//! - `consensus`: requests to the Raft port in every role
+//! - `failures`: owners that hang or are dead
+//! - `membership`: edits of the member list, and a member that the harness plays
 //! - [`session`]: the whole run
 
 pub mod case;

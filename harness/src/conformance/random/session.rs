@@ -49,7 +49,7 @@ pub struct Options {
     pub operations: u64,
     /// Whether every call is written in the usual way.
     pub plain: bool,
-    /// Sequences they are spread over; so many that each has [`LENGTH`] calls, when not given.
+    /// Sequences they are spread over; so many that each has `LENGTH` calls, when not given.
     pub sequences: Option<u64>,
     /// Folder that differences are written to as cases.
     pub out: Option<PathBuf>,

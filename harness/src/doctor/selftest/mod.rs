@@ -4,7 +4,7 @@
 //! time. Runs without a bug show that a check does not complain about everything. Each bug is tried over HTTP v1
 //! and over gRPC, unless [`untried`] gives a reason.
 //!
-//! - [`bugs`]: the table of bugs; `operations`: the messages that they affect; `relay`: gives a node a bug
+//! - `bugs`: the table of bugs; `operations`: the messages that they affect; `relay`: gives a node a bug
 //! - `histories`: the checks of fault scenarios; `answers`: conformance, expectations and the baseline; `costs`:
 //!   processor time
 

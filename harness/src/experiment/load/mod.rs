@@ -9,7 +9,7 @@
 //!
 //! - [`open_loop`]: calls are due on a schedule, and latency counts from the due time. So the latency of all calls that
 //!   wait for a stalled server includes the stall (no coordinated omission).
-//! - [`saturation`]: every connection sends its next call as soon as the last is answered. This measures the highest
+//! - `saturation`: every connection sends its next call as soon as the last is answered. This measures the highest
 //!   rate, but no latency, which would only depend on the number of connections.
 //! - [`workers`]: the open loop from several machines. Saturation is left out then, because one machine would drive it.
 //!

@@ -2,7 +2,7 @@
 //!
 //! - [`content`]: the data of one node, without `lastBeat` and other time stamps
 //! - [`read`]: reads this data from a node
-//! - [`checksum`], [`ring`]: the checksum of an instance list and the owner of a service, computed like official nodes
+//! - `checksum`, [`ring`]: the checksum of an instance list and the owner of a service, computed like official nodes
 //! - [`differ`]: compares nodes with each other, store and registry of a node, and nodes with the expected data
 //! - [`members`]: compares the member lists
 //!

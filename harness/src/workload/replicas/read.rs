@@ -96,17 +96,17 @@ impl Source {
         Reader(Arc::new(NacosClient::new(&self.address, &self.context)))
     }
 
-    /// See [`Reader::read_all`].
+    /// See `Reader::read_all`.
     pub async fn read_all(sources: &[Self], scope: &Scope) -> Result<Vec<NodeContent>, ReadError> {
         Reader::read_all(&sources.iter().map(Self::reader).collect::<Vec<_>>(), scope).await
     }
 
-    /// See [`Reader::registry`].
+    /// See `Reader::registry`.
     pub async fn registry(&self, namespace: &str, part: &str) -> Result<BTreeMap<ServiceKey, Registered>, ReadError> {
         self.reader().registry(namespace, part).await
     }
 
-    /// See [`Reader::members`].
+    /// See `Reader::members`.
     pub async fn members(&self) -> Result<Vec<Member>, ReadError> {
         self.reader().members().await
     }

@@ -161,7 +161,7 @@ impl Layers {
     /// The value of a key, converted by `parse`, or the default if it is missing.
     ///
     /// # Errors
-    /// The sentence of [`SettingsError::wrong`] if `parse` returns `None`.
+    /// The sentence of `SettingsError::wrong` if `parse` returns `None`.
     pub fn parsed<T>(
         &self,
         key: &str,
