@@ -7,7 +7,7 @@ use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
 
-/// The bytes of a file. One whose name ends in `.gz` is unpacked.
+/// The bytes of a file. A file is unpacked if its name ends in `.gz`.
 pub(crate) fn open(path: &Path) -> io::Result<Box<dyn Read + Send>> {
     let file = File::open(path)?;
     match path.extension().and_then(OsStr::to_str) {

@@ -1,5 +1,5 @@
-//! Reads the histories up to 0.2.0. They have replacements, loaded snapshots and failed checks as the text of a proof, and
-//! number listeners behind the nodes.
+//! Reads the histories up to 0.2.0. Those histories record replacements, loaded snapshots and failed checks as the text
+//! of a proof, and give listeners the numbers after those of the nodes.
 
 use std::collections::BTreeSet;
 

@@ -33,7 +33,7 @@ const CATCH_UP_PERIOD: Duration = Duration::from_millis(200);
 /// Maximum number of subjects that are read in parts. Beyond it, the whole tables are read.
 const SUBJECTS_MAX: usize = 2_000;
 
-/// What must be read again.
+/// The parts of the accounts that must be read again.
 #[derive(Debug, Default)]
 struct Outdated {
     subjects: BTreeSet<Subject>,
@@ -64,7 +64,7 @@ pub(crate) struct Accounts {
     known: RwLock<Known>,
     /// False when every question goes to the database while that responds (`nacos.core.auth.caching.enabled=false`).
     is_cached: AtomicBool,
-    /// What the next read is asked for.
+    /// The parts that callers have requested since the last read.
     asked: Mutex<Outdated>,
     /// Locked during a read, so that an older result never replaces a newer one.
     reading: tokio::sync::Mutex<Reading>,

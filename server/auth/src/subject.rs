@@ -26,7 +26,7 @@ impl Subject {
     }
 }
 
-/// Members of release 0.2.0 take each subject for the key of a configuration. They find none, since no data id has a blank.
+/// Members of release 0.2.0 take each subject for the key of a configuration. No key matches, since no data id has a blank.
 impl fmt::Display for Subject {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,5 +1,5 @@
-//! A node beside a member that runs a release before 0.2.0. What such a member is sent stands in `distro::stream` and in
-//! the tests of data formats.
+//! A node beside a member that runs a release before 0.2.0. `distro::stream` and the tests of data formats check
+//! the messages to such a member.
 
 use serde_json::json;
 use tandem_test_support::process::{ask, async_listener, ports};
