@@ -88,6 +88,7 @@ impl Distro {
                     before.inspect(|before| drop(state.ephemeral.shift_remove(&before.key())));
                     if let Some(now) = now {
                         state.ensure_cluster(&now.cluster_name);
+                        state.removals.outdated(&now.key());
                         state.ephemeral.insert(Instance { last_beat: now_ms(), ..now.clone() });
                     }
                     (state.had_later_client, state.has_datum) = (true, true);

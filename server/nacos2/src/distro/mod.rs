@@ -12,10 +12,12 @@
 //! - `data`: the messages
 //! - `send`: changes and verifications for each peer, and the snapshot at the start
 //! - `http`: follows the lists for clients without a connection, and judges their heartbeats
+//! - `departed`: such clients that have deregistered here during a partition
 //! - `moves`: connections whose client has moved to another member; `orphans`: those of a missing Tandem member
 //! - here: the table, and what peers send
 
 pub(crate) mod data;
+mod departed;
 pub(crate) mod http;
 mod moves;
 mod orphans;
@@ -313,7 +315,14 @@ impl Distro {
         let (id, revision) = (data.client_id.clone(), data.revision());
         let kind = match table.clients.get(&id) {
             Some(Client { kind: Kind::Own, .. }) => return Ok(()),
-            _ if http::address(&id).is_some() => Kind::Http(self.list(table, &id, data.services(""))),
+            _ if http::address(&id).is_some() => {
+                let given = data.services("");
+                if self.has_departed(table, &given) {
+                    self.correct_peers(table, &id);
+                    return Ok(());
+                }
+                Kind::Http(self.list(table, &id, given))
+            }
             _ => {
                 self.clients().copy(&id, data.services(&id));
                 Kind::Copy

@@ -99,7 +99,7 @@ impl Distro {
 
     /// Returns whether the change is done with. `is_settled` says that no member is about to return to the ring.
     async fn send_change(&self, peer: &str, id: SmolStr, change: Due, is_settled: bool) -> bool {
-        if change.is_doubtful && !is_settled {
+        if change.is_doubtful && (!is_settled || self.may_be_heard_soon(peer, &id)) {
             return false;
         }
         let is_outdated = change.is_doubtful && !self.owns(&id);
@@ -129,6 +129,12 @@ impl Distro {
     /// The time since this node was cut off from a peer and the majority, up to [`UNHEARD_MAX`].
     fn since_partition(&self, peer: &str) -> Option<Duration> {
         self.table.lock().cut_off.get(peer).map(Instant::elapsed).filter(|since| *since < UNHEARD_MAX)
+    }
+
+    /// Whether a client that this node lacks may live at the other side of a partition, and has had no time for a heartbeat since.
+    fn may_be_heard_soon(&self, peer: &str, id: &SmolStr) -> bool {
+        let is_missing = !self.table.lock().clients.contains_key(id);
+        is_missing && self.since_partition(peer).is_some_and(|since| since < HEARD_WITHIN)
     }
 
     /// Whether an HTTP client may have left at the other side of a partition: the peer has no instance of it, and this node has not

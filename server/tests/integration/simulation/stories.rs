@@ -82,6 +82,48 @@ fn an_owner_that_was_cut_off_brings_back_only_the_clients_that_it_hears_again() 
 }
 
 #[test]
+fn a_client_that_has_left_at_a_node_that_was_cut_off_stays_away_unless_it_has_registered_again() {
+    for heals_after in [2, 20] {
+        simulated(async move {
+            let world = World::new(three_members_of_nacos_2(), 0, None, false);
+            let (network, seconds) = (&world.network, Duration::from_secs);
+            let node = |at| network.host(at).unwrap().node;
+            let shows = |at, port| shown(&node(at), &service(0)).iter().any(|one| one.port == port);
+            let owned_by =
+                |at| (1..900).filter(move |port| node(at).members.responsible(&format!("{CLIENT_IP}:{port}"), true));
+            let links = [(0, 1), (0, 2), (1, 0), (2, 0)];
+            world.begin();
+            sleep(seconds(20)).await;
+            let leaving: Vec<_> = (0..3).flat_map(|at| owned_by(at).take(2)).collect();
+            let returning: Vec<_> = (0..3).flat_map(|at| owned_by(at).skip(2).take(2)).collect();
+
+            links.iter().for_each(|(from, to)| network.cut(*from, *to));
+            sleep(seconds(30)).await;
+            for port in leaving.iter().chain(&returning) {
+                probe(network, 1, Method::POST, *port).await;
+                probe(network, 0, Method::DELETE, *port).await;
+            }
+            for second in 0..heals_after + 60 {
+                if second == heals_after {
+                    links.iter().for_each(|(from, to)| network.mend(*from, *to));
+                }
+                for port in returning.iter().filter(|_| second % 5 == 0) {
+                    probe(network, 1, Method::POST, *port).await;
+                }
+                sleep(seconds(1)).await;
+                assert!(!leaving.iter().any(|port| shows(0, *port)), "back after {second} s");
+                assert!(returning.iter().all(|port| shows(1, *port) && shows(2, *port)), "lost after {second} s");
+                assert!(
+                    second < heals_after + 40 || returning.iter().all(|port| shows(0, *port)),
+                    "missing after {second} s"
+                );
+            }
+            assert!(!leaving.iter().any(|port| shows(1, *port) || shows(2, *port)));
+        });
+    }
+}
+
+#[test]
 fn a_node_that_stops_withdraws_a_client_only_when_every_member_can_know_of_its_move() {
     // The second client moves just before the node gives up on it.
     for moves_after_ms in [1_000, 7_800] {
