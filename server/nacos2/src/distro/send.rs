@@ -20,8 +20,7 @@ const CALLS_MAX: usize = 32;
 const VERIFY_PERIOD: Duration = Duration::from_secs(5);
 /// A little more than that, so that a verification follows every heartbeat.
 const HEARD_WITHIN: Duration = Duration::from_secs(6);
-/// A client that is verified without a revision is sent again after so many verifications, and after each one that follows a
-/// partition: the peer may have lost its instances.
+/// A client that is verified without a revision is sent again after so many verifications: the peer may have lost its instances.
 const REPEAT_ROUNDS: u64 = 12;
 /// Pause after a failure.
 const RETRY: Duration = Duration::from_millis(500);
@@ -159,7 +158,7 @@ impl Distro {
     async fn verify(&self, peer: &str) {
         for round in 1_u64.. {
             let next = Instant::now() + VERIFY_PERIOD;
-            let is_repeated = round.is_multiple_of(REPEAT_ROUNDS) || self.since_partition(peer).is_some();
+            let is_repeated = round.is_multiple_of(REPEAT_ROUNDS);
             let is_due = |id: &&SmolStr| !self.has_own_way(peer, id, &self.due_now(false));
             let ids: Vec<_> = self.table.lock().clients.keys().filter(is_due).cloned().collect();
             stream::iter(ids).for_each_concurrent(CALLS_MAX, |id| self.verify_one(peer, id, is_repeated)).await;
@@ -184,15 +183,16 @@ impl Distro {
     async fn verify_one(&self, peer: &str, id: SmolStr, is_repeated: bool) {
         let due = self.verification_for(peer, &id);
         let Some((revision, is_own)) = due.filter(|_| self.parts.members.is_up(peer)) else { return };
+        let is_http_at_nacos = !self.parts.members.is_tandem(peer) && http::address(&id).is_some();
         // An early member keeps the first revision of an HTTP client, and would remove the client after failed verifications.
-        let is_unversioned = !self.links.version.has(Behaviour::StoredRevisions)
-            && !self.parts.members.is_tandem(peer)
-            && http::address(&id).is_some();
+        let is_unversioned = is_http_at_nacos && !self.links.version.has(Behaviour::StoredRevisions);
+        // The other side of a partition has expired the instances, and a member may keep the empty client with its revision.
+        let may_be_empty = is_http_at_nacos && self.since_partition(peer).is_some() || is_unversioned && is_repeated;
         // A peer that lacks the client in this revision rejects it with 500. 0 fits any.
         let verification = Verification { client_id: id.clone(), revision: if is_unversioned { 0 } else { revision } };
         let content = serde_json::to_vec(&verification).unwrap_or_default();
         let verified = self.call(peer, Request::new(Operation::Verify, &id, &content)).await;
-        if is_own && (is_unversioned && is_repeated || matches!(verified, Err(CallError::Rejected(500, _)))) {
+        if is_own && (may_be_empty || matches!(verified, Err(CallError::Rejected(500, _)))) {
             let change = self.due_now(http::address(&id).is_some());
             self.table.lock().due.get_mut(peer).into_iter().for_each(|due| _ = due.insert(id.clone(), change));
             self.has_changed.send_replace(());
