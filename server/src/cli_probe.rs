@@ -1,12 +1,15 @@
 //! `tandem-server --health`: the health check of containers. The program asks itself, because the image contains no
 //! other program that could.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 use tandem_common::settings::Endpoint;
+use tandem_common::settings::flags::Flags;
+use tandem_common::settings::sources::Sources;
 
 use crate::http::https::OWN_AGENT;
 
@@ -16,11 +19,20 @@ const PATH: &str = "/v1/console/health/readiness?exclude=database";
 /// Timeout of connecting, of the request and of the answer, each.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Asks the node that listens at `endpoint` on this host whether it serves clients.
+/// Asks the node that runs with these settings whether it serves clients. Without a stated port, its home knows it.
 ///
 /// # Errors
 /// One sentence when nothing listens, no answer comes in time, or the status is not 200.
-pub fn ask(endpoint: &Endpoint) -> anyhow::Result<()> {
+pub fn ask_own_node(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<()> {
+    let sources = Sources::read(flags, environment)?;
+    let mut endpoint = sources.endpoint()?;
+    if sources.origin("server.port").is_none() {
+        endpoint.port = crate::cli::noted_port(&sources.home).unwrap_or(endpoint.port);
+    }
+    ask(&endpoint)
+}
+
+fn ask(endpoint: &Endpoint) -> anyhow::Result<()> {
     let address = SocketAddr::new(host(endpoint.listen), endpoint.port);
     let stream =
         TcpStream::connect_timeout(&address, TIMEOUT).with_context(|| format!("nothing listens at {address}"))?;

@@ -37,6 +37,11 @@ pub trait Connections: fmt::Debug + Send + Sync {
     /// The present connections, the oldest first.
     fn all(&self) -> Vec<Connection>;
 
+    /// The connections, each with the user whose own password it has logged in with.
+    fn logins(&self) -> Vec<(Connection, Option<String>)> {
+        self.all().into_iter().map(|connection| (connection, None)).collect()
+    }
+
     /// Asks a client to connect again, to this host and HTTP port if one is given. Returns false for an unknown id.
     fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool;
 

@@ -1,13 +1,15 @@
 //! Gives the port for Istio ([`tandem_istio`]) its certificates and the services of this node.
 
-use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use futures::future::BoxFuture;
 use tandem_common::key_files::KeyFile;
+use tandem_common::settings::Settings;
 use tandem_common::settings::istio::{IstioSettings, TLS};
+use tandem_common::telemetry::logs::Seldom;
+use tandem_istio::Admits;
 use tandem_nacos2::survey;
 use tandem_persistent::disk::folder::Folder;
 use tokio::net::TcpListener;
@@ -18,6 +20,8 @@ use crate::tls::Rules;
 
 /// Within this time, official clients have registered again.
 const RETURN_MAX: Duration = Duration::from_secs(15);
+/// Time between two lines of the log about refused clients.
+const WARNING_PERIOD: Duration = Duration::from_secs(30);
 
 /// The settings of the port, with the files that they name already read.
 #[derive(Debug)]
@@ -53,10 +57,8 @@ impl Istio {
         let home = &node.settings.home;
         let has_run_before = Folder::of_home(home).exists() || survey::folder(home).exists();
         Box::pin(async move {
-            match node.needs_login() && self.settings.client_issuers.is_none() {
-                true => tracing::warn!("Istio gets the services at {self}, in spite of authentication: set {TLS}ca"),
-                false => tracing::info!("Istio gets the services at {self}"),
-            }
+            tracing::info!("Istio gets the services at {}", self.describe(&node.settings, node.needs_login()));
+            let admits = self.admission(Arc::clone(&node));
             // Istio deletes what a response lacks, and clients need a moment to return to a node that has restarted alone.
             let complete_at = OnceLock::new();
             let wait = || {
@@ -65,19 +67,37 @@ impl Istio {
             };
             let is_serving =
                 || node.serves_clients() && *complete_at.get_or_init(|| Instant::now() + wait()) <= Instant::now();
-            tandem_istio::serve(listener, self.tls, &self.settings, node.naming.read(), &is_serving).await;
+            tandem_istio::serve(listener, self.tls, &self.settings, node.naming.read(), &is_serving, admits).await;
         })
     }
-}
 
-impl fmt::Display for Istio {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Whether the port would give away what another one demands. It knows no users.
+    fn is_for_trusted_only(port: &IstioSettings, node: &Settings, needs_login: bool) -> bool {
+        let lacks_tls = node.demands_tls() && port.identity.is_none();
+        port.client_issuers.is_none() && (needs_login || node.demands_certificates() || lacks_tls)
+    }
+
+    fn admission(&self, node: Arc<Node>) -> Admits {
+        let (port, warning) = (self.settings.clone(), Seldom::every(WARNING_PERIOD));
+        Arc::new(move |address| {
+            let is_open = !Self::is_for_trusted_only(&port, &node.settings, node.needs_login());
+            let is_admitted = is_open || node.settings.members.trusted.contains(address);
+            if !is_admitted && warning.is_due() {
+                tracing::warn!(%address, "refused at the port for Istio: add istiod to tandem.peer.trusted, or set {TLS}ca");
+            }
+            is_admitted
+        })
+    }
+
+    /// The port and its clients, in words.
+    pub fn describe(&self, node: &Settings, needs_login: bool) -> String {
         let access = match (&self.tls, &self.settings.client_issuers) {
+            _ if Self::is_for_trusted_only(&self.settings, node, needs_login) => "for tandem.peer.trusted alone",
             (None, _) => "open to everybody",
             (Some(_), None) => "with TLS, and open to everybody",
             (Some(_), Some(_)) => "for clients with a certificate",
         };
-        write!(formatter, "port {}, {access}", self.settings.port)
+        format!("port {}, {access}", self.settings.port)
     }
 }
 

@@ -9,6 +9,7 @@
 //! - [`connections`]: what operators see of those clients
 //! - [`large_requests`]: which requests wait for each other
 //! - [`console`]: namespaces, and the static files of an official console
+//! - [`start`]: with which settings a node starts, or why it does not
 //! - [`home`], [`reload`]: data from earlier runs; settings that change while the node runs
 //! - `tls`: what TLS has in common on both ports
 //! - [`cli`]: the command line, and the commands for settings, moves, backups and damaged folders
@@ -28,4 +29,5 @@ pub mod istio;
 pub mod large_requests;
 pub mod node;
 pub mod reload;
+pub mod start;
 mod tls;

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
@@ -20,21 +20,22 @@ use std::time::Duration;
 use anyhow::Context;
 use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tandem_cluster::lookup;
 use tandem_common::listener;
+use tandem_common::settings::Settings;
 use tandem_common::settings::flags::{Flags, settings_help};
-use tandem_common::settings::{Endpoint, Settings};
 use tandem_common::telemetry::{logs, metrics};
+use tandem_nacos2::survey::Cluster;
 use tandem_nacos2::{comparison, finish};
 use tandem_server::cli::CommandLine;
+use tandem_server::cli_probe;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
 use tandem_server::http::https::Https;
 use tandem_server::http::server;
 use tandem_server::istio::Istio;
-use tandem_server::node::{Node, nacos2};
+use tandem_server::node::Node;
 use tandem_server::reload::Watch;
-use tandem_server::{cli_probe, home};
+use tandem_server::start::{Admitted, Start};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -73,7 +74,7 @@ fn main() -> ExitCode {
     let (done, failure) = if let Some(command) = command {
         (command.run(environment), EXIT_NOT_STARTED)
     } else if flags.health {
-        (ask_health(&flags, environment).map(|()| ExitCode::SUCCESS), EXIT_UNHEALTHY)
+        (cli_probe::ask_own_node(&flags, environment).map(|()| ExitCode::SUCCESS), EXIT_UNHEALTHY)
     } else {
         (start(&flags, environment), EXIT_NOT_STARTED)
     };
@@ -86,35 +87,22 @@ fn main() -> ExitCode {
     }
 }
 
-fn ask_health(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<()> {
-    cli_probe::ask(&Endpoint::load(flags, environment)?)
-}
-
-fn start(flags: &Flags, mut environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
+fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<ExitCode> {
     apply_malloc_settings();
     let early = tokio::runtime::Builder::new_current_thread().enable_all().build().context("no runtime")?;
-    // The members and the home may add to the sources.
     let written = Settings::load(flags, environment.clone())?;
     logs::start(&written.log);
     early.block_on(finish::before_start(&written))?;
-    let mut flags = flags.clone();
-    nacos2::after_finish(&written, &mut flags).inspect(|advice| tracing::warn!("{advice}"));
-    let cluster = early.block_on(nacos2::find(&written, &mut environment))?;
-    let watch = Watch::begin(&flags, environment)?;
-    let mut settings = watch.sources().settings()?;
-    lookup::take_listed_name(&mut settings);
-    if let Some(cluster) = &cluster {
-        early.block_on(cluster.admit(&settings))?;
-    }
-    let differences = early.block_on(comparison::differences(&settings, cluster.as_ref()));
+    let mut start = early.block_on(Start::survey(flags, environment))?;
+    let admitted = start.admit()?;
+    let differences = early.block_on(start.differences(&admitted.settings))?;
     comparison::admit(&differences)?;
-    differences.iter().for_each(|difference| tracing::warn!("{}", difference.text));
-    if let Some(cluster) = cluster {
-        cluster.remember(&settings.home)?;
-        cluster.caveats().iter().for_each(|caveat| tracing::warn!("{caveat}"));
-    }
+    start.remember(&admitted)?;
     early.shutdown_background();
-    home::settle(&mut settings)?;
+    let Admitted { settings, watch, .. } = admitted;
+    let caveats = start.cluster().map(Cluster::caveats).unwrap_or_default();
+    let warnings = differences.iter().map(|difference| &difference.text).chain(&start.advice).chain(&caveats);
+    warnings.for_each(|warning| tracing::warn!("{warning}"));
     logs::notes(&settings.notes);
     if settings.prometheus {
         metrics::start();
@@ -213,6 +201,7 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
             home = %node.settings.home.display(),
             "serving"
         );
+        say_where(&node.settings);
     }
     stopping.cancelled().await;
     let is_graceful = !node.tasks.has_failed()
@@ -237,6 +226,15 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
     }
     // The log contains the reason.
     Ok(if node.tasks.has_failed() { ExitCode::from(EXIT_FAILED) } else { ExitCode::SUCCESS })
+}
+
+fn say_where(settings: &Settings) {
+    let host = settings.listen.filter(|address| !address.is_unspecified());
+    let place = host.map_or_else(|| settings.address(), |host| SocketAddr::new(host, settings.port).to_string());
+    let scheme = if settings.https.is_some() { "https" } else { "http" };
+    let reach = if host.is_some_and(|host| host.is_loopback()) { "(for this machine alone)" } else { "" };
+    let page = if settings.has_console { "console" } else { "status page" };
+    tracing::info!("the {page} is at {scheme}://{place}{}/ {reach}", settings.context_path);
 }
 
 /// Opens the port of the console, and returns it with its context path. Without it the node still serves its clients.

@@ -1,19 +1,19 @@
 //! Connects the parts of a node. Only this module knows all of them.
 //!
 //! # Layout
-//! - `replication`: all that depends on the kind of cluster; [`nacos2`]: finds out whether that is one of Nacos 2.x or 3.x
+//! - `replication`: all that depends on the kind of cluster; `nacos2`: the clients of one that has finished
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
 //! - `health`: alarms, and when the node sends its clients away
 //! - `upkeep`: the background work of naming
-//! - `compat`: whether the node responds as the right version of Nacos
+//! - `compat`: whether the members respond as the same version of Nacos
 //! - `access`: the reset of a password, and the audit of the member list; `logouts`: lets them count at every member
 
 pub(crate) mod access;
-pub(crate) mod compat;
+mod compat;
 mod health;
 mod life;
 pub(crate) mod logouts;
-pub mod nacos2;
+mod nacos2;
 pub(crate) mod replication;
 mod upkeep;
 
@@ -70,6 +70,9 @@ use crate::large_requests::LargeRequests;
 
 /// Longest time that background work may take to end when the node stops.
 const STOP_MAX: Duration = Duration::from_secs(5);
+
+/// Longest time that authentication waits for its first password before it comes on.
+const FIRST_PASSWORD_MAX: Duration = Duration::from_secs(2);
 
 /// Time between two proofs of the secret. Each is valid for minutes.
 const PROOF_PERIOD: Duration = Duration::from_secs(10);
@@ -372,6 +375,14 @@ impl Node {
 
     /// Applies changed settings of authentication.
     pub(crate) async fn reconfigure(&self, access: &Access) {
+        if let Some(auth) = self.auth.get() {
+            auth.reconfigure(&access.auth, &self.tasks).await;
+            // So that the password works once logins are needed. Without a quorum they are needed all the same.
+            let end = tokio::time::Instant::now() + FIRST_PASSWORD_MAX;
+            while auth.lacks_first_password() && tokio::time::Instant::now() < end {
+                tokio::time::sleep(FIRST_PASSWORD_MAX / 100).await;
+            }
+        }
         match (self.members.secret(), discovery::secret(access.identity.as_ref())) {
             (Some(secret), Some(value)) => secret.set(value),
             (Some(_), None) => {
@@ -381,16 +392,12 @@ impl Node {
         }
         self.distro.client().set_identities(&identities(&self.members, || access.identities()));
         self.replication.reconfigure(access);
-        self.callers.set_key_public(access.auth.key.is_public());
-        self.callers.set_identities(access.identities());
+        self.callers.reconfigure(access);
         self.audit().within("settings", None, || audit::done("auth.settings", access.auth.scope()));
         *self.changed_access.lock() = Some(access.clone());
         *self.open_side.lock() = access.auth.open_side;
         self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
         self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
-        if let Some(auth) = self.auth.get() {
-            auth.reconfigure(&access.auth).await;
-        }
     }
 
     /// A client or member at this address, as it shares in the [`Budgets`].
@@ -401,7 +408,21 @@ impl Node {
 
     /// Whether this node should get new clients.
     pub fn is_ready(&self) -> bool {
-        self.serves_clients() && self.has_joined.load(Ordering::Relaxed) && !self.is_leaving()
+        self.serves_clients()
+            && self.has_joined.load(Ordering::Relaxed)
+            && !self.is_leaving()
+            && !self.awaits_password()
+    }
+
+    /// Whether the first password is still to be stored. Beside official members an embedded database takes no writes.
+    fn awaits_password(&self) -> bool {
+        let takes_writes = || self.settings.storage != StorageSettings::Embedded || self.members.all_may_be_tandem();
+        self.auth.get().is_some_and(|auth| auth.lacks_first_password()) && takes_writes()
+    }
+
+    /// Who must log in at present, in words.
+    pub(crate) fn login_scope(&self) -> &'static str {
+        self.changed_access.lock().as_ref().map_or(&self.settings.auth, |access| &access.auth).scope()
     }
 
     /// Whether clients are served now. A node that leaves still serves them.

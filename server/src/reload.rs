@@ -11,11 +11,13 @@ use std::time::Duration;
 
 use tandem_common::clock;
 use tandem_common::settings::auth::Access;
+use tandem_common::settings::exceptions::Allowance;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::layers::SettingsError;
 use tandem_common::settings::sources::Sources;
 use tracing::{error, info, warn};
 
+use crate::home::memory::Memory;
 use crate::node::Node;
 
 /// Time between two looks at the files. A change counts when two looks agree, so that a half-written file does not.
@@ -35,6 +37,7 @@ pub struct Watch {
     environment: BTreeMap<String, String>,
     first: Sources,
     applied: Stamps,
+    takes_public_keys: bool,
 }
 
 impl Watch {
@@ -44,7 +47,12 @@ impl Watch {
     /// As [`Sources::read`].
     pub fn begin(flags: &Flags, environment: BTreeMap<String, String>) -> Result<Self, SettingsError> {
         let first = Sources::read(flags, environment.clone())?;
-        Ok(Watch { flags: flags.clone(), environment, applied: stamps(&first), first })
+        Ok(Watch { flags: flags.clone(), environment, applied: stamps(&first), first, takes_public_keys: true })
+    }
+
+    /// From now on, a key that everybody knows is not applied.
+    pub(crate) fn refuse_public_keys(&mut self) {
+        self.takes_public_keys = false;
     }
 
     /// The sources at the start.
@@ -65,21 +73,32 @@ impl Watch {
             self.applied = before;
             match Sources::read(&self.flags, self.environment.clone()) {
                 Ok(sources) => {
-                    access = self.next_access(&sources, access);
+                    access = self.next_access(&sources, access, &node.settings.allowances);
                     node.reconfigure(&access).await;
+                    if let Err(error) = remember(&sources, &access) {
+                        error!("the home does not remember whether callers must log in: {error:#}");
+                    }
                 }
                 Err(error) => error!("the changed settings are not applied, and would prevent the next start: {error}"),
             }
         }
     }
 
-    fn next_access(&self, sources: &Sources, mut present: Access) -> Access {
+    fn access(&self, sources: &Sources, allowed: &[Allowance]) -> Result<Access, SettingsError> {
+        let mut access = sources.access()?;
+        if !self.takes_public_keys {
+            access.auth.drop_public_key(allowed)?;
+        }
+        Ok(access)
+    }
+
+    fn next_access(&self, sources: &Sources, mut present: Access, allowed: &[Allowance]) -> Access {
         let keys = sources.changed_for_next_start(&self.first);
         if !keys.is_empty() {
             warn!(?keys, "these settings have changed, and take effect at the next start");
         }
         let were_on = [present.auth.is_enabled, present.auth.is_admin_enabled];
-        let (mut next, is_valid) = match sources.access() {
+        let (mut next, is_valid) = match self.access(sources, allowed) {
             Ok(next) => (next, true),
             Err(error) => {
                 error!(
@@ -101,4 +120,12 @@ impl Watch {
         info!(authentication = next.auth.scope(), "the settings were read again");
         next
     }
+}
+
+/// Settings that have fallen silent do not make the home forget its authentication.
+fn remember(sources: &Sources, access: &Access) -> anyhow::Result<()> {
+    if sources.switches() == [None, None] {
+        return Ok(());
+    }
+    Memory { had_authentication: access.auth.has_logins(), ..Memory::of(&sources.home)? }.store(&sources.home)
 }

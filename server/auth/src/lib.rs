@@ -6,6 +6,7 @@
 //! - `known`: all of them in memory; `cache`: keeps that current, by the `subject` of each write; `tables`: the queries
 //! - [`manage`]: changes and lists of users, roles and permissions; `new_user`: adds a user once
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
+//! - `first_password`: replaces the one that everybody knows
 //! - `ldap`: logins of the users of a [`directory`]
 //! - [`token`]: JSON Web Tokens; [`sessions`]: when they end
 //! - [`resource`]: names of what is guarded, and the patterns of permissions; `expression`: those as official nodes read them
@@ -15,6 +16,7 @@ pub mod accounts;
 mod cache;
 pub mod directory;
 mod expression;
+mod first_password;
 mod guesses;
 mod known;
 mod ldap;
@@ -30,20 +32,18 @@ mod tables;
 pub mod token;
 
 use std::fmt;
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use accounts::{ADMIN, Account};
+use accounts::Account;
 use cache::Accounts;
+use first_password::FirstPassword;
 use futures::FutureExt as _;
-use manage::ManageError;
 use parking_lot::RwLock;
 use passwords::{DEFAULT_HASH, Passwords};
 use resource::{Action, Kind};
 use sessions::Sessions;
-use subject::Subject;
 use tandem_common::budget::Asker;
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::AuthSettings;
@@ -51,14 +51,12 @@ use tandem_common::settings::exceptions::Allowance;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::{audit, metrics};
-use tandem_database::{Database, DatabaseError, sql};
+use tandem_database::{Database, DatabaseError};
 use token::{Claims, Tokens};
-use tracing::{debug, warn};
+use tracing::warn;
 
 /// Time between two lines of the log about the default password.
 const WARNING_PERIOD: Duration = Duration::from_secs(30);
-/// Time between two attempts to replace it.
-const RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// Name and first password of the user that every database has from the start.
 pub const DEFAULT_USER: &str = "nacos";
 /// Maximum length of the name of a user or a role, and of the resource and the action of a permission. The official tables hold
@@ -204,6 +202,7 @@ pub struct Auth {
     /// Whether any caller must log in.
     is_enabled: AtomicBool,
     allowed: Vec<Allowance>,
+    first_password: FirstPassword,
     warning: Seldom,
 }
 
@@ -223,24 +222,20 @@ impl Auth {
             tokens: Tokens::new(own.key.clone(), own.valid_seconds).into(),
             sessions: Sessions::new(),
             ldap: settings.ldap.clone().map(ldap::Logins::new),
-            is_enabled: (own.is_enabled || own.is_admin_enabled).into(),
+            is_enabled: own.has_logins().into(),
             allowed: settings.allowances.clone(),
+            first_password: FirstPassword::default(),
             warning: Seldom::every(WARNING_PERIOD),
         });
-        if let Some(password) = own.first_password.clone() {
-            tasks.spawn("first password", Arc::clone(&auth).replace_default_password(password));
-        } else if (own.is_enabled || own.is_admin_enabled) && !auth.has_users().await? {
-            warn!(
-                "the database has no user, so nobody can log in: set tandem.auth.password to create the user {DEFAULT_USER}"
-            );
-        }
+        auth.provide_first_password(own, tasks).await;
         Ok(auth)
     }
 
     /// Applies changed settings.
-    pub async fn reconfigure(&self, settings: &AuthSettings) {
+    pub async fn reconfigure(self: &Arc<Self>, settings: &AuthSettings, tasks: &Tasks) {
+        self.provide_first_password(settings, tasks).await;
         *self.tokens.write() = Tokens::new(settings.key.clone(), settings.valid_seconds);
-        self.is_enabled.store(settings.is_enabled || settings.is_admin_enabled, Ordering::Relaxed);
+        self.is_enabled.store(settings.has_logins(), Ordering::Relaxed);
         self.accounts.set_cached(settings.is_cached);
         self.accounts.touch();
     }
@@ -248,66 +243,6 @@ impl Auth {
     /// Why users, roles or permissions cannot be refreshed although the database responds.
     pub fn stale_rights(&self) -> Option<DatabaseError> {
         self.accounts.failure().filter(|_| !self.database.is_unreachable())
-    }
-
-    /// From Nacos 2.4 on, the official schema brings no user.
-    async fn has_users(&self) -> Result<bool, DatabaseError> {
-        Ok(!self.database.is_shared() || !self.database.query(sql("SELECT 1 FROM users LIMIT 1")).await?.is_empty())
-    }
-
-    /// Replaces the default password by the operator's, or creates the first user with it. Retries, because the database may not take writes yet.
-    async fn replace_default_password(self: Arc<Self>, password: String) {
-        let this_host = Asker { address: Ipv4Addr::LOCALHOST.into(), is_member: true };
-        while let Err(error) = self.set_up_admin(&password, this_host, true).await {
-            debug!(%error, "the default password is not replaced yet");
-            tokio::time::sleep(RETRY_PERIOD).await;
-        }
-    }
-
-    /// Whether the administrator has a password of its own.
-    ///
-    /// # Errors
-    /// When the database does not answer.
-    pub async fn is_set_up(&self) -> Result<bool, DatabaseError> {
-        let found = sql("SELECT username FROM users WHERE username = ? AND password = ?");
-        let found = found.bind(DEFAULT_USER).bind(DEFAULT_HASH);
-        Ok(self.has_users().await? && self.database.query(found).await?.is_empty())
-    }
-
-    /// Gives the user `nacos` its first own password, or creates it in a database without users. Returns false if the
-    /// administrator is set up already.
-    ///
-    /// # Errors
-    /// [`ManageError::Illegal`] if the password is the default one and the caller is no operator: it protects the user
-    /// from everybody else ([`Credentials::is_operator`]). Also when the database fails.
-    pub async fn set_up_admin(&self, password: &str, asker: Asker, is_operator: bool) -> Result<bool, ManageError> {
-        let has_users = self.has_users().await?;
-        if self.is_set_up().await? {
-            return Ok(false);
-        }
-        if has_users && !is_operator && !self.allowed.contains(&Allowance::FirstPassword) {
-            if self.warning.is_due() {
-                let (address, line) = (asker.address, Allowance::FirstPassword.line(&self.allowed));
-                warn!(%address, "refused: only operators may set the first password; set tandem.auth.password, or add {line}");
-            }
-            return Err(ManageError::Illegal(format!(
-                "the first password of the user {DEFAULT_USER} can be set only from the host of a member, from an address in \
-                 tandem.peer.trusted, or by tandem.auth.password"
-            )));
-        }
-        let hash = self.passwords.hash(password, has_users && !self.database.is_untouched(), asker).await?;
-        let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
-        let is_first = if has_users {
-            let update = update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH);
-            let matched = self.accounts.write(vec![Subject::User(DEFAULT_USER.into())], vec![update]).await?;
-            matched.first().is_some_and(|rows| *rows > 0)
-        } else {
-            self.add_user(DEFAULT_USER, &hash, Some(ADMIN)).await?
-        };
-        if is_first {
-            audit::done("user.password", DEFAULT_USER);
-        }
-        Ok(is_first)
     }
 
     /// Authenticates a request.
@@ -341,7 +276,8 @@ impl Auth {
 
     /// Whether a stranger logs in with the password that everybody knows.
     fn is_open_login(&self, name: &str, password: &str, credentials: Credentials<'_>) -> bool {
-        let is_trusted = credentials.is_operator || self.allowed.contains(&Allowance::DefaultPassword);
+        let is_operator = credentials.is_operator && !self.lacks_first_password();
+        let is_trusted = is_operator || self.allowed.contains(&Allowance::DefaultPassword);
         name == DEFAULT_USER && is_default(password) && !is_trusted
     }
 
@@ -366,7 +302,7 @@ impl Auth {
                 let advice = match is_of_ldap {
                     true => "; give this former LDAP user a password".to_owned(),
                     false => format!(
-                        " and which counts only on the hosts of members; set tandem.auth.password to another one, or add {}",
+                        " and which counts only from members and trusted addresses; set tandem.auth.password to another one, or add {}",
                         Allowance::DefaultPassword.line(&self.allowed)
                     ),
                 };

@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use tandem_common::budget::Asker;
+use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::audit;
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
 use super::accounts::ADMIN;
 use super::subject::Subject;
-use super::{Auth, Denied, NAME_BYTES_MAX};
+use super::{Auth, DEFAULT_USER, Denied, NAME_BYTES_MAX, is_default};
 
 /// A change that was not made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,10 +90,6 @@ fn password_of(user: &str, hash: &str) -> Statement {
     sql("UPDATE users SET password = ? WHERE username = ?").bind(hash).bind(user)
 }
 
-fn usable(password: &str) -> Result<&str, ManageError> {
-    Some(password).filter(|it| !it.is_empty()).ok_or_else(|| ManageError::Illegal("the password is empty".to_owned()))
-}
-
 fn check_lengths(texts: &[&str]) -> Result<(), ManageError> {
     match texts.iter().any(|text| text.len() > NAME_BYTES_MAX) {
         true => Err(ManageError::Illegal(format!("a name, resource or action has at most {NAME_BYTES_MAX} bytes"))),
@@ -159,7 +156,7 @@ impl Auth {
     /// Adds a user without any role.
     ///
     /// # Errors
-    /// A name that is taken, or an empty password.
+    /// A name that is taken, or a password that nobody could log in with.
     pub async fn create_user(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
         let create = async {
             check_lengths(&[name])?;
@@ -167,7 +164,8 @@ impl Auth {
             if self.user_exists(name).await? {
                 return Err(taken());
             }
-            let hash = self.passwords.hash(usable(password)?, self.accounts.was_deleted(name), asker).await?;
+            let hash =
+                self.passwords.hash(self.usable(name, password)?, self.accounts.was_deleted(name), asker).await?;
             if self.add_user(name, &hash, None).await? { Ok(()) } else { Err(taken()) }
         };
         audit::changed("user.create", name, create.await)
@@ -199,14 +197,14 @@ impl Auth {
     /// Gives a user another password, which ends its tokens.
     ///
     /// # Errors
-    /// An unknown user, or an empty password.
+    /// An unknown user, or a password that nobody could log in with.
     pub async fn change_password(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
         let change = async {
             self.need_user(name).await?;
             if self.has_directory() && super::ldap::is_of_directory(name) {
                 return Err(ManageError::Illegal(format!("the password of {name} is kept in the LDAP directory")));
             }
-            let hash = self.passwords.hash(usable(password)?, true, asker).await?;
+            let hash = self.passwords.hash(self.usable(name, password)?, true, asker).await?;
             Ok(self.change(Subject::User(name.into()), vec![password_of(name, &hash)]).await?)
         };
         audit::changed("user.password", name, change.await)
@@ -302,6 +300,22 @@ impl Auth {
         let delete = delete.bind(role).bind(resource).bind(action);
         let deleted = self.change(Subject::Permissions(role.into()), vec![delete]).await;
         Ok(audit::changed("permission.revoke", format_args!("{resource} ({action}) from {role}"), deleted)?)
+    }
+
+    /// A new password, unless every login with it would be refused.
+    pub(crate) fn usable<'a>(&self, name: &str, password: &'a str) -> Result<&'a str, ManageError> {
+        if password.is_empty() {
+            return Err(ManageError::Illegal("the password is empty".to_owned()));
+        }
+        let is_allowed = self.allowed.contains(&Allowance::DefaultPassword);
+        let is_of_admin = name.trim_end().eq_ignore_ascii_case(DEFAULT_USER);
+        if is_default(password) && (is_of_admin && !is_allowed || super::ldap::is_of_directory(name)) {
+            let line = Allowance::DefaultPassword.line(&self.allowed);
+            return Err(ManageError::Illegal(format!(
+                "everybody knows this password, so logins with it are refused: choose another one, or start the node with {line}"
+            )));
+        }
+        Ok(password)
     }
 
     async fn need_user(&self, name: &str) -> Result<(), ManageError> {

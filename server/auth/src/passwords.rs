@@ -10,6 +10,7 @@ use std::time::Duration;
 use bcrypt::{HashParts, Version};
 use hmac::Mac as _;
 use parking_lot::Mutex;
+use rand::distr::{Alphanumeric, SampleString as _};
 use tandem_common::budget::{Asker, Budget, Shares};
 use tandem_common::clock::now_ms;
 use tandem_common::settings::auth::SigningKey;
@@ -153,6 +154,11 @@ impl Passwords {
         // Hashes have a fixed length, so different pairs never give the same input.
         self.key.mac().chain_update(hash).chain_update(password).finalize().into_bytes().into()
     }
+}
+
+/// A random password.
+pub fn generate() -> String {
+    Alphanumeric.sample_string(&mut rand::rng(), 20)
 }
 
 /// The hash of a password that replaced another one at this time, seconds since the epoch. Blocks.

@@ -3,6 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::manage::ManageError;
+use tandem_database::sql;
+
 use super::*;
 
 const ASKER: Asker = Asker { address: IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), is_member: false };

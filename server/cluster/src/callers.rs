@@ -1,5 +1,6 @@
-//! Decides which callers count as members or operators: those that call from the address of a member, from this host or
-//! from a network of `tandem.peer.trusted`, and those that send the identity of the cluster. Among members from
+//! Decides which callers count as members or operators: those that call from the address of a member or from a network
+//! of `tandem.peer.trusted`, and those that send the identity of the cluster. This host counts unless the node demands logins or
+//! certificates: a proxy on it would pass that right on to everybody. Among members from
 //! DNS the address of a member counts for nothing, because platforms reuse addresses: they send a proof
 //! ([`crate::secret`]).
 //!
@@ -26,7 +27,7 @@ use parking_lot::RwLock;
 use procfs::net::RouteEntry;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
-use tandem_common::settings::auth::{MEMBER, is_published};
+use tandem_common::settings::auth::{Access, MEMBER, is_published};
 use tandem_common::settings::trusted::Trusted;
 use tandem_common::telemetry::logs::Seldom;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -55,7 +56,10 @@ const OF_PROXIES: [&str; 7] =
 pub struct Callers {
     members: Arc<Members>,
     trusted: Trusted,
-    trusts_loopback: bool,
+    /// Whether this host counts. `None` while that depends on `has_logins`.
+    trusts_own_host: Option<bool>,
+    has_logins: AtomicBool,
+    own_host: String,
     identities: RwLock<Vec<(String, String)>>,
     /// Whether anybody can make the header [`MEMBER`], which comes from the signing key.
     is_key_public: AtomicBool,
@@ -76,7 +80,9 @@ impl Callers {
         Callers {
             members,
             trusted: settings.members.trusted.clone(),
-            trusts_loopback: settings.members.trusts_loopback,
+            trusts_own_host: settings.members.trusts_loopback.or(settings.demands_certificates().then_some(false)),
+            has_logins: settings.auth.has_logins().into(),
+            own_host: settings.ip.clone(),
             identities: secret(settings.identities()).into(),
             is_key_public: settings.auth.key.is_public().into(),
             certified: RwLock::default(),
@@ -88,9 +94,11 @@ impl Callers {
         }
     }
 
-    /// Notes whether the signing key is one that everybody knows.
-    pub fn set_key_public(&self, is_public: bool) {
-        self.is_key_public.store(is_public, Ordering::Relaxed);
+    /// Applies changed settings of authentication.
+    pub fn reconfigure(&self, access: &Access) {
+        self.is_key_public.store(access.auth.key.is_public(), Ordering::Relaxed);
+        self.has_logins.store(access.auth.has_logins(), Ordering::Relaxed);
+        *self.identities.write() = secret(access.identities());
     }
 
     /// Notes that a connection has shown the certificate of a member, until the result is dropped.
@@ -109,19 +117,19 @@ impl Callers {
         self.trusted == Trusted::All
     }
 
-    /// Replaces the headers by which members are known.
-    pub fn set_identities(&self, identities: Vec<(String, String)>) {
-        *self.identities.write() = secret(identities);
-    }
-
     /// Whether an address is a member's, this host's or a trusted one.
     pub fn is_known(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
-        // A standalone node lists itself.
+        let trusts_own_host = self.trusts_own_host.unwrap_or_else(|| !self.has_logins.load(Ordering::Relaxed));
+        // Every node lists itself.
+        let is_of_peer = || {
+            !self.is_host(&self.own_host, address)
+                || self.members.peers().iter().any(|it| self.is_host(&it.ip, address))
+        };
         let is_listed = || self.members.secret().is_none() && self.is_member(address);
-        address.is_loopback() && self.trusts_loopback
+        address.is_loopback() && trusts_own_host
             || self.trusted.contains(address)
-            || !(address.is_loopback() && self.members.is_standalone()) && is_listed()
+            || is_listed() && (trusts_own_host || is_of_peer())
     }
 
     /// Whether the address belongs to a listed member.
@@ -313,6 +321,20 @@ mod tests {
         }
     }
 
+    #[test]
+    fn with_logins_the_own_host_is_a_stranger_unless_a_peer_runs_there() {
+        for (hosts, own_port, is_known) in
+            [(["192.0.2.1", "192.0.2.2"], 8848, false), (["192.0.2.1", "192.0.2.2"], 1, true)]
+        {
+            let callers = callers(&hosts, |settings| {
+                (settings.ip, settings.port) = (hosts[0].to_owned(), own_port);
+                (settings.members.trusts_loopback, settings.auth.is_enabled) = (None, true);
+            });
+            assert_eq!(callers.is_known(ip(hosts[0])), is_known);
+            assert!(callers.is_known(ip(hosts[1])) && !callers.is_known(ip("127.0.0.1")));
+        }
+    }
+
     #[tokio::test]
     async fn a_member_that_left_the_list_is_a_stranger_again() {
         let callers = callers(&["192.0.2.1", "localhost"], |_| {});
@@ -353,8 +375,8 @@ mod tests {
     #[test]
     fn the_header_of_a_public_key_counts_only_directly_from_a_member() {
         let (callers, member) = (callers(&["192.0.2.1"], |_| {}), ip("192.0.2.1"));
-        callers.set_identities(vec![(MEMBER.to_owned(), "proof".to_owned())]);
-        callers.set_key_public(true);
+        *callers.identities.write() = vec![(MEMBER.to_owned(), "proof".to_owned())];
+        callers.is_key_public.store(true, Ordering::Relaxed);
         assert!(callers.has_secret(member, header(MEMBER, "proof")));
         assert!(!callers.has_secret(ip("192.0.2.2"), header(MEMBER, "proof")));
         for of_proxy in OF_PROXIES {

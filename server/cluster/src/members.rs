@@ -173,7 +173,7 @@ impl Members {
     }
 
     /// Whether `is` holds for the host of any member, as it is written in the list.
-    pub(crate) fn any_host(&self, mut is: impl FnMut(&str) -> bool) -> bool {
+    pub fn any_host(&self, mut is: impl FnMut(&str) -> bool) -> bool {
         self.list.read().values().any(|member| is(&member.ip))
     }
 

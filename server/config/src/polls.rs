@@ -157,6 +157,11 @@ impl Polls {
         polls.filter_map(client).collect()
     }
 
+    /// The addresses of all clients that wait.
+    pub fn clients(&self) -> Vec<String> {
+        self.held.lock().polls.values().map(|poll| poll.address.to_string()).collect()
+    }
+
     /// The configurations that a client waits for, with the MD5 that it has.
     pub fn of_client(&self, address: &str) -> Vec<(String, String)> {
         let held = self.held.lock();

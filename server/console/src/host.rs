@@ -72,10 +72,6 @@ pub trait Host: Sync {
     fn is_leader(&self) -> bool;
     /// Why this node does not serve clients as it should.
     fn trouble(&self) -> Option<String>;
-    /// The line that the settings lack, if they or the tables are those of a later Nacos.
-    fn missing_setting(&self) -> Option<String> {
-        None
-    }
     /// The names in `tandem.auth.allow`.
     fn allowances(&self) -> Vec<&'static str> {
         Vec::new()

@@ -23,4 +23,4 @@ pub mod trends;
 mod visit;
 
 pub use pages::{EDITOR, HOME, IMPORT, routes};
-pub use serve::serve;
+pub use serve::{is_cross_origin, serve};

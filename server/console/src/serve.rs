@@ -78,13 +78,13 @@ pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, 
 
 /// Whether a page of another origin sent the request. Browsers send `Sec-Fetch-Site` over TLS and to localhost, and
 /// `Origin` with every POST and every script's request to another origin. Links from elsewhere carry no `Origin`.
-fn is_cross_origin<'a>(is_post: bool, header: &dyn Fn(&str) -> &'a str) -> bool {
+pub fn is_cross_origin<'a>(is_more_than_link: bool, header: &dyn Fn(&str) -> &'a str) -> bool {
     let origin = header("origin");
     match header("sec-fetch-site") {
         "same-origin" | "none" => false,
         // The scheme does not count, because a proxy may end TLS.
         "" => !origin.is_empty() && origin.split_once("://").map(|(_, host)| host) != Some(header("host")),
-        _ => is_post || !origin.is_empty(),
+        _ => is_more_than_link || !origin.is_empty(),
     }
 }
 
@@ -164,7 +164,6 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
         has_ai => visit.host.ai_names().is_ok(),
         is_admin => visit.is_admin(),
         sees_cluster => visit.may(resource::ADMIN, Action::Read),
-        missing_setting => visit.host.missing_setting().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
         allowances => Some(visit.host.allowances().join(",")).filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
         // Alarms name paths, members and configurations of any namespace.
         trouble => visit.host.trouble().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),

@@ -51,6 +51,8 @@ pub struct Layout {
     pub char_max: char,
     /// Whether it is PostgreSQL, which keeps rows in no order and has no NUL in texts.
     pub is_postgres: bool,
+    /// Whether this program has created the tables.
+    pub is_own: bool,
     /// The tables of [`KEYED`] that have the column.
     pub(crate) keyed: [bool; 4],
     /// Whether `tenant_info` has timestamps in place of milliseconds, as the official schema for PostgreSQL.
@@ -75,6 +77,7 @@ impl Layout {
         default_tenant: DefaultTenant::Empty,
         char_max: char::MAX,
         is_postgres: false,
+        is_own: true,
         keyed: [true, true, true, false],
         has_dated_namespaces: false,
         address_chars: 0,
@@ -82,11 +85,13 @@ impl Layout {
         has_gray_entries: false,
     };
 
-    /// The version after 1.4 that the tables of a database server point to.
-    pub fn later_version(&self) -> Option<Version> {
+    /// The version of Nacos that the tables of a database server point to.
+    pub fn version(&self) -> Version {
         match self.default_tenant {
-            DefaultTenant::Empty => (self.has_gray_table || self.has_key("config_info")).then_some(Version::V2),
-            DefaultTenant::Both | DefaultTenant::Public => Some(Version::V3),
+            DefaultTenant::Both | DefaultTenant::Public => Version::V3,
+            DefaultTenant::Empty if self.has_gray_table => Version::V2_5,
+            DefaultTenant::Empty if self.has_key("config_info") => Version::V2,
+            DefaultTenant::Empty => Version::V1,
         }
     }
 

@@ -15,6 +15,7 @@ mod port;
 mod snapshot;
 mod stream;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -24,6 +25,9 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_rustls::rustls::ServerConfig;
 
+/// Whether a client at this address may have the services at present.
+pub type Admits = Arc<dyn Fn(IpAddr) -> bool + Send + Sync>;
+
 /// Serves until dropped. Istio deletes what a response lacks, so clients are sent away unless the node `is_serving`.
 pub fn serve<'a>(
     listener: TcpListener,
@@ -31,9 +35,13 @@ pub fn serve<'a>(
     settings: &'a IstioSettings,
     services: Reader<'a>,
     is_serving: &'a (dyn Fn() -> bool + Sync),
+    admits: Admits,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         let (sender, snapshots) = watch::channel(None);
-        tokio::join!(snapshot::follow(services, settings, is_serving, sender), port::serve(listener, tls, snapshots));
+        tokio::join!(
+            snapshot::follow(services, settings, is_serving, sender),
+            port::serve(listener, tls, admits, snapshots)
+        );
     })
 }

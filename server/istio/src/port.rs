@@ -23,6 +23,7 @@ use tonic::server::{Grpc, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 use tonic_prost::ProstCodec;
 
+use crate::Admits;
 use crate::messages::{DiscoveryRequest, DiscoveryResponse, METHOD};
 use crate::snapshot::Latest;
 use crate::stream::Stream;
@@ -33,13 +34,36 @@ const STREAMS_MAX: u32 = 2;
 const REQUEST_BYTES_MAX: usize = 256 * 1024;
 /// Time for a handshake, and for the reply to a ping. A silent client gets a ping after as long.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// Time between two checks of a client. Authentication may be switched on while it is connected.
+const ADMISSION_PERIOD: Duration = Duration::from_secs(1);
 
 static FAILED_HANDSHAKES: Seldom = Seldom::every(Duration::from_secs(30));
 
 /// Serves until dropped.
-pub(crate) async fn serve(listener: TcpListener, tls: Option<Arc<ServerConfig>>, snapshots: watch::Receiver<Latest>) {
-    let connection = |stream, peer, _| connection(stream, tls.clone(), Client { peer, snapshots: snapshots.clone() });
+pub(crate) async fn serve(
+    listener: TcpListener,
+    tls: Option<Arc<ServerConfig>>,
+    admits: Admits,
+    snapshots: watch::Receiver<Latest>,
+) {
+    let connection = |stream, peer: SocketAddr, _| {
+        let serving = connection(stream, tls.clone(), Client { peer, snapshots: snapshots.clone() });
+        let refused = until_refused(Arc::clone(&admits), peer);
+        async move {
+            tokio::select! {
+                biased;
+                () = refused => {}
+                () = serving => {}
+            }
+        }
+    };
     listener::serve(listener, CONNECTIONS_MAX, Duration::ZERO, pending(), connection).await;
+}
+
+async fn until_refused(admits: Admits, peer: SocketAddr) {
+    while admits(peer.ip().to_canonical()) {
+        tokio::time::sleep(ADMISSION_PERIOD).await;
+    }
 }
 
 async fn connection(stream: TcpStream, tls: Option<Arc<ServerConfig>>, client: Client) {

@@ -52,12 +52,14 @@ pub struct Cluster {
 }
 
 /// A member that has responded.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Seen {
     /// Its HTTP address.
     pub address: String,
     /// The version of Nacos that it speaks with members. `None` before 1.4.
     pub version: Option<Version>,
+    /// The version by whose rules it responds to clients. `None` before 1.4.
+    pub responds_as: Option<Version>,
     /// Whether it is a Tandem node.
     pub is_tandem: bool,
     /// Whether it serves clients.
@@ -100,19 +102,30 @@ pub(crate) async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
         join(join_all(STATE_PATHS.map(|it| asked.as_stranger(it))), join_all(probes.map(|it| asked.as_stranger(it))))
             .await;
     let is_ready = probes.into_iter().flatten().any(|(status, _)| status == 200);
+    let parse = |text: &str| text.split('-').next().and_then(Version::parse);
     states.into_iter().flatten().find_map(|(_, state)| {
         let state = state.get("data").unwrap_or(&state);
         let (is_tandem, own) = (state.get(TANDEM).is_some(), state.get("version")?.as_str()?);
         let spoken = if is_tandem { state[MEMBER_OF].as_str().unwrap_or("1.4") } else { own };
         Some(Seen {
             address: address.to_owned(),
-            version: spoken.split('-').next().and_then(Version::parse),
+            version: parse(spoken),
+            responds_as: parse(own),
             is_tandem,
             is_ready,
             zone_s: state[ZONE].as_str().and_then(|it| it.parse().ok()),
             finish: state[STAGE].as_str().map(str::to_owned),
         })
     })
+}
+
+/// Those of these members that respond, in any kind of cluster.
+pub async fn responding(settings: &Settings, addresses: &[String]) -> Vec<Seen> {
+    let asked = addresses.iter().map(async |address| {
+        PeerHttp::new(REACH_MAX, None).reach(address, REACH_MAX).await.ok()?;
+        ask(settings, address).await
+    });
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
 impl Cluster {

@@ -24,11 +24,14 @@ pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     File::open(path.parent().unwrap_or(path))?.sync_all()
 }
 
+/// Creates the folders above a path, so that they outlast a loss of power.
+pub fn folders_above(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), folders::create)
+}
+
 /// Creates a folder, or closes an existing one for other users. The folders above it stay as they are.
 pub fn folder(path: &Path) -> io::Result<()> {
-    if let Some(above) = path.parent() {
-        folders::create(above)?;
-    }
+    folders_above(path)?;
     match DirBuilder::new().mode(FOLDER_MODE).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
         made => return made.and_then(|()| folders::sync_above(path)),

@@ -12,18 +12,16 @@ use tandem_common::settings::ldap::LdapSettings;
 use tandem_common::settings::sources::Sources;
 use tandem_common::settings::{LookupKind, Note, Settings};
 use tandem_database::Database;
-use tandem_database::servers::examine_with_layouts;
+use tandem_database::servers::examine;
 use tandem_nacos2::comparison::{self, Effect};
 use tandem_nacos2::survey::Cluster;
 use tokio::runtime::Handle;
 
 use super::{Environment, start_log};
 use crate::grpc::tls::Tls;
-use crate::home;
 use crate::http::https::Https;
 use crate::istio::Istio;
-use crate::node::compat::suggested_by_tables;
-use crate::node::nacos2;
+use crate::start::Start;
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None, mut_arg("health", |it| it.hide(true)))]
@@ -33,24 +31,19 @@ pub struct Check {
 }
 
 impl Check {
-    pub(super) fn run(mut self, mut environment: Environment) -> anyhow::Result<ExitCode> {
-        // Invalid settings are reported below, after their values.
-        let written = Settings::load(&self.flags, environment.clone()).ok();
-        let cluster = written
-            .as_ref()
-            .map_or(Ok(None), |written| Handle::current().block_on(nacos2::find(written, &mut environment)));
-        let advice = written.and_then(|written| nacos2::after_finish(&written, &mut self.flags));
-        let sources = Sources::read(&self.flags, environment)?;
+    pub(super) fn run(self, environment: Environment) -> anyhow::Result<ExitCode> {
+        // A refusal is reported below, after the values.
+        let start = Handle::current().block_on(Start::survey(&self.flags, environment.clone()));
+        let sources = start.as_ref().map_or_else(|_| Sources::read(&self.flags, environment), Start::sources)?;
         println!("Settings (all others have their defaults):");
         for (key, found) in sources.effective() {
             println!("  {key} = {}    (from {})", found.value, found.origin);
         }
-        let mut settings = sources.settings()?;
+        let mut start = start?;
+        let settings = start.admit()?.settings;
         start_log(&settings);
-        lookup::take_listed_name(&mut settings);
-        home::settle(&mut settings)?;
         println!();
-        advice.inspect(|advice| println!("warning: {advice}"));
+        start.advice.iter().for_each(|advice| println!("warning: {advice}"));
         for note in &settings.notes {
             println!("{}: {note}", if matches!(note, Note::Ignored(..)) { "note" } else { "warning" });
         }
@@ -59,14 +52,13 @@ impl Check {
         let grpc = settings.tls.as_ref().map(Tls::load).transpose()?;
         println!("Address:         {}{}", settings.address(), settings.context_path);
         println!("Mode:            {}", mode(&settings)?);
-        let compat = &settings.compat;
-        println!("Responds as:     Nacos {}", compat.version());
+        println!("Responds as:     Nacos {}", settings.compat.version());
         println!("Authentication:  {}", settings.auth.scope());
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
         let of_peers = settings.members.tls.as_ref().map(|tls| if tls.is_required() { "required" } else { "optional" });
         println!("TLS of members:  {}", of_peers.unwrap_or("off"));
         if let Some(port) = settings.istio.clone().map(Istio::load).transpose()? {
-            println!("Istio:           {port}");
+            println!("Istio:           {}", port.describe(&settings, settings.auth.is_enabled));
         }
         match &settings.console_port {
             Ok(None) => {}
@@ -75,30 +67,24 @@ impl Check {
         }
         let has_directory = settings.ldap.as_ref().is_none_or(try_directory);
         println!("Storage:         {}", settings.storage.kind());
-        let examined = Handle::current().block_on(examine_with_layouts(&settings.storage))?;
-        let (servers, layouts): (Vec<_>, Vec<_>) = examined.into_iter().unzip();
+        let servers = Handle::current().block_on(examine(&settings.storage))?;
         for server in &servers {
             let finding = server.finding.clone().unwrap_or_else(|why| format!("cannot be used: {why}"));
             println!("  {}: {}", server.address, finding.replace(char::is_control, " "));
         }
-        if let Some(version) = layouts.iter().flatten().find_map(|layout| suggested_by_tables(compat, layout)) {
-            println!("warning: {}", version.advice("tables"));
-        }
         tandem_common::certificates::warnings().iter().for_each(|sentence| println!("warning: {sentence}"));
         ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
         ensure!(has_directory, "no directory of nacos.core.auth.ldap.url can be used");
-        Handle::current().block_on(conclude(cluster?.as_ref(), &settings))
+        Handle::current().block_on(conclude(&start, &settings))
     }
 }
 
 /// Compares the node with its members and its users, and says whether it can start.
-async fn conclude(cluster: Option<&Cluster>, settings: &Settings) -> anyhow::Result<ExitCode> {
-    if let Some(cluster) = cluster {
-        print_members(cluster);
-        cluster.admit(settings).await?;
-        cluster.caveats().iter().for_each(|caveat| println!("warning: {caveat}"));
-    }
-    let differences = comparison::differences(settings, cluster).await;
+async fn conclude(start: &Start, settings: &Settings) -> anyhow::Result<ExitCode> {
+    let cluster = start.cluster();
+    cluster.inspect(|cluster| print_members(cluster));
+    let differences = start.differences(settings).await?;
+    cluster.into_iter().flat_map(Cluster::caveats).for_each(|caveat| println!("warning: {caveat}"));
     let mut locked_out = locked_out_users(settings).await?;
     for difference in &differences {
         match difference.effect {
@@ -134,9 +120,11 @@ async fn locked_out_users(settings: &Settings) -> anyhow::Result<Vec<String>> {
             println!(
                 "warning: tandem.auth.password replaces the default password at all members, so applications that use it fail"
             );
+        } else if database.layout().is_own && auth.password_file.is_some() {
+            println!("warning: the default password is replaced by a generated one, so applications that use it fail");
         } else if !allowed.contains(&Allowance::DefaultPassword) {
             sentences.push(format!(
-                "the user nacos has the default password, which this node accepts only from the hosts of members: change it, or add {}",
+                "the user nacos has the default password, which this node accepts only from members and trusted addresses: change it, or add {}",
                 Allowance::DefaultPassword.line(allowed)
             ));
         }

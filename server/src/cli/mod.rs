@@ -2,14 +2,17 @@
 //! (docs/move-from-nacos.md, docs/backup.md).
 //!
 //! # Layout
-//! - `check`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`, `finish`: a command each
+//! - `check`, `status`, `enable_auth`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`, `finish`: a command each
+//! - `generations`: the backups in a folder
 //! - `stored`: the data of a stopped node
 //! - `remote`: requests to a running node
 //! - `progress`: tells how far a long read or write is
 
 mod backup;
 mod check;
+mod enable_auth;
 mod finish;
+mod generations;
 mod inspect;
 mod migrate;
 mod progress;
@@ -17,6 +20,7 @@ mod recover;
 mod remote;
 mod reset_password;
 mod restore;
+mod status;
 mod stored;
 
 use std::collections::BTreeMap;
@@ -26,8 +30,9 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
-use tandem_common::compat::{Behaviour, Version};
+use tandem_common::compat::{Behaviour, KEY, Version};
 use tandem_common::settings::flags::Flags;
+use tandem_common::settings::sources::Sources;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_common::settings::{LogSettings, Settings};
 use tandem_common::telemetry::logs;
@@ -35,6 +40,7 @@ use tandem_database::servers::{offset_of_host, offset_text};
 use tandem_nacos2::finish::Progress;
 use tandem_nacos2::{survey, watch};
 
+use crate::home::memory::Memory;
 use crate::{cli_probe, home};
 
 // The help text is that of the flags.
@@ -56,13 +62,17 @@ pub struct CommandLine {
 #[allow(missing_docs, reason = "clap would show it")]
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Print the settings that a node would use, and compare it with its database and members; exit with 1 if an application would be locked out
+    /// Print the settings, and compare them with database and members; exit with 1 if an application would be locked out
     Check(check::Check),
+    /// Show version, members, leader, storage and alarms of a running node; exit with 1 if it is not ready or has an alarm
+    Status(status::Status),
+    /// Switch authentication on, with a new key and password; exit with 1 if connected clients would be locked out
+    EnableAuth(enable_auth::EnableAuth),
     /// Copy namespaces, configurations and persistent instances from a running Nacos; exit with 1 if something differs
     Migrate(migrate::Migrate),
-    /// Write all persistent data of a running or stopped node into one file
+    /// Write the data of a running or stopped node into one file
     Backup(backup::Backup),
-    /// Seed a stopped node from a backup; the other members then start without data
+    /// Seed a stopped node from a backup; the others then start empty
     Restore(restore::Restore),
     /// Verify a backup or the folder of a stopped node, and say what it holds; exit with 1 if it is damaged
     Inspect(inspect::Inspect),
@@ -89,19 +99,19 @@ struct Place {
 type Environment = BTreeMap<String, String>;
 
 impl Place {
-    fn settings(self, environment: Environment) -> anyhow::Result<Settings> {
+    fn settings(&self, environment: Environment) -> anyhow::Result<Settings> {
         let settings = self.load(environment)?;
         logs::notes(&settings.notes);
         Ok(settings)
     }
 
     /// The settings with the storage and the time zone that a node in this home uses.
-    fn with_storage(self, environment: Environment) -> anyhow::Result<Settings> {
+    fn with_storage(&self, environment: Environment) -> anyhow::Result<Settings> {
         let mut settings = self.load(environment)?;
         home::settle(&mut settings)?;
-        let version = remembered_version(&settings.home).or(settings.compat.stated());
+        let version = remembered_version(&settings.home).unwrap_or(settings.compat.version());
         if let StorageSettings::MySql(servers) = &mut settings.storage
-            && version.is_some_and(|it| it.has(Behaviour::ZoneOfJvm))
+            && version.has(Behaviour::ZoneOfJvm)
         {
             // A restored row must not be dated ahead of the members.
             let zone = offset_text(watch::remembered_zone(&settings.home).unwrap_or_else(offset_of_host));
@@ -120,15 +130,13 @@ impl Place {
         Flags { home: self.home.clone(), define, ip: this_host.clone(), members: this_host, ..Flags::default() }
     }
 
-    fn load(self, mut environment: Environment) -> anyhow::Result<Settings> {
-        let mut settings = Settings::load(&self.flags(), environment.clone())?;
-        // A member responds as the version that it remembers.
-        if settings.compat.stated().is_none()
-            && let Some(version) = remembered_version(&settings.home)
-        {
-            environment.insert("TANDEM_COMPAT".to_owned(), version.to_string());
-            settings = Settings::load(&self.flags(), environment)?;
-        }
+    fn load(&self, environment: Environment) -> anyhow::Result<Settings> {
+        let mut flags = self.flags();
+        let home = Sources::read(&flags, environment.clone())?.home;
+        // A command may be what mends the home, so a damaged file does not stop it.
+        let of_home = remembered_version(&home).or_else(|| Memory::of(&home).ok()?.version());
+        of_home.inspect(|version| flags.infer(KEY, version, "the home"));
+        let settings = Settings::load(&flags, environment)?;
         start_log(&settings);
         Ok(settings)
     }
@@ -143,9 +151,14 @@ fn start_log(settings: &Settings) {
     logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
 }
 
+/// The HTTP port of the last start in a home.
+pub(crate) fn noted_port(home: &Path) -> Option<u16> {
+    stored::of_home(home).ok()?.folder().port()
+}
+
 /// The URL of the node that runs in the home of these settings.
 fn local_url(settings: &Settings) -> String {
-    let port = stored::of_home(&settings.home).ok().and_then(|data| data.folder().port()).unwrap_or(settings.port);
+    let port = noted_port(&settings.home).unwrap_or(settings.port);
     format!("http://{}{}", SocketAddr::new(cli_probe::host(settings.listen), port), settings.context_path)
 }
 
@@ -161,6 +174,8 @@ impl Command {
         let _entered = runtime.enter();
         match self {
             Command::Check(check) => return check.run(environment),
+            Command::Status(status) => return status.run(environment),
+            Command::EnableAuth(enable) => return enable.run(environment),
             Command::Migrate(migrate) => return migrate.run(environment),
             Command::Backup(backup) => backup.run(environment),
             Command::Restore(restore) => restore.run(environment),

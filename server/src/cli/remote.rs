@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::{Url, form_urlencoded};
 
+use super::Environment;
 use crate::http::https::OWN_AGENT;
 
 /// How long the node may send nothing.
@@ -36,6 +37,14 @@ pub(super) struct Login {
     pub(super) password: Option<String>,
     /// The flag for the user, and the variable for the password. Other users of a host can see a command line.
     pub(super) names: [&'static str; 2],
+}
+
+impl Login {
+    /// The user of the flag `--user`, with the password in `NACOS_PASSWORD`.
+    pub(super) fn of_flag(user: Option<String>, environment: &mut Environment) -> Self {
+        let names = ["--user", "NACOS_PASSWORD"];
+        Login { user, password: environment.remove(names[1]), names }
+    }
 }
 
 /// One request.

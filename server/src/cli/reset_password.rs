@@ -5,7 +5,6 @@ use std::os::unix::fs::{MetadataExt as _, chown};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use rand::distr::{Alphanumeric, SampleString as _};
 use tandem_auth::{DEFAULT_USER, passwords};
 use tandem_common::clock::now_ms;
 
@@ -27,7 +26,7 @@ pub struct ResetPassword {
 impl ResetPassword {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<()> {
         let given = environment.get("NACOS_PASSWORD").cloned();
-        let password = given.clone().unwrap_or_else(|| Alphanumeric.sample_string(&mut rand::rng(), 20));
+        let password = given.clone().unwrap_or_else(passwords::generate);
         ensure!((1..=PASSWORD_BYTES_MAX).contains(&password.len()), "NACOS_PASSWORD must have 1 to 72 bytes");
         ensure!(password != DEFAULT_USER, "everybody knows this password: choose another one");
         let home = self.place.settings(environment)?.home;

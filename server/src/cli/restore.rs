@@ -8,6 +8,7 @@ use tandem_persistent::backup;
 
 use super::progress::reading;
 use super::{Environment, Place, inspect, stored};
+use crate::home::memory::Memory;
 
 #[derive(Debug, Args)]
 pub struct Restore {
@@ -26,8 +27,11 @@ impl Restore {
         let settings = place.with_storage(environment)?;
         let unchanged = || format!("{} is not restored", file.display());
         let (header, contents) = backup::verify(&mut reading(&file, "verifying")?).with_context(unchanged)?;
+        let former = Memory::of(&settings.home).unwrap_or_default();
+        let memory = Memory { responds_as: header.responds_as.clone().or(former.responds_as), ..former };
         let data = stored::to_restore(&settings.home, settings.compat.member_of())?;
         let former = data.restore(&settings.home, &file, &settings.storage, force).with_context(unchanged)?;
+        memory.store(&settings.home)?;
         print!("{}{contents}", inspect::of_header(&file, &header));
         println!("Restored to {} and its {} database.", settings.home.display(), settings.storage.kind());
         stored::say_next(&*data, former);

@@ -108,6 +108,11 @@ impl Connections for Clients {
         all
     }
 
+    fn logins(&self) -> Vec<(Connection, Option<String>)> {
+        let clients: Vec<_> = self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect();
+        clients.iter().filter_map(|client| Some((client.described()?, client.own_login()))).collect()
+    }
+
     fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool {
         self.0.lock().get(id).map(|watched| watched.client.reset(to)).is_some()
     }

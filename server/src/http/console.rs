@@ -188,10 +188,6 @@ impl Host for Serving<'_> {
         Some(alarms.join("; ")).filter(|alarms| !alarms.is_empty()).or_else(of_status)
     }
 
-    fn missing_setting(&self) -> Option<String> {
-        self.node.missing_version().map(|version| version.setting())
-    }
-
     fn allowances(&self) -> Vec<&'static str> {
         self.node.settings.allowances.iter().map(|it| it.name()).collect()
     }

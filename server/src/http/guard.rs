@@ -6,7 +6,7 @@
 //!
 //! Without `nacos.core.auth.enabled` clients need no permission, and operators are recognised by their address
 //! ([`tandem_cluster::callers`]). With `nacos.core.auth.admin.enabled` alone, only the API of clients is open.
-//! `nacos.core.auth.console.enabled` does the same for the APIs below `/console`.
+//! `nacos.core.auth.console.enabled` does the same for the APIs below `/console`. What is open, is not so to other [`sites`].
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,13 +18,15 @@ use tandem_common::java;
 use tandem_common::settings::auth::OperatorSide;
 use tandem_common::telemetry::audit;
 use tandem_config::permitted::Permitted;
-use tandem_naming::model::validate;
+use tandem_naming::model::health_checker::Secrets;
+use tandem_naming::model::{ServiceId, validate};
+use tandem_naming_service::permitted::resource_of;
 
 use super::content_type::{self, Accept};
 use super::request::{Params, Request};
 use super::response::{ApiError, JSON, Response};
 use super::routes::{Caller, Family, Route};
-use super::{cors, error_page, later};
+use super::{cors, error_page, later, sites};
 use crate::node::Node;
 
 /// Kind of data that an endpoint reads or changes.
@@ -97,6 +99,14 @@ pub struct Guard {
 
 /// Checks a request and records its user, or returns the refusal.
 pub(super) async fn filter(node: &Node, route: &Route, request: &mut Request) -> Result<(), Response> {
+    if let Some(why) = sites::objection(node, route, request)
+        && is_open(node, route, request)
+        && !has_secret(node, request)
+        && !is_administrator(node, request).await
+    {
+        audit::denied("request", route.path, &why);
+        return Err(refusal(403, &why, route, request));
+    }
     check(node, route, request).await.map_err(|denied| match denied {
         Denied::Failed(why) => refusal(500, &format!("Server failed,{why}"), route, request),
         denied => refusal(403, &denied.to_string(), route, request),
@@ -122,7 +132,7 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
         Caller::Operator => speaks_as_member(node, request),
     };
     let is_stranger = route.caller == Caller::Operator && !request.is_member;
-    if !node.needs_login_at(side(route)) || !node.needs_login() && is_of_clients(route, &request.params) {
+    if is_open(node, route, request) {
         if is_stranger && !is_administrator(node, request).await {
             node.callers.log_stranger(request.peer.ip(), route.path);
             return Err(tandem_auth::not_allowed(route.path, Action::Write));
@@ -170,9 +180,15 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     Ok(())
 }
 
+/// Whether a request needs no login.
+fn is_open(node: &Node, route: &Route, request: &Request) -> bool {
+    !node.needs_login_at(side(route)) || !node.needs_login() && is_of_clients(route, &request.params)
+}
+
 /// The side whose switch guards a route. Either switch guards users and their rights.
 fn side(route: &Route) -> Option<OperatorSide> {
     match route.path.split('/').nth(2) {
+        _ if route.family == Family::Console => Some(OperatorSide::Console),
         Some("auth") => None,
         Some("console") => Some(OperatorSide::Console),
         _ => Some(OperatorSide::Api),
@@ -205,13 +221,23 @@ impl Request {
     pub(super) fn configs<'a>(&'a self, node: &'a Node) -> Result<Permitted<'a>, ApiError> {
         Ok(node.configs()?.for_user(self.user.as_ref()))
     }
+
+    /// Whether the caller sees the secrets in the health checks of a service.
+    pub(super) fn secrets_of(&self, service: &ServiceId) -> Secrets {
+        match self.user.as_ref().is_none_or(|user| user.may(&resource_of(service), Action::Write)) {
+            true => Secrets::Shown,
+            false => Secrets::Masked,
+        }
+    }
 }
 
 /// Whether a request comes from a member or an operator. The address is no proof when a proxy has passed the request on,
 /// or when a page of another site sends it from an operator's browser.
 pub(super) fn speaks_as_member(node: &Node, request: &Request) -> bool {
-    let is_by_address = || node.callers.is_known(request.peer.ip()) && !cors::is_cross_origin(request);
-    has_secret(node, request) || is_by_address() && (!is_proxied(request) || node.callers.trusts_all())
+    let is_of_page = || cors::is_cross_origin(request) || sites::is_of_other_site(request);
+    let is_direct = || !is_proxied(request) && sites::foreign_host(node, request).is_none();
+    let is_by_address = || node.callers.is_known(request.peer.ip()) && !is_of_page();
+    has_secret(node, request) || is_by_address() && (is_direct() || node.callers.trusts_all())
 }
 
 fn has_secret(node: &Node, request: &Request) -> bool {

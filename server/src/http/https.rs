@@ -51,8 +51,13 @@ pub(super) fn is_of_member(node: &Node, router: &Router, head: &Head, peer: IpAd
     let is_signed =
         head.headers.text("user-agent").is_some_and(|agent| agent.starts_with("Nacos-Server") || agent == OWN_AGENT);
     let is_for_members = !node.settings.standalone && path.is_some_and(|path| router.is_for_members(path));
-    let is_proved = || node.members.secret().is_some() && node.callers.has_secret(peer, |name| head.headers.get(name));
-    (peer.to_canonical().is_loopback() || node.callers.is_known(peer) || is_proved()) && (is_signed || is_for_members)
+    let is_local = peer.to_canonical().is_loopback();
+    // A proxy on this host would lend a stranger its address in the place of a certificate.
+    let is_probe = path == Some("/v1/console/health/readiness");
+    let is_command = is_local && (is_probe || !node.settings.demands_certificates());
+    let may_prove = is_local || node.members.secret().is_some();
+    let is_proved = || may_prove && node.callers.has_secret(peer, |name| head.headers.get(name));
+    (is_command || node.callers.is_known(peer) || is_proved()) && (is_signed || is_for_members)
 }
 
 /// Tomcat's response to plain text at a port with TLS.

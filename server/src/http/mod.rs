@@ -20,6 +20,7 @@
 //! - `headers`: the headers of a request
 //! - `params`: required, optional and Spring-bound parameters
 //! - `form`: turns query strings and bodies into parameters
+//! - `sites`: keeps web pages away from what needs no login
 //! - `content_type`, `cors`, `error_page`, `firewall`: behaviour of Tomcat and Spring outside controllers
 
 pub(crate) mod api;
@@ -46,4 +47,5 @@ pub(crate) mod rest_result;
 mod retired;
 pub mod routes;
 pub mod server;
+mod sites;
 pub(crate) mod streams;

@@ -74,19 +74,20 @@ async fn stages(
     if naming && let Some(refusal) = traffic(node, &request) {
         return refusal;
     }
-    if let Some(answer) = cors::preflight(&request, naming) {
+    let browsers = &node.settings.browsers;
+    if let Some(answer) = cors::preflight(browsers, &request, naming).or_else(|| cors::refusal(browsers, &request)) {
         return with_type(&request, answer);
     }
     if !naming && request.method == Method::OPTIONS {
         let methods = router.methods(&request.path);
         if !methods.is_empty() {
             let mut allowed = cors::options(&methods);
-            cors::decorate(&request, &mut allowed);
+            cors::decorate(browsers, &request, &mut allowed);
             return with_type(&request, allowed);
         }
     }
     if let Some(mut file) = console_files::find(node, router, &request).await {
-        cors::decorate(&request, &mut file);
+        cors::decorate(browsers, &request, &mut file);
         return file;
     }
     console::enter(node, router, &mut request);
@@ -154,7 +155,7 @@ async fn stages(
         later::v1::amend(node, &route, &request, &mut response);
     }
     metrics::request(route.method, route.path, response.status, stopwatch);
-    cors::decorate(&request, &mut response);
+    cors::decorate(browsers, &request, &mut response);
     response
 }
 

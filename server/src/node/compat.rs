@@ -1,29 +1,14 @@
-//! Tells the operator when `tandem.compat` is missing, or differs between members.
+//! Tells the operator when `tandem.compat` differs between members.
 
 use tandem_cluster::member::{Member, MemberState};
 use tandem_common::compat::{Compat, KEY, Version};
-use tandem_database::layout::Layout;
 
 use super::Node;
-
-/// The version that the tables of a database server point to, unless the settings state one or point to it as well.
-pub(crate) fn suggested_by_tables(compat: &Compat, layout: &Layout) -> Option<Version> {
-    layout.later_version().filter(|version| compat.stated().is_none() && Some(*version) > compat.suggested())
-}
 
 impl Node {
     /// The version of Nacos that this node stands in for.
     pub fn compat(&self) -> &Compat {
         &self.settings.compat
-    }
-
-    /// The version that the settings should state.
-    pub(crate) fn missing_version(&self) -> Option<Version> {
-        self.version_of_tables().or(self.compat().suggested())
-    }
-
-    pub(super) fn version_of_tables(&self) -> Option<Version> {
-        suggested_by_tables(self.compat(), self.database.get().filter(|it| it.is_shared())?.layout())
     }
 
     /// A sentence about a member that responds as another version.

@@ -74,7 +74,7 @@ impl Alarm {
     ];
 
     /// The name in metrics, log and reports.
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             NoQuorum => "no_quorum",
             CutOff => "cut_off",

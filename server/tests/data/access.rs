@@ -108,7 +108,11 @@ fn every_revocation_counts_on_mysql_in_any_case_of_the_names() {
 
 #[test]
 fn a_token_signed_with_a_public_key_makes_no_administrator() {
-    let node = closed_node(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={PUBLIC_KEY}")]);
+    let node = closed_node(&[
+        PASSWORD,
+        "-Dtandem.auth.allow=public-key",
+        &format!("-Dnacos.core.auth.default.token.secret.key={PUBLIC_KEY}"),
+    ]);
     let admin = Api::admin(&node);
     admin.publish("dev", "app", "secret");
     assert!(admin.add_user("app", &["dev:*:*"]).read("dev", "app").is_some());
@@ -128,9 +132,8 @@ fn a_token_signed_with_a_public_key_makes_no_administrator() {
 #[test]
 fn the_placeholder_of_an_ldap_user_is_no_password() {
     let node = closed_node(&[PASSWORD]);
-    for name in ["LDAP_alice", "bob"] {
-        Api::admin(&node).done("POST /v1/auth/users", &[("username", name), ("password", "nacos")]);
-    }
+    let create = |name| Api::admin(&node).ask("POST /v1/auth/users", &[("username", name), ("password", "nacos")]).0;
+    assert_eq!(["LDAP_alice", "bob"].map(create), [400, 200]);
     assert_eq!(["LDAP_alice", "bob"].map(|name| login(&node, name, "nacos")), [403, 200]);
 }
 
@@ -166,9 +169,10 @@ fn a_forwarded_request_gets_no_rights_from_its_address() {
         let headers = format!("{FORM}\r\n{header}");
         assert_eq!(open.call("GET /v1/core/ops/backup", &headers, b"").0, 403, "{header}");
         assert_eq!(closed.call("POST /v1/auth/login", &headers, b"username=nacos&password=nacos").0, 403, "{header}");
-        assert_eq!(closed.call("POST /v3/auth/user/admin", &headers, b"password=mine").0, 400, "{header}");
+        closed.call("POST /v3/auth/user/admin", &headers, b"password=mine");
+        assert_eq!(login(&closed, "nacos", "mine"), 403, "{header}");
     }
-    assert_eq!((open.get("/v1/core/ops/backup").0, login(&closed, "nacos", "nacos")), (200, 200));
+    assert_eq!((open.get("/v1/core/ops/backup").0, login(&closed, "nacos", "nacos")), (200, 403));
 }
 
 #[test]

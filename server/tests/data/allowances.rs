@@ -15,6 +15,13 @@ fn flags(more: &[&str]) -> Vec<String> {
     own.iter().chain(more).map(|it| format!("-D{it}")).collect()
 }
 
+/// Such a node with tables that it has not created, so that it leaves their default password.
+fn on_official_tables(server: &MariaDb, more: &[&str]) -> Node {
+    drop(standalone_with(on_mysql(server, "users")));
+    server.sql("DROP TABLE users.tandem_schema");
+    standalone_with([on_mysql(server, "users"), flags(more)].concat())
+}
+
 fn from_elsewhere(node: &Node, line: &str, form: &str) -> (u16, String) {
     let (status, body) = node.call(line, &format!("{FORM}\r\nX-Forwarded-For: 203.0.113.7"), form.as_bytes());
     (status, String::from_utf8(body).unwrap())
@@ -37,7 +44,8 @@ fn allow(node: &mut Node, name: &str) {
 
 #[test]
 fn applications_keep_the_default_password() {
-    let mut node = standalone_with(flags(&["nacos.core.auth.enabled=true", "tandem.compat=2.3"]));
+    let Some(server) = MariaDb::start() else { return };
+    let mut node = on_official_tables(&server, &["nacos.core.auth.enabled=true", "tandem.compat=2.3"]);
     assert_eq!(token(&node, "nacos", "nacos"), None);
     allow(&mut node, "default-password");
     let token = token(&node, "nacos", "nacos").unwrap();
@@ -51,7 +59,8 @@ fn applications_keep_the_default_password() {
 
 #[test]
 fn a_script_sets_the_first_password_and_runs_again() {
-    let mut node = standalone_with(flags(&["tandem.compat=3.1"]));
+    let Some(server) = MariaDb::start() else { return };
+    let mut node = on_official_tables(&server, &["tandem.compat=3.1"]);
     let set = |node: &Node| from_elsewhere(node, "POST /v3/auth/user/admin", "password=from-a-script");
     assert_eq!(set(&node).0, 400);
     allow(&mut node, "first-password");
@@ -67,7 +76,8 @@ fn the_switches_for_operators_and_for_the_console_act_separately() {
     for (switch, statuses) in [("admin", [200, 403]), ("console", [403, 200])] {
         let off = format!("nacos.core.auth.{switch}.enabled=false");
         let older = "nacos.core.api.compatibility.console.enabled=true";
-        let node = standalone_with(flags(&["tandem.compat=3.1", "nacos.core.auth.enabled=false", older, &off]));
+        let Some(server) = MariaDb::start() else { return };
+        let node = on_official_tables(&server, &["tandem.compat=3.1", "nacos.core.auth.enabled=false", older, &off]);
         assert_eq!([PUBLISH_3, of_console].map(|line| from_elsewhere(&node, line, "").0), statuses, "{off}");
         // Some clients do not start without a login. Its token must not open the other side.
         if let Some(token) = token(&node, "nacos", "nacos") {
@@ -82,7 +92,7 @@ fn the_switches_for_operators_and_for_the_console_act_separately() {
 #[test]
 fn check_names_the_permissions_and_the_password_that_would_lock_applications_out() {
     let Some(server) = MariaDb::start() else { return };
-    let mut node = standalone_with([on_mysql(&server, "users"), flags(&["nacos.core.auth.enabled=true"])].concat());
+    let mut node = on_official_tables(&server, &["nacos.core.auth.enabled=true"]);
     server.sql(
         "USE users; INSERT INTO users SELECT 'shop', password, enabled FROM users; INSERT INTO roles VALUES ('shop', 'shop'); \
          INSERT INTO permissions VALUES ('shop', ':(SHOP|PAY):config/*', 'r')",
@@ -107,5 +117,5 @@ fn check_names_the_permissions_and_the_password_that_would_lock_applications_out
 #[test]
 fn an_unknown_name_is_refused() {
     let said = Node::with(&["-Dtandem.auth.allow=default-passwd"]).refusal().unwrap();
-    assert!(said.contains("it takes only default-password, first-password, regex-permissions"), "{said}");
+    assert!(said.contains("it takes only default-password, first-password, public-key, regex-permissions"), "{said}");
 }

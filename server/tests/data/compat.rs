@@ -1,9 +1,7 @@
 //! Nodes with `tandem.compat`. The harness compares their responses with real Nacos; here is what it cannot see.
 
 use serde_json::Value;
-use tandem_test_support::mariadb::MariaDb;
 
-use super::moving::on_mysql;
 use super::node::{KEY, Node, standalone, start_cluster};
 
 const INSTANCE: &str = "/v1/ns/instance";
@@ -137,31 +135,6 @@ fn a_node_in_the_place_of_nacos_3_is_no_more_open() {
     node.save("conf/application.properties", format!("nacos.core.auth.plugin.nacos.token.secret.key={KEY}\n"));
     restart_as(&mut node, &["-Dtandem.compat=3.3"]);
     assert_eq!(statuses(&node)[..3], [403; 3]);
-}
-
-#[test]
-fn the_missing_line_is_named_by_log_check_and_console() {
-    let by_keys = Node::new();
-    by_keys.save("conf/application.properties", "nacos.core.param.check.enabled=true\n");
-    let server = MariaDb::start();
-    let by_tables = server.iter().map(|server| (Node { flags: on_mysql(server, "later"), ..Node::new() }, "tables"));
-    for (mut node, what) in by_tables.chain([(by_keys, "settings")]) {
-        let said = |node: &mut Node| {
-            node.start().until_ready();
-            let advice = format!(
-                "the {what} are those of a later Nacos, but this node responds as Nacos 1.4: add tandem.compat=2.3"
-            );
-            let console = node.get("/console/services").1;
-            [
-                node.log().contains(&advice),
-                node.run(&["check", "--mode", "standalone"]).contains(&advice),
-                console.contains("<code>tandem.compat=2.3</code>"),
-            ]
-        };
-        assert_eq!(said(&mut node), [true; 3], "{what}");
-        node.flags.push("-Dtandem.compat=1.4".to_owned());
-        assert_eq!(said(&mut node), [false; 3], "{what}");
-    }
 }
 
 #[test]

@@ -64,17 +64,14 @@ fn each_port_serves_only_its_own_api() {
 }
 
 #[test]
-fn by_default_it_needs_a_login_and_offers_to_set_the_first_password() {
-    let (_node, port) = started(&[&format!("nacos.core.auth.plugin.nacos.token.secret.key={KEY}")]);
-    let first_page = || {
-        let state = json(port, "GET /v3/console/server/state");
-        ["login_page_enabled", "auth_admin_request"].map(|name| state[name] == "true")
-    };
-    assert_eq!(first_page(), [true, true]);
+fn by_default_it_needs_a_login_with_the_generated_password() {
+    let (node, port) = started(&[&format!("nacos.core.auth.plugin.nacos.token.secret.key={KEY}")]);
+    let state = json(port, "GET /v3/console/server/state");
+    assert_eq!(["login_page_enabled", "auth_admin_request"].map(|name| state[name] == "true"), [true, false]);
     assert_eq!(status(port, "GET /v3/console/cs/config/list"), 403);
-    data(port, "POST /v3/auth/user/admin?password=secret");
-    assert_eq!(first_page(), [true, false]);
-    let login = json(port, "POST /v3/auth/user/login?username=nacos&password=secret");
+    assert_eq!(json(port, "POST /v3/auth/user/admin?password=secret")["code"], 409);
+    let password = std::fs::read_to_string(node.data().join("initial-password")).unwrap();
+    let login = json(port, &format!("POST /v3/auth/user/login?username=nacos&password={}", password.trim()));
     let token = login["accessToken"].as_str().unwrap();
     assert_eq!(status(port, &format!("GET /v3/console/cs/config/list?accessToken={token}")), 200);
 }

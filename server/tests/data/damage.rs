@@ -86,7 +86,8 @@ fn reset(node: &mut Node) {
 
 /// The files below a folder. Those of different members and starts have different names, and the same order.
 fn targets(folder: &Path) -> Vec<PathBuf> {
-    files(folder).into_keys().collect()
+    // A damaged `node.json` stops the start, which `silence` tests.
+    files(folder).into_keys().filter(|path| !path.ends_with("node.json")).collect()
 }
 
 /// Whether all answers are right. None may be wrong.

@@ -190,7 +190,7 @@ fn tls_to_mysql_follows_the_url() {
     for (host, parameters, is_used, said) in [
         ("127.0.0.1", String::new(), true, "with TLS"),
         ("127.0.0.1", "useSSL=true&requireSSL=true".to_owned(), true, "with TLS"),
-        ("127.0.0.1", "useSSL=false".to_owned(), false, "cannot be used"),
+        ("127.0.0.1", "useSSL=false".to_owned(), false, "Access denied"),
         ("127.0.0.1", format!("sslMode=VERIFY_CA&{trusted}"), true, "with TLS"),
         ("127.0.0.1", format!("sslMode=VERIFY_CA&{stranger}"), false, "requires TLS"),
         ("127.0.0.1", "verifyServerCertificate=true".to_owned(), false, "requires TLS"),

@@ -76,8 +76,8 @@ fn a_cluster_serves_its_clients_only_with_tls() {
         assert!(status == 400 && said.contains("requires TLS"), "{said}");
     }
     let (file, url) = (nodes[0].home.path().join("backup"), format!("https://localhost:{}", nodes[1].port));
-    nodes[0].run(&["backup", text(&file)]);
-    let remote = ["backup", text(&file), "--force", "--from", &url];
+    nodes[0].run(&["backup", text(&file), "-Dtandem.grpc=false"]);
+    let remote = ["backup", text(&file), "--force", "-Dtandem.grpc=false", "--from", &url];
     assert!(nodes[0].tool(&remote).1.contains("certificate"));
     nodes[0].run(&[&remote[..], &["--cacert", &key_file("certificate.pem")]].concat());
 }

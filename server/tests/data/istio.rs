@@ -19,6 +19,7 @@ use tonic_prost::ProstCodec;
 use super::clients::{Api, PASSWORD, Sdk, closed_node};
 use super::node::Node;
 
+const TRUSTED: &str = "-Dtandem.peer.trusted=127.0.0.1";
 const ENTRIES: &str = "networking.istio.io/v1/ServiceEntry";
 
 fn node(more: &[&str]) -> (Node, u16) {
@@ -27,14 +28,14 @@ fn node(more: &[&str]) -> (Node, u16) {
     (closed_node(&[&own[..], more].concat()), port)
 }
 
-struct Istiod {
+pub(super) struct Istiod {
     requests: mpsc::UnboundedSender<DiscoveryRequest>,
     responses: tonic::Streaming<DiscoveryResponse>,
     runtime: Runtime,
 }
 
 impl Istiod {
-    fn connect(port: u16, tls: Option<ClientConfig>) -> anyhow::Result<Self> {
+    pub(super) fn connect(port: u16, tls: Option<ClientConfig>) -> anyhow::Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let (requests, sent) = mpsc::unbounded();
         let responses = runtime.block_on(async {
@@ -104,8 +105,8 @@ fn shown(response: &DiscoveryResponse) -> Vec<String> {
 
 #[test]
 fn istio_gets_every_kind_and_every_change_of_the_chosen_namespaces() {
-    let (mut node, port) = node(&["-Dtandem.istio.namespaces=public,dev"]);
-    assert!(node.log().contains("in spite of authentication"), "{}", node.log());
+    let (mut node, port) = node(&[TRUSTED, "-Dtandem.istio.namespaces=public,dev"]);
+    assert!(node.log().contains("for tandem.peer.trusted alone"), "{}", node.log());
     let api = Api::admin(&node);
     api.register("secret", "vault", "10.0.0.9", json!({}));
     api.register("dev", "db", "10.0.0.8", json!({}));
@@ -168,7 +169,7 @@ fn with_tls_only_clients_with_a_certificate_of_the_issuer_are_served() {
 
 #[test]
 fn a_node_that_has_restarted_alone_waits_for_its_clients() {
-    let (mut node, port) = node(&[]);
+    let (mut node, port) = node(&[TRUSTED]);
     node.start().until_ready();
     let api = Api::admin(&node);
     let first = std::thread::scope(|scope| {
@@ -178,4 +179,16 @@ fn a_node_that_has_restarted_alone_waits_for_its_clients() {
         istiod.join().unwrap()
     });
     assert_eq!(shown(&first), ["public/web.DEFAULT-GROUP.public 10.0.0.1*1"]);
+}
+
+#[test]
+fn a_stranger_is_cut_off_when_authentication_comes_on() {
+    let [port] = ports();
+    let mut node =
+        Node::with(&["-Dnacos.istio.mcp.server.enabled=true", &format!("-Dnacos.istio.mcp.server.port={port}")]);
+    node.start().until_ready();
+    let (mut istiod, _) = Istiod::synchronised(&node, port, None);
+    node.run(&["enable-auth"]);
+    assert_eq!(istiod.next(), None);
+    assert!(node.log().contains("add istiod to tandem.peer.trusted"), "{}", node.log());
 }

@@ -20,6 +20,7 @@ fn a_migration_can_be_rehearsed_and_repeated() {
     source.flags = ["-Dnacos.core.auth.enabled=true", "-Dnacos.core.auth.default.token.expire.seconds=2", &key]
         .map(str::to_owned)
         .into();
+    source.flags.push("-Dtandem.auth.password=of-the-source".to_owned());
     source.start().until_ready();
     let migrate = |more: &[&str], password| {
         let (from, home) = (url(&source), text(target.home.path()));
@@ -30,13 +31,13 @@ fn a_migration_can_be_rehearsed_and_repeated() {
     };
     says(migrate(&[], ""), 2, "name an administrator with --user");
     says(migrate(&["--user", "nacos"], "wrong"), 2, "login is refused");
-    says(migrate(&["--user", "nacos", "--dry-run"], "nacos"), 0, "Dry run");
+    says(migrate(&["--user", "nacos", "--dry-run"], "of-the-source"), 0, "Dry run");
     assert_eq!(target.read("app0").0, 404);
 
-    says(migrate(&["--user", "nacos"], "nacos"), 0, "8 equal, 0 different");
+    says(migrate(&["--user", "nacos"], "of-the-source"), 0, "8 equal, 0 different");
     assert_eq!(target.get("/v1/cs/configs?dataId=lost&group=E&tenant=never-created").1, "found");
     let line = format!("tandem verify http://nacos@127.0.0.1:{}/nacos {}/nacos\n", source.port, url(&target));
-    says(migrate(&["--user", "nacos"], "nacos"), 0, &line);
+    says(migrate(&["--user", "nacos"], "of-the-source"), 0, &line);
     assert_eq!(target.read("app0").1, "password=密0");
     let detail = target.get("/v1/cs/configs?dataId=a.toml&group=E&tenant=ns0&show=all").1;
     assert!(
@@ -50,7 +51,7 @@ fn a_migration_can_be_rehearsed_and_repeated() {
 
     target.publish("app0", "changed");
     target.publish("own", "stays");
-    let again = migrate(&["--user", "nacos"], "nacos");
+    let again = migrate(&["--user", "nacos"], "of-the-source");
     for part in [r#"replaced: configuration "public/G/app0": type, desc, content"#, "1 further", r#""zoe0""#] {
         says(again.clone(), 0, part);
     }

@@ -23,7 +23,7 @@ fn cluster_of(server: &MariaDb, version: &str, more: &[&str]) -> [Node; 3] {
     let database = format!("nacos{}", &version[..1]);
     let more = more.iter().map(ToString::to_string).collect();
     let flags = [on_mysql(server, &database), more, vec![key, format!("-Dtandem.cluster.nacos={version}")]].concat();
-    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
+    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), chooses_version: true, ..Node::new() });
     start_cluster(&mut nodes);
     nodes.iter_mut().for_each(|node| drop(node.flags.pop()));
     nodes
@@ -300,6 +300,7 @@ fn a_node_that_cannot_be_a_member_says_why() {
     ] {
         nodes[0] = node;
         nodes[0].port = port;
+        nodes[0].chooses_version = true;
         nodes[0].flags = more
             .map(|flag| flags.iter().cloned().chain(flag.split_terminator(' ').map(str::to_owned)).collect())
             .unwrap_or_default();

@@ -26,6 +26,8 @@ pub(super) struct Node {
     pub(super) program: PathBuf,
     /// Where it listens. Members know it as 127.0.0.1 in any case.
     pub(super) address: &'static str,
+    /// Whether it is left to find its version of Nacos. Otherwise it responds as 1.4, unless a flag names another.
+    pub(super) chooses_version: bool,
 }
 
 /// Exit code and output of a command.
@@ -107,7 +109,7 @@ impl Node {
     pub(super) fn new() -> Self {
         let [port] = ports();
         let (home, program) = (tempfile::tempdir().unwrap(), PROGRAM.into());
-        Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1" }
+        Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1", chooses_version: false }
     }
 
     pub(super) fn with(flags: &[&str]) -> Self {
@@ -121,6 +123,7 @@ impl Node {
         let log = fs::File::create(self.home.path().join("log")).unwrap();
         let has = |part: &str| self.flags.iter().any(|flag| flag.contains(part));
         let takes_port_8080 = (has("tandem.compat=3") || has("tandem.cluster.nacos=3")) && !has("nacos.console.port");
+        let has_version = self.chooses_version || has("tandem.compat") || has("tandem.cluster.nacos");
         // A limit on the size of files then acts like a full disk.
         let child = Command::new("sh")
             .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, text(&self.program)])
@@ -128,6 +131,7 @@ impl Node {
             .args(["--mode", mode, "--port", &self.port.to_string(), "--home", text(self.home.path())])
             .args(["-Dmanagement.endpoints.web.exposure.include=*", "-Dtandem.grpc=false"])
             .args(takes_port_8080.then_some("-Dnacos.deployment.type=server"))
+            .args((!has_version).then_some("-Dtandem.compat=1.4"))
             .args(&self.flags)
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())

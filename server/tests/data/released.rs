@@ -123,6 +123,7 @@ fn the_folder_of_a_member_of_nacos_2_opens_whole() {
 
     let Some(server) = MariaDb::start() else { return };
     member.flags = on_mysql(&server, "nacos2");
+    member.chooses_version = true;
     // The other members are gone, and this one has another address.
     member.run(&["recover"]);
     list_members(std::slice::from_ref(&member));
@@ -139,6 +140,7 @@ fn the_folder_and_the_backup_of_a_member_of_nacos_3_open_whole() {
 
     let Some(server) = MariaDb::start() else { return };
     member.flags = database_of("3.1", &server);
+    member.chooses_version = true;
     // The tables are not in the folder of a member, so another node gives them to the database server.
     Node { flags: member.flags.clone(), ..Node::new() }.run(&["restore", text(&backup), "--force"]);
     member.flags.extend(ALL_ROUTES.into_iter().chain([GRPC]).map(str::to_owned));

@@ -27,8 +27,11 @@ fn authentication_follows_the_file_of_a_running_node() {
     is_open(true);
     change(&format!("{key}nacos.core.auth.enabled=true"), "authentication=\"on\"");
     is_open(false);
-    let login: serde_json::Value =
-        serde_json::from_str(&node.send("POST /v1/auth/login", "username=nacos&password=nacos").1).unwrap();
+    let form = format!(
+        "username=nacos&password={}",
+        std::fs::read_to_string(node.data().join("initial-password")).unwrap().trim()
+    );
+    let login: serde_json::Value = serde_json::from_str(&node.send("POST /v1/auth/login", &form).1).unwrap();
     let with_token = format!("x&accessToken={}", login["accessToken"].as_str().unwrap());
     assert_eq!(node.try_publish("app", &with_token).0, 200);
     change("", "authentication stays on");
@@ -37,7 +40,9 @@ fn authentication_follows_the_file_of_a_running_node() {
 
 #[test]
 fn the_default_of_3_x_closes_all_but_the_api_of_clients() {
-    let node = standalone_with(vec!["-Dnacos.core.auth.admin.enabled=true".to_owned()]);
+    let node = standalone_with(
+        ["-Dnacos.core.auth.admin.enabled=true", "-Dtandem.auth.password=first"].map(str::to_owned).into(),
+    );
     let (config, instance) = ("/v1/cs/configs?dataId=a&group=G", "/v1/ns/instance?serviceName=s&ip=127.0.0.9&port=9");
     for (line, status) in [
         (format!("POST {config}&content=x"), 200),
@@ -50,7 +55,7 @@ fn the_default_of_3_x_closes_all_but_the_api_of_clients() {
         ("POST /v1/auth/users?username=u&password=p".to_owned(), 403),
         ("POST /v1/console/namespaces?customNamespaceId=n&namespaceName=n".to_owned(), 403),
         ("GET /v1/core/ops/backup".to_owned(), 403),
-        (format!("PUT {instance}&enabled=false&username=nacos&password=nacos"), 200),
+        (format!("PUT {instance}&enabled=false&username=nacos&password=first"), 200),
     ] {
         assert_eq!(node.send(&line, "").0, status, "{line}");
     }
@@ -97,7 +102,7 @@ fn a_cluster_uses_its_url_unless_it_has_embedded_data() {
 #[test]
 fn a_home_of_nacos_points_to_migrate_and_check_shows_the_sources() {
     let mut node = Node::new();
-    node.save("data/derby-data/service.properties", "");
+    node.save("data/protocol/raft/naming_persistent_service_v2/log", "");
     node.save(
         FILE,
         format!("\nnacos.core.auth.enabled=true\nnacos.core.auth.plugin.nacos.token.secret.key={KEY}\nnacos.nothing=1"),
@@ -111,10 +116,10 @@ fn a_home_of_nacos_points_to_migrate_and_check_shows_the_sources() {
         "key = ***",
         "nacos.nothing",
         "cluster of 127.0.0.1:",
-        "Derby",
+        "persistent instances",
     ] {
         assert!(said.contains(part) && !said.contains(KEY), "{part}: {said}");
     }
     node.start().until_ready();
-    assert!(node.log().contains("Derby") && node.log().contains("tandem-server migrate"), "{}", node.log());
+    assert!(node.log().contains("tandem-server migrate"), "{}", node.log());
 }

@@ -34,6 +34,7 @@ const UNSIGNED: &str = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJuYWNvcyIsImV4cCI6OTk5OTk5
 
 /// Recorded calls that are answered otherwise on purpose, with the status here and the row of compat/DIFFERENCES.md.
 const KEPT: &[(&str, u16, &str)] = &[
+    ("cors-get", 403, "A14"),
     ("a-identity-users", 403, "A3"),
     ("a-users-trailing-slash", 403, "A2"),
     ("a-users-create-trailing-slash", 403, "A2"),
@@ -286,6 +287,8 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
         .chain(CLOSED_HERE)
         .chain(&[("GET", "/v1/core/ops/tandem/namespaces", Resource::Named("nacos/admin"), Action::Read)])
         .chain(&[("GET", "/v1/core/ops/backup", Resource::Named("nacos/admin"), Action::Write)])
+        .chain(&[("GET", "/v1/core/ops/status", Resource::Everything, Action::Read)])
+        .chain(&[("GET", "/v1/core/ops/clients", Resource::Everything, Action::Read)])
         .chain(&[("GET", "/v1/cs/communication/tandem/listeners", Resource::Everything, Action::Read)])
         .map(|&(method, path, resource, action)| ((method, path), Guard { resource, action }))
         .collect();
@@ -424,7 +427,12 @@ fn token(port: u16, user: &str, password: &str) -> Option<String> {
 /// A user that one member creates logs in at every other, and its token counts at all.
 fn members_share_users(more: &[String]) {
     let key = format!("-Dnacos.core.auth.default.token.secret.key={KEY}");
-    let own = ["-Dnacos.core.auth.enabled=true", &key, "-Dnacos.core.auth.caching.enabled=false"];
+    let own = [
+        "-Dnacos.core.auth.enabled=true",
+        &key,
+        "-Dnacos.core.auth.caching.enabled=false",
+        "-Dtandem.auth.password=first-word",
+    ];
     let cluster = Cluster::start(&own.into_iter().map(str::to_owned).chain(more.iter().cloned()).collect::<Vec<_>>());
     let [first, second, third] = cluster.ports;
     let ask = |port, line: &str| process::ask(port, line).unwrap();
@@ -433,7 +441,7 @@ fn members_share_users(more: &[String]) {
         ("roles", "username=u&role=r&accessToken="),
         ("permissions", "role=r&resource=:*:*&action=rw&accessToken="),
     ] {
-        let line = format!("POST /nacos/v1/auth/{path}?{asked}{}", token(second, "nacos", "nacos").unwrap());
+        let line = format!("POST /nacos/v1/auth/{path}?{asked}{}", token(second, "nacos", "first-word").unwrap());
         assert_eq!(ask(first, &line).0, 200, "{line}");
     }
     until("the other member knows the user", || token(third, "u", "p").is_some());
@@ -527,7 +535,8 @@ fn no_log_has_a_password_or_a_token() {
     let home = tempfile::tempdir().unwrap();
     let [port] = process::ports();
     let key = format!("-Dnacos.core.auth.default.token.secret.key={KEY}");
-    let defines = ["-Dnacos.core.auth.enabled=true", &key, "--log-level", "trace"];
+    let defines =
+        ["-Dnacos.core.auth.enabled=true", &key, "-Dtandem.auth.password=initial-word", "--log-level", "trace"];
     let mut node = Process(start(port, home.path(), &defines).spawn().unwrap());
     let mut output = node.0.stdout.take().unwrap();
     let log = std::thread::spawn(move || {
@@ -537,7 +546,7 @@ fn no_log_has_a_password_or_a_token() {
     });
     let ask = |line: &str| process::ask(port, line).unwrap_or_default();
     until("the node is ready", || ask("GET /nacos/v1/console/health/readiness").0 == 200);
-    let first = token(port, "nacos", "nacos").unwrap();
+    let first = token(port, "nacos", "initial-word").unwrap();
     let change = format!("PUT /nacos/v1/auth/users?username=nacos&newPassword=changed-word&accessToken={first}");
     assert_eq!(ask(&change).0, 200);
     let token = token(port, "nacos", "changed-word").unwrap();
@@ -556,7 +565,7 @@ fn no_log_has_a_password_or_a_token() {
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=nacos").0, 403, "users outlast a restart");
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=changed-word").0, 200);
     assert!(log.contains("serving"), "{log}");
-    for secret in [&*token, KEY, "changed-word", "first-word", "guessed-word", "$2a$10$"] {
+    for secret in [&*token, KEY, "initial-word", "changed-word", "first-word", "guessed-word", "$2a$10$"] {
         assert!(!log.contains(secret), "{secret} is in the log");
     }
 }

@@ -106,7 +106,7 @@ async fn compare(address: &str, expected: impl Fn(&Case) -> &str) {
 
 #[tokio::test]
 async fn answers_are_those_of_the_table() {
-    let server = Server::start(true).await;
+    let server = Server::with(|settings| settings.browsers.hosts = vec!["*".to_owned()]).await;
     let address = format!("127.0.0.1:{}", server.port);
     compare(&address, |case| case.tandem.as_ref().unwrap_or(&case.nacos)).await;
 }

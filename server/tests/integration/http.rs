@@ -107,7 +107,7 @@ async fn content_types_follow_accept() {
 
 #[tokio::test]
 async fn cross_origin_requests() {
-    let server = Server::start(true).await;
+    let server = Server::with(|settings| settings.browsers.origins = vec!["http://x.example".to_owned()]).await;
     let origin = "Origin: http://x.example";
     // X50, X51
     let simple = server.send("GET /nacos/v1/ns/instance/list?serviceName=s", &[origin], "").await;

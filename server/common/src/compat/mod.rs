@@ -57,15 +57,20 @@ pub const MEMBER_KEY: &str = "tandem.cluster.nacos";
 pub struct Version([u8; 3]);
 
 impl Version {
-    /// The reference for 1.x, and the version of a node without the setting.
+    /// The reference for 1.x.
     pub const V1: Version = Version([1, 4, 1]);
     /// The reference for 2.x.
     pub const V2: Version = Version([2, 3, 2]);
+    /// The version of a node that nothing tells another one.
+    pub const DEFAULT: Version = Self::V2;
+    /// The first version with the table of gray releases.
+    pub const V2_5: Version = Version([2, 5, 0]);
     /// The reference for 2.x before 2.3.
     pub const V2_2: Version = Version([2, 2, 3]);
     /// The reference for 3.x.
     pub const V3: Version = Version([3, 1, 0]);
     pub(crate) const FIRST: Version = Version([1, 4, 0]);
+    pub(crate) const V3_2: Version = Version([3, 2, 0]);
     pub(crate) const V3_3: Version = Version([3, 3, 0]);
 
     /// Parses `2.3` or `2.3.2`, from 1.4 on. Without its third number, a version that has a reference is that reference.
@@ -101,16 +106,6 @@ impl Version {
     /// The line for the settings, such as `tandem.compat=2.3`.
     pub fn setting(self) -> String {
         format!("{KEY}={}.{}", self.0[0], self.0[1])
-    }
-
-    /// The advice for a node without the setting, whose settings or tables are of this version.
-    pub fn advice(self, what: &str) -> String {
-        format!(
-            "the {what} are those of a later Nacos, but this node responds as Nacos 1.4: add {}, with the version that \
-             it replaces, or {} to keep that",
-            self.setting(),
-            Self::V1.setting()
-        )
     }
 }
 
@@ -199,11 +194,11 @@ impl Api {
     }
 }
 
-/// How a node responds. By default, as Nacos 1.4.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// How a node responds.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Compat {
-    pub(crate) stated: Option<Version>,
-    pub(crate) suggested: Option<Version>,
+    pub(crate) version: Version,
+    pub(crate) is_stated: bool,
     pub(crate) member_of: Option<Version>,
     pub(crate) retired: Vec<Api>,
     /// The limit on metadata, characters. `None` while parameters are not checked.
@@ -211,9 +206,13 @@ pub struct Compat {
 }
 
 impl Compat {
+    /// The rules of Nacos 1.4, which has no switches for them.
+    pub const OF_1_4: Compat =
+        Compat { version: Version::V1, is_stated: false, member_of: None, retired: Vec::new(), metadata_max: None };
+
     /// The version in the settings.
     pub fn stated(&self) -> Option<Version> {
-        self.stated
+        self.is_stated.then_some(self.version)
     }
 
     /// The version of the 2.x or 3.x cluster that the node is a member of.
@@ -221,14 +220,9 @@ impl Compat {
         self.member_of
     }
 
-    /// The later version whose keys the settings have, if they state none.
-    pub fn suggested(&self) -> Option<Version> {
-        self.suggested
-    }
-
     /// The version that the node reports to clients. Members are told [`crate::peers::headers::VERSION`].
     pub fn version(&self) -> Version {
-        self.stated.unwrap_or(Version::V1)
+        self.version
     }
 
     /// Whether that version has a behaviour.

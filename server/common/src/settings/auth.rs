@@ -1,6 +1,7 @@
 //! `nacos.core.auth.*`: whether callers log in, and the key that their tokens are signed with.
 
 use std::fmt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -10,21 +11,24 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use hmac::{Hmac, KeyInit, Mac as _};
 use sha2::{Sha256, Sha384, Sha512};
 
+use super::exceptions::{self, Allowance};
 use super::layers::{Layers, SettingsError};
-use super::{Note, compat, keys, ldap};
+use super::{Note, compat, environment, keys, ldap};
 use crate::compat::{Behaviour, Version};
 
 /// The beginning of all keys.
 pub(super) const PREFIX: &str = "nacos.core.auth.";
-pub(super) const ENABLED: &str = "nacos.core.auth.enabled";
+/// The switch for all callers.
+pub const ENABLED: &str = "nacos.core.auth.enabled";
 /// The switches of 3.x for each [`OperatorSide`]. One without a value is on if the other one is.
 pub(super) const ADMIN_ENABLED: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
-const KEY: &str = "nacos.core.auth.default.token.secret.key";
+/// The key with the secret that tokens are signed with.
+pub const KEY: &str = "nacos.core.auth.default.token.secret.key";
+/// The key with the first password of the administrator.
+pub const PASSWORD: &str = "tandem.auth.password";
 const NEW_KEY: &str = "make a key with `openssl rand -base64 32` and set the same one at all members";
-/// The beginnings of the keys in the examples of 2.x and 3.x, as text or in Base64. People lengthen them with digits.
+/// The beginnings of the keys in the official packages and examples, as text or in Base64. People lengthen them with digits.
 const EXAMPLE_KEYS: [&str; 2] = ["ThisIsMyCustomSecretKey0123456", "SecretKey01234567890123456789012"];
-/// The key of the official package. Everybody can sign tokens with it.
-const PUBLISHED_KEY: &str = "SecretKey012345678901234567890123456789012345678901234567890123456789";
 /// Values of the identity in the official image, chart and examples.
 const PUBLISHED_IDENTITIES: [&str; 5] = ["security", "nil", "example", "nacos", "2xxx"];
 /// Header that proves the knowledge of the key to other members.
@@ -48,7 +52,7 @@ impl fmt::Debug for Access {
 impl Access {
     /// The headers that mark a request as that of a member.
     pub fn identities(&self) -> Vec<(String, String)> {
-        let own = (self.auth.is_enabled || self.auth.is_admin_enabled).then(|| self.auth.member_header());
+        let own = self.auth.has_logins().then(|| self.auth.member_header());
         // A request has one value per header, and official members know only the operator's.
         let own = own.filter(|_| self.identity.as_ref().is_none_or(|(key, _)| !key.eq_ignore_ascii_case(MEMBER)));
         self.identity.clone().into_iter().chain(own).collect()
@@ -81,6 +85,8 @@ pub struct AuthSettings {
     pub valid_seconds: i64,
     /// `tandem.auth.password`: replaces the default password of the user `nacos`.
     pub first_password: Option<String>,
+    /// Where the node writes the password that it generates in the place of a default one. `None` if it generates none.
+    pub password_file: Option<PathBuf>,
 }
 
 impl fmt::Debug for AuthSettings {
@@ -99,6 +105,7 @@ impl Default for AuthSettings {
             key: SigningKey::random(),
             valid_seconds: 18_000,
             first_password: None,
+            password_file: None,
         }
     }
 }
@@ -113,6 +120,29 @@ impl AuthSettings {
             Some(OperatorSide::Api) => "on for the console, off for all APIs",
             Some(OperatorSide::Console) => "on for the APIs of operators, off for the console and the API of clients",
         }
+    }
+
+    /// Whether any caller must log in.
+    pub fn has_logins(&self) -> bool {
+        self.is_enabled || self.is_admin_enabled
+    }
+
+    /// Puts a random key in the place of one that everybody knows.
+    ///
+    /// # Errors
+    /// If clients must log in: their tokens must be valid at all members, and after a restart.
+    pub fn drop_public_key(&mut self, allowed: &[Allowance]) -> Result<(), SettingsError> {
+        if !self.key.is_public() {
+            return Ok(());
+        }
+        if self.is_enabled {
+            let line = Allowance::PublicKey.line(allowed);
+            return Err(SettingsError(format!(
+                "{KEY} is that of the official examples, which everybody knows: {NEW_KEY}, or add {line}"
+            )));
+        }
+        self.key = SigningKey::random();
+        Ok(())
     }
 
     /// Whether callers of the APIs of operators must log in.
@@ -158,10 +188,6 @@ impl SigningKey {
         LENIENT.decode(whole).ok().filter(|secret| secret.len() >= 32).map(|secret| SigningKey::of(&secret))
     }
 
-    fn is(&self, text: &str) -> bool {
-        Self::parse(text).is_some_and(|other| other.secret == self.secret)
-    }
-
     /// Whether the key is from an official example, so that anybody can sign with it.
     pub fn is_public(&self) -> bool {
         let text = LENIENT.encode(&self.secret);
@@ -199,7 +225,7 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// Reads all of it. No message repeats the key.
-pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
+pub(super) fn read(layers: &Layers, home: &Path) -> Result<AuthSettings, SettingsError> {
     let is_enabled = is_enabled(layers)?;
     ldap::is_chosen(layers)?;
     let key = key(layers)?;
@@ -208,6 +234,8 @@ pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
         return Err(SettingsError(format!("{said}, but {KEY} {wrong}: {NEW_KEY}")));
     }
     let right = "a whole number of seconds from 1 to 3155760000";
+    let allowed = exceptions::allowed(layers)?;
+    let keeps_default = [Allowance::DefaultPassword, Allowance::FirstPassword].iter().any(|it| allowed.contains(it));
     Ok(AuthSettings {
         is_enabled,
         is_admin_enabled: is_admin_enabled(layers)?,
@@ -217,8 +245,37 @@ pub(super) fn read(layers: &Layers) -> Result<AuthSettings, SettingsError> {
         valid_seconds: layers.parsed("nacos.core.auth.default.token.expire.seconds", 18_000, right, |text| {
             text.parse().ok().filter(|seconds| (1..=3_155_760_000).contains(seconds))
         })?,
-        first_password: layers.text("tandem.auth.password")?,
+        first_password: first_password(layers, &allowed)?,
+        password_file: (!keeps_default).then(|| home.join("data").join("initial-password")),
     })
+}
+
+fn first_password(layers: &Layers, allowed: &[Allowance]) -> Result<Option<String>, SettingsError> {
+    let password = layers.text(PASSWORD)?;
+    if password.as_deref() == Some("nacos") && !allowed.contains(&Allowance::DefaultPassword) {
+        let line = Allowance::DefaultPassword.line(allowed);
+        return Err(SettingsError(format!(
+            "{PASSWORD} is the one that everybody knows: choose another, or add {line}"
+        )));
+    }
+    Ok(password)
+}
+
+/// Whether the settings say who must log in. Two deployments of the official image say so without a switch: one of 3.x with
+/// its key, which closes the APIs of operators, and a cluster on MySQL without a key, as in the official StatefulSet.
+pub(super) fn is_decided(layers: &Layers) -> Result<bool, SettingsError> {
+    let has_switch = [ENABLED, ADMIN_ENABLED[0], ADMIN_ENABLED[1]].iter().any(|key| layers.get(key) != Ok(None));
+    let has_variable = |name| layers.environment(name).is_some();
+    let is_official_deployment = match has_variable("NACOS_AUTH_TOKEN") {
+        true => is_admin_enabled(layers)?,
+        false => has_variable(environment::SERVERS) && has_variable(environment::MYSQL_HOST),
+    };
+    Ok(has_switch || is_enabled(layers)? || is_official_deployment)
+}
+
+/// Whether the settings have a key that nobody else knows.
+pub(super) fn has_secret_key(layers: &Layers) -> bool {
+    matches!(key(layers), Ok(Ok(key)) if !key.is_public())
 }
 
 /// The key for tokens, or what is wrong with it.
@@ -226,7 +283,6 @@ fn key(layers: &Layers) -> Result<Result<SigningKey, &'static str>, SettingsErro
     Ok(match layers.text(KEY)?.map(|text| SigningKey::parse(&text)) {
         None => Err("is not set"),
         Some(None) => Err("is no Base64 of at least 32 bytes"),
-        Some(Some(key)) if key.is(PUBLISHED_KEY) => Err("is that of the official package, which everybody knows"),
         Some(Some(key)) => Ok(key),
     })
 }
@@ -261,24 +317,11 @@ pub(super) fn overruled(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
     Ok(keys.map(|key| Note::Ignored(key.to_owned(), "operators log in wherever clients do")).collect())
 }
 
-/// A remark on a key that is in use and is no secret, or that is not in use.
+/// A remark on a key that operators would need, and that cannot be used.
 pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
-    if !is_enabled(layers)? && !is_admin_enabled(layers)? {
-        // The variables of a container of 3.x do not tell its version.
-        let is_told = layers.has(ADMIN_ENABLED[0]) || compat::read(layers)?.stated().is_some();
-        let is_unclear = layers.environment("NACOS_AUTH_TOKEN").is_some() && !is_told;
-        let said = "NACOS_AUTH_TOKEN is set, but authentication is off. Nacos 3 would require it of operators: set \
-                    TANDEM_COMPAT to the version that this node replaces, such as 3.1, or set NACOS_AUTH_ADMIN_ENABLE";
-        return Ok(is_unclear.then(|| Note::Warning(said.to_owned())));
-    }
-    let what = match key(layers)? {
-        Err(wrong) => format!("{wrong}, so tokens are valid only at this node and until it restarts"),
-        Ok(key) if key.is_public() => {
-            "is that of the official examples, so everybody can make tokens with the permissions of any user".to_owned()
-        }
-        Ok(_) => return Ok(None),
-    };
-    Ok(Some(Note::Warning(format!("{KEY} {what}: {NEW_KEY}"))))
+    let Err(wrong) = key(layers)? else { return Ok(None) };
+    let said = format!("{KEY} {wrong}, so tokens are valid only at this node and until it restarts: {NEW_KEY}");
+    Ok(is_admin_enabled(layers)?.then_some(Note::Warning(said)))
 }
 
 /// Whether everybody knows this value of an identity. A node sends such an identity, but does not accept it.
@@ -321,7 +364,7 @@ mod tests {
         for (key, value) in values {
             layers.set(key, *value, Origin::Default);
         }
-        read(&layers)
+        read(&layers, Path::new("home"))
     }
 
     #[test]
@@ -333,13 +376,7 @@ mod tests {
 
     #[test]
     fn logins_need_a_key_that_nobody_else_knows() {
-        for (key, wrong) in [
-            ("", "is not set"),
-            ("c2hvcnQ=", "is no Base64 of at least 32 bytes"),
-            (PUBLISHED_KEY, "everybody knows"),
-            // The last digit makes no byte.
-            (&PUBLISHED_KEY[..68], "everybody knows"),
-        ] {
+        for (key, wrong) in [("", "is not set"), ("c2hvcnQ=", "is no Base64 of at least 32 bytes")] {
             assert!(read_with(&[(KEY, key)]).is_ok(), "without logins {key} does no harm");
             let error = read_with(&[(KEY, key), (ENABLED, "true")]).unwrap_err().to_string();
             assert!(error.contains(wrong) && error.contains("openssl rand -base64 32"), "{error}");
@@ -348,6 +385,19 @@ mod tests {
         let key = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
         assert!(read_with(&[(KEY, key), (ENABLED, "true")]).unwrap().is_enabled);
         assert!(read_with(&[("nacos.core.auth.system.type", "oidc")]).is_err());
+    }
+
+    #[test]
+    fn a_public_key_is_refused_for_clients_and_replaced_for_operators() {
+        let of_package = "SecretKey012345678901234567890123456789012345678901234567890123456789";
+        // The last digit makes no byte.
+        for key in [of_package, &of_package[..68], "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg="] {
+            let refused = read_with(&[(KEY, key), (ENABLED, "true")]).unwrap().drop_public_key(&[]);
+            assert!(refused.unwrap_err().0.contains("tandem.auth.allow=public-key"));
+            let mut auth = read_with(&[(KEY, key), (ADMIN_ENABLED[0], "true")]).unwrap();
+            auth.drop_public_key(&[]).unwrap();
+            assert!(!auth.key.is_public());
+        }
     }
 
     #[test]

@@ -20,8 +20,8 @@ pub(super) fn read(layers: &Layers) -> Result<Compat, SettingsError> {
             version(KEY, "2.0 or later in a cluster of Nacos 2.x or 3.x", Behaviour::LaterV1.since())?.or(member_of)
         }
     };
-    let suggested = layers.keys().filter_map(|(key, _)| keys::first_version(key)).max().filter(|_| stated.is_none());
-    let mut compat = Compat { stated, suggested, member_of, ..Compat::default() };
+    let version = stated.or_else(|| shown(layers)).unwrap_or(Version::DEFAULT);
+    let mut compat = Compat { version, is_stated: stated.is_some(), member_of, ..Compat::OF_1_4 };
     if compat.has(Behaviour::ParameterCheck) && layers.switch("nacos.core.param.check.enabled", true)? {
         let right = format!("a whole number from 1 to {METADATA_CHARS_MAX}");
         let parse = |text: &str| text.parse().ok().filter(|chars| (1..=METADATA_CHARS_MAX).contains(chars));
@@ -39,15 +39,19 @@ pub(super) fn read(layers: &Layers) -> Result<Compat, SettingsError> {
     Ok(compat)
 }
 
-/// The line that the settings lack, and the keys without effect in this version.
+/// The version of Nacos that the keys and variables were written for.
+pub(super) fn shown(layers: &Layers) -> Option<Version> {
+    layers.keys().filter_map(|(key, _)| keys::first_version(key)).max()
+}
+
+/// The keys without effect in this version.
 pub(super) fn notes(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
     let compat = read(layers)?;
     let of_apis = APIS.map(Api::key).into_iter().filter(|_| !compat.has(Behaviour::RetiredApis));
     let of_apis = of_apis.map(|key| (key, "all APIs are served unless tandem.compat is 3.0 or later"));
     let of_check = (METADATA_KEY, "it needs the check of parameters, with tandem.compat 2.3 or later");
     let unused = of_apis.chain((!compat.checks_parameters()).then_some(of_check)).filter(|(key, _)| layers.has(key));
-    let advice = compat.suggested().map(|version| Note::Warning(version.advice("settings")));
-    Ok(unused.map(|(key, why)| Note::Ignored(key.to_owned(), why)).chain(advice).collect())
+    Ok(unused.map(|(key, why)| Note::Ignored(key.to_owned(), why)).collect())
 }
 
 #[cfg(test)]
@@ -77,7 +81,7 @@ mod tests {
             // An earlier version opens nothing that the keys of a later one close.
             ("tandem.compat=1.4 nacos.server.main.port=8848", (false, true), &[]),
         ] {
-            let auth = auth::read(&layers(lines)).unwrap();
+            let auth = auth::read(&layers(lines), "home".as_ref()).unwrap();
             assert_eq!((auth.is_enabled, auth.is_admin_enabled), logins, "{lines}");
             assert_eq!(read(&layers(lines)).unwrap().retired, retired, "{lines}");
         }
@@ -86,13 +90,24 @@ mod tests {
     }
 
     #[test]
-    fn the_missing_line_and_keys_without_effect_are_named() {
+    fn the_keys_tell_the_version_unless_it_is_stated() {
+        for (lines, version) in [
+            ("nacos.core.auth.default.token.secret.key=x", "2.3.2"),
+            ("nacos.security.ignore.urls=/", "1.4.1"),
+            ("nacos.security.ignore.urls=/ spring.sql.init.platform=mysql", "2.3.2"),
+            ("spring.sql.init.platform=mysql nacos.server.main.port=8848", "3.1.0"),
+            ("nacos.core.auth.nacos.anonymous.ai.enabled=true", "3.2.0"),
+            ("nacos.plugin.auth.type=nacos", "3.3.0"),
+            ("nacos.server.main.port=8848 tandem.compat=1.4", "1.4.1"),
+        ] {
+            assert_eq!(read(&layers(lines)).unwrap().version().to_string(), version, "{lines}");
+        }
+    }
+
+    #[test]
+    fn keys_without_effect_are_named() {
         for (lines, said) in [
-            ("nacos.core.auth.default.token.secret.key=x", ""),
-            ("spring.sql.init.platform=mysql", "add tandem.compat=2.3,"),
-            ("spring.sql.init.platform=mysql nacos.server.main.port=8848", "add tandem.compat=3.1,"),
-            ("nacos.plugin.auth.type=nacos", "add tandem.compat=3.3,"),
-            ("nacos.server.main.port=8848 tandem.compat=1.4", ""),
+            ("nacos.naming.service.metadata.length=9", ""),
             ("tandem.compat=2.3 nacos.core.api.compatibility.admin.enabled=false", "admin.enabled has no effect"),
             ("tandem.compat=2.2 nacos.naming.service.metadata.length=9", "length has no effect"),
         ] {

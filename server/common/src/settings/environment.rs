@@ -142,6 +142,11 @@ pub fn apply(layers: &mut Layers) -> Result<(), SettingsError> {
     Ok(())
 }
 
+/// Whether the variables are those of the image, whose clients are never on its own loopback.
+pub(super) fn is_of_image(layers: &Layers) -> bool {
+    layers.environment("BASE_DIR").is_some()
+}
+
 fn letters_and_digits(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }

@@ -13,18 +13,21 @@ pub enum Allowance {
     DefaultPassword,
     /// Anybody may set the first password.
     FirstPassword,
+    /// Tokens are signed with a key of the official examples.
+    PublicKey,
     /// The resource of a permission is a regular expression.
     RegexPermissions,
 }
 
 impl Allowance {
-    const ALL: [Allowance; 3] = [Self::DefaultPassword, Self::FirstPassword, Self::RegexPermissions];
+    const ALL: [Allowance; 4] = [Self::DefaultPassword, Self::FirstPassword, Self::PublicKey, Self::RegexPermissions];
 
     /// Its name in the setting.
     pub fn name(self) -> &'static str {
         match self {
             Self::DefaultPassword => "default-password",
             Self::FirstPassword => "first-password",
+            Self::PublicKey => "public-key",
             Self::RegexPermissions => "regex-permissions",
         }
     }
@@ -39,6 +42,7 @@ impl Allowance {
         match self {
             Self::DefaultPassword => "anybody can log in as the administrator until its password is changed",
             Self::FirstPassword => "anybody can set the administrator's password while it is the default one",
+            Self::PublicKey => "anybody who knows the official examples can make tokens for any user",
             Self::RegexPermissions => "a permission for a.b also opens axb, and one for a group may open others",
         }
     }

@@ -2,7 +2,7 @@
 
 use clap::Parser;
 
-use super::layers::{Layers, Origin, SettingsError};
+use super::layers::{Found, Layers, Origin, SettingsError};
 use super::{environment, keys};
 
 const ABOUT_SETTINGS: &str = "\
@@ -21,13 +21,13 @@ pub struct Flags {
     /// HTTP port
     #[arg(long, value_name = "PORT")]
     pub port: Option<String>,
-    /// Address of this node in the member lists of its peers
+    /// Address of this node in member lists
     #[arg(long, value_name = "IP")]
     pub ip: Option<String>,
     /// Address to listen on
     #[arg(long, value_name = "IP")]
     pub address: Option<String>,
-    /// Mode: standalone (a single node) or cluster
+    /// standalone or cluster; by default the members decide
     #[arg(long, short, value_name = "MODE")]
     pub mode: Option<String>,
     /// Members, comma-separated, while conf/cluster.conf does not exist
@@ -42,15 +42,23 @@ pub struct Flags {
     /// Log level: error, warn, info, debug, trace, or one per module such as info,tandem_distro=debug
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<String>,
-    /// Check whether the node that runs on this host with these settings is ready; exit with 0 if so
+    /// Exit with 0 if the node of these settings is ready
     #[arg(long)]
     pub health: bool,
     /// Set any property, as with java
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub define: Vec<String>,
+    /// The values of keys that no source has.
+    #[arg(skip)]
+    pub inferred: Vec<(&'static str, Found)>,
 }
 
 impl Flags {
+    /// Gives a key a value unless a source has one. `evidence` says where it comes from, such as "the members".
+    pub fn infer(&mut self, key: &'static str, value: impl ToString, evidence: &'static str) {
+        self.inferred.push((key, Found { value: value.to_string(), origin: Origin::Inferred(evidence) }));
+    }
+
     /// Applies the flags over all other sources.
     ///
     /// # Errors
@@ -86,6 +94,11 @@ impl Flags {
                 return Err(SettingsError(format!(
                     "the flag --mode is \"{other}\", but it must be standalone or cluster"
                 )));
+            }
+        }
+        for (key, Found { value, origin }) in &self.inferred {
+            if layers.get(key) == Ok(None) {
+                layers.set(key, value, origin.clone());
             }
         }
         Ok(())

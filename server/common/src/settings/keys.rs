@@ -31,11 +31,11 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     (
         "tandem.compat",
         Honoured(
-            "version of Nacos that the cluster stands in for, such as 2.3 or 3.1: the rules of /v1, and what is closed by default [1.4]",
+            "version of Nacos that the cluster stands in for, such as 2.3 or 3.1: the rules of /v1, and what is closed by default [that of the home, the members, the keys or the tables, else 2.3]",
         ),
     ),
     ("server.port", Honoured("HTTP port [8848]")),
-    ("server.address", Honoured("address to listen on [all]")),
+    ("server.address", Honoured("address to listen on [all; loopback if nothing says whether authentication is on]")),
     ("server.max-http-header-size", Honoured("maximum size of request line and headers, in bytes, KB or MB [512KB]")),
     ("server.servlet.context-path", Honoured("context path, also written contextPath [/nacos]")),
     ("server.ssl.enabled", Honoured("serve the HTTP port with TLS [true if a certificate is named]")),
@@ -61,7 +61,7 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     ("spring.config.import", Honoured("the same")),
     ("spring.config.name", Honoured("further names of the files in those folders")),
     ("nacos.home", Honoured("directory with conf/ and data/ [~/nacos]")),
-    ("nacos.standalone", Honoured("run as a single node without members [false]")),
+    ("nacos.standalone", Honoured("run as a single node without members [true without members and db.url]")),
     ("nacos.functionMode", Honoured("all, microservice (the same here) or naming [all]")),
     ("nacos.extension.ai.enabled", Honoured("serve the registries of MCP servers and agents [true]")),
     (
@@ -156,7 +156,7 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     (
         "nacos.core.auth.enabled",
         Honoured(
-            "enable authentication; needs a token key; on by default with tandem.compat or the keys of 3.3 [false]",
+            "enable authentication; needs a token key; on by default with tandem.compat or the keys of 3.3; without this key a node serves only its own host",
         ),
     ),
     (
@@ -235,7 +235,10 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
         "nacos.remote.server.rpc.tls.certPrivateKey",
         Honoured("PEM file with the unencrypted private key of that certificate"),
     ),
-    ("nacos.remote.server.rpc.tls.compatibility", Honoured("also accept plain-text clients [true]")),
+    (
+        "nacos.remote.server.rpc.tls.compatibility",
+        Honoured("also accept plain-text clients [true; false with mutualAuthEnable or server.ssl.*]"),
+    ),
     ("nacos.remote.server.rpc.tls.mutualAuthEnable", Honoured("require client certificates (mutual TLS) [false]")),
     (
         "nacos.remote.server.rpc.tls.trustCollectionCertFile",
@@ -255,23 +258,33 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
              all: everybody, as on official nodes [none]",
         ),
     ),
-    ("tandem.peer.trust-loopback", Honoured("callers on the node's own host count as operators [true]")),
+    (
+        "tandem.peer.trust-loopback",
+        Honoured(
+            "callers on the node's own host count as operators [true; false with authentication or client certificates]",
+        ),
+    ),
     ("tandem.peer.tls.mode", Honoured("TLS between members: off, optional or required [required if a file is named]")),
     ("tandem.peer.tls.certificate", Honoured("PEM file with the certificate chain of this member")),
     ("tandem.peer.tls.private-key", Honoured("PEM file with the unencrypted key of that certificate")),
     ("tandem.peer.tls.ca", Honoured("PEM file with the authorities that issue the certificates of members")),
-    ("tandem.audit.dir", Honoured("folder of the audit log, absolute or below the home [logs]")),
+    (
+        "tandem.audit.dir",
+        Honoured("folder of the audit log, absolute or below the home [logs; data/logs in the image]"),
+    ),
     ("tandem.audit.max-size-mb", Honoured("disk space of the audit log, MiB; 0 switches it off [100]")),
     ("tandem.history.max-versions", Honoured("former versions that are kept of each configuration; 0 for all [0]")),
     (
         "tandem.auth.password",
         Honoured(
-            "initial password of the user nacos; the default password works only from members and trusted addresses",
+            "first password of the user nacos [generated into data/initial-password, if this program has created the database]",
         ),
     ),
     (
         "tandem.auth.allow",
-        Honoured("unsafe behaviours of Nacos to restore: default-password, first-password, regex-permissions"),
+        Honoured(
+            "unsafe behaviours of Nacos to restore: default-password, first-password, public-key, regex-permissions",
+        ),
     ),
     (
         "nacos.core.auth.ldap.url",
@@ -310,6 +323,20 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     ("tandem.console.enabled", Honoured("false serves a read-only status page instead of a console [true]")),
     ("nacos.console.port", Honoured("port of the console and its API, from tandem.compat=3.0 on [8080]")),
     ("nacos.console.contextPath", Honoured("beginning of every path at that port [none]")),
+    (
+        "nacos.console.cors.allowed-origins",
+        Honoured(
+            "sites whose pages may call the APIs, comma-separated, or * [none where no login is needed, else all]",
+        ),
+    ),
+    ("nacos.console.cors.allowed-methods", Honoured("methods that such pages may use, comma-separated [all]")),
+    ("nacos.console.cors.allowed-headers", Honoured("headers that they may send, comma-separated [all]")),
+    ("nacos.console.cors.allow-credentials", Honoured("whether they may send cookies [true]")),
+    ("nacos.console.cors.max-age", Honoured("how long a browser keeps these rules, s [18000]")),
+    (
+        "tandem.http.hosts",
+        Honoured("further DNS names under which browsers and proxies reach this node, comma-separated, or * [none]"),
+    ),
     ("nacos.deployment.type", Honoured("server keeps that port closed [merged]")),
     ("tandem.log.format", Honoured("text or json [text]")),
     ("tandem.log.level", Honoured("error, warn, info, debug, trace, or per module [info]")),
@@ -342,6 +369,7 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     ("nacos.plugin.auth.oidc.", Ignored(OTHER_AUTH)),
     ("nacos.core.auth.plugin.nacos.token.cache.enable", Ignored(FIXED)),
     ("nacos.core.auth.nacos.anonymous.ai.enabled", Ignored(MODULE)),
+    ("nacos.core.auth.controller-method-cache.", Ignored(TOMCAT)),
     ("spring.security.enabled", Ignored(SPRING)),
     ("server.ssl.key-store-type", Ignored("the content of the file tells its format")),
     ("server.ssl.trust-store-type", Ignored("the content of the file tells its format")),
@@ -419,7 +447,8 @@ pub(crate) const NEWER_NAMES: &[(&str, &str)] = &[
 /// Nacos 3.3 puts this before every key that begins with `db.`.
 const DATASOURCE: &str = "nacos.plugin.datasource.";
 /// The beginnings of keys that show which Nacos the settings were written for.
-const FIRST_VERSIONS: [(&str, Version); 15] = [
+const FIRST_VERSIONS: [(&str, Version); 17] = [
+    ("nacos.security.ignore.urls", Version::V1),
     ("nacos.core.auth.plugin.", Version::V2),
     ("nacos.core.param.check.", Version::V2),
     ("nacos.naming.clean.", Version::V2),
@@ -432,6 +461,7 @@ const FIRST_VERSIONS: [(&str, Version); 15] = [
     ("nacos.core.auth.console.", Version::V3),
     ("nacos.deployment.", Version::V3),
     ("nacos.server.main.", Version::V3),
+    ("nacos.core.auth.nacos.anonymous.", Version::V3_2),
     ("nacos.plugin.auth.", Version::V3_3),
     ("nacos.plugin.datasource.db.", Version::V3_3),
     ("nacos.plugin.datasource-dialect.", Version::V3_3),
@@ -444,7 +474,7 @@ pub(crate) const NOT_OFFERED: &[(&str, &str)] =
     &[("nacos.remote.peer.rpc.tls.enableTls", PEER_TLS), ("tls.enable", PEER_TLS)];
 
 /// The beginnings of the keys about storage, authentication and TLS.
-const CRITICAL: [&str; 16] = [
+const CRITICAL: [&str; 19] = [
     "db.",
     "embeddedStorage",
     "spring.datasource",
@@ -455,7 +485,10 @@ const CRITICAL: [&str; 16] = [
     "nacos.auth",
     "tandem.auth",
     "tandem.istio",
-    "tandem.peer.tls",
+    "tandem.peer",
+    "tandem.http",
+    "nacos.console.cors",
+    "server.address",
     "spring.security",
     "server.ssl",
     "nacos.remote.server.rpc.tls",
@@ -473,7 +506,16 @@ pub fn usage(key: &str) -> Option<Use> {
         (rest, _) => rest.is_some(),
     };
     let family = || KEYS.iter().find(|(name, usage)| name.ends_with(['.', '[']) && is_in(name, usage));
+    // A slip in an honoured key must not pass as one of an ignored family.
+    let family = || family().filter(|(_, usage)| matches!(usage, Honoured(_)) || !is_slip(key));
     exact.or_else(family).map(|(_, usage)| *usage)
+}
+
+/// Whether an honoured key differs from this one by a letter.
+fn is_slip(key: &str) -> bool {
+    let key = canonical(key);
+    let mut honoured = KEYS.iter().filter(|(_, usage)| matches!(usage, Honoured(_)));
+    honoured.any(|(name, _)| slips(&key, &canonical(name), 1).is_some())
 }
 
 /// The canonical rest of a key that has this beginning.
@@ -487,7 +529,7 @@ pub(crate) fn is_critical(key: &str) -> bool {
     CRITICAL.iter().any(|beginning| rest(key, beginning).is_some())
 }
 
-/// The version after 1.4 that a key points to.
+/// The first version whose files have a key.
 pub(super) fn first_version(key: &str) -> Option<Version> {
     FIRST_VERSIONS.iter().find(|(beginning, _)| rest(key, beginning).is_some()).map(|(_, version)| *version)
 }
@@ -575,7 +617,7 @@ mod tests {
         assert!(matches!(usage("nacos.core.auth.enabled"), Some(Honoured(_))));
         assert_eq!(usage("nacos.istio.mcp.push.interval"), Some(Ignored(ISTIO)));
         assert!(matches!(usage("nacos.inetutils.preferred-networks[3]"), Some(Honoured(_))));
-        assert_eq!(usage("nacos.core.auth"), None);
+        assert_eq!((usage("nacos.core.auth"), usage("nacos.config.retention.day")), (None, None));
         assert_eq!((usage("db.url.x"), usage("db.url[1]").is_some()), (None, true));
     }
 }

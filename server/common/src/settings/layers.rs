@@ -16,6 +16,8 @@ use super::{keys, ldap};
 pub enum Origin {
     /// A built-in default.
     Default,
+    /// What the node has concluded from this, where no source has the key.
+    Inferred(&'static str),
     /// A line of a file.
     File(Arc<str>, usize),
     /// An environment variable.
@@ -28,7 +30,7 @@ impl Origin {
     /// Sources of a higher rank win.
     fn rank(&self) -> u8 {
         match self {
-            Origin::Default => 0,
+            Origin::Default | Origin::Inferred(_) => 0,
             Origin::File(..) => 1,
             Origin::Environment(_) => 2,
             Origin::Flag(_) => 3,
@@ -40,6 +42,7 @@ impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Origin::Default => f.write_str("the built-in default"),
+            Origin::Inferred(evidence) => f.write_str(evidence),
             Origin::File(path, line) => write!(f, "{path} line {line}"),
             Origin::Environment(name) => write!(f, "the environment variable {name}"),
             Origin::Flag(flag) => write!(f, "the flag {flag}"),
@@ -181,6 +184,14 @@ impl Layers {
     /// As [`Layers::parsed`].
     pub fn switch(&self, key: &str, default: bool) -> Result<bool, SettingsError> {
         self.parsed(key, default, "true or false", switch)
+    }
+
+    /// As [`Layers::switch`], without a default.
+    ///
+    /// # Errors
+    /// As [`Layers::parsed`].
+    pub fn stated_switch(&self, key: &str) -> Result<Option<bool>, SettingsError> {
+        self.parsed(key, None, "true or false", |text| switch(text).map(Some))
     }
 
     /// A text, or `None` if it is missing.

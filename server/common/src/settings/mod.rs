@@ -13,6 +13,7 @@
 //! - `read`: values become [`Settings`], or a sentence that says what is wrong
 //! - `notes`: names what has no effect
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
+//! - [`browsers`]: the sites and host names that are trusted
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
 //! - `peer_tls`: TLS between members; [`exceptions`]: what the operator permits
 //! - [`ldap`]: the directory of users; [`istio`]: the port for Istio; [`console_port`]: that of the console
@@ -24,6 +25,7 @@
 //! while a node runs.
 
 pub mod auth;
+pub mod browsers;
 mod compat;
 pub mod console_port;
 pub mod discovery;
@@ -56,6 +58,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use auth::{Access, AuthSettings};
+use browsers::Browsers;
 use console_port::ConsolePort;
 use discovery::Discovery;
 use exceptions::{Allowance, Topic};
@@ -99,6 +102,8 @@ pub struct Settings {
     pub tls: Option<TlsSettings>,
     /// `server.ssl.*`: TLS on the HTTP port. `None` if it is off.
     pub https: Option<HttpsSettings>,
+    /// What pages in a browser may do.
+    pub browsers: Browsers,
     /// `server.servlet.contextPath`, normally `/nacos`. Empty for the root. It never ends with `/`.
     pub context_path: String,
     /// `nacos.standalone`.
@@ -175,8 +180,8 @@ pub struct MemberSettings {
     pub timeout: Duration,
     /// `tandem.peer.trusted`: further callers that count as members or operators.
     pub trusted: Trusted,
-    /// `tandem.peer.trust-loopback`: whether a caller on this host is an operator.
-    pub trusts_loopback: bool,
+    /// `tandem.peer.trust-loopback`: whether a caller on this host is an operator. `None` for the default.
+    pub trusts_loopback: Option<bool>,
     /// `tandem.peer.tls.*`, with its files already read. `None` if it is off.
     pub tls: Option<Arc<PeerTls>>,
     /// `tandem.cluster.tolerate`: differences between members that do not prevent the start.
@@ -198,7 +203,7 @@ impl Default for MemberSettings {
             fail_access_count: 3,
             timeout: Duration::from_millis(5_000),
             trusted: Trusted::default(),
-            trusts_loopback: true,
+            trusts_loopback: None,
             tls: None,
             tolerated: Vec::new(),
             address_server: AddressServer { url: String::new(), attempts: 5, fail_count_max: 12 },
@@ -355,7 +360,7 @@ impl Settings {
         Sources::read(flags, environment)?.settings()
     }
 
-    /// A standalone node on loopback with default settings and without an audit log, for tests and tools.
+    /// A standalone node on loopback for tests and tools. It responds as Nacos 1.4, trusts its host, and has no audit log.
     pub fn loopback(home: impl Into<PathBuf>, port: u16) -> Self {
         Settings {
             home: home.into(),
@@ -365,11 +370,12 @@ impl Settings {
             grpc: true,
             tls: None,
             https: None,
+            browsers: Browsers::default(),
             context_path: "/nacos".to_owned(),
             standalone: true,
             function_mode: None,
-            compat: Compat::default(),
-            members: MemberSettings::default(),
+            compat: Compat::OF_1_4,
+            members: MemberSettings { trusts_loopback: Some(true), ..MemberSettings::default() },
             naming: NamingSettings::default(),
             distro: DistroSettings::default(),
             storage: StorageSettings::Embedded,
@@ -416,6 +422,17 @@ impl Settings {
         Access { auth: self.auth.clone(), identity: self.identity.clone() }
     }
 
+    /// Whether a port serves only clients with a certificate.
+    pub fn demands_certificates(&self) -> bool {
+        let of_grpc = self.tls.as_ref().is_some_and(|tls| !tls.allows_plain_text && tls.client_issuers.is_some());
+        of_grpc || self.https.as_ref().is_some_and(|https| https.needs_certificate)
+    }
+
+    /// Whether a port refuses clients without TLS.
+    pub fn demands_tls(&self) -> bool {
+        self.https.is_some() || self.tls.as_ref().is_some_and(|tls| !tls.allows_plain_text)
+    }
+
     /// `ip:port`, compared by peers as a string.
     pub fn address(&self) -> String {
         format!("{}:{}", self.ip, self.port)
@@ -446,16 +463,6 @@ pub struct Endpoint {
     pub port: u16,
     /// As [`Settings::context_path`].
     pub context_path: String,
-}
-
-impl Endpoint {
-    /// Reads the same sources as [`Settings::load`], but only these three settings.
-    ///
-    /// # Errors
-    /// As [`Settings::load`].
-    pub fn load(flags: &Flags, environment: BTreeMap<String, String>) -> Result<Self, SettingsError> {
-        read::endpoint(&Sources::read(flags, environment)?.layers)
-    }
 }
 
 #[cfg(test)]

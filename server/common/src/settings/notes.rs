@@ -66,6 +66,10 @@ fn unknown(layers: &Layers, key: &str, origin: &Origin) -> Result<Note, Settings
     match !is_blank && (keys::is_critical(key) || keys::nearest_honoured(key).is_some_and(keys::is_critical)) {
         true if name != key => Err(SettingsError(format!("{origin} has a character that is not ASCII after {name:?}"))),
         true => Err(refusal(&format!("{key} (from {origin})"), near)),
+        // A secret that has slipped to the next line looks like such a key.
+        false if near.is_none() && !key.contains('.') => {
+            Ok(Note::Warning(format!("{origin} has no key that this node knows")))
+        }
         false => Ok(Note::Unknown(key.escape_debug().to_string(), origin.clone())),
     }
 }

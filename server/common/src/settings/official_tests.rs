@@ -158,10 +158,10 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
 }
 
 #[test]
-fn ascii_that_is_appended_to_utf_16_is_named_as_an_unknown_key() {
+fn ascii_that_is_appended_to_utf_16_is_named_by_its_line() {
     let bytes = b"\xff\xfe#\0\n\0server.port=8849".to_vec();
     let notes = Home::with_bytes(&[(PROPERTIES, bytes)]).load(&[], ALONE).unwrap().notes;
-    assert!(matches!(notes[..], [Note::Unknown(_, Origin::File(_, 2))]), "{notes:?}");
+    assert!(matches!(&notes[..], [Note::Warning(said)] if said.contains("line 2 has no key")), "{notes:?}");
 }
 
 #[test]
@@ -228,7 +228,6 @@ fn variables_that_an_official_node_takes_otherwise_are_named() {
     for (variables, said) in [
         ("MYSQL_SERVICE_HOST=h MYSQL_SERVICE_DB_NAME=n", "an official node would use"),
         ("SPRING_DATASOURCE_USERNAME=u", "SPRING_DATASOURCE_USERNAME has no effect"),
-        ("NACOS_AUTH_TOKEN=x", "NACOS_AUTH_ADMIN_ENABLE"),
     ] {
         let notes = Home::with(&file).load(&pairs(variables), ALONE).unwrap().notes;
         assert!(notes.iter().any(|note| note.to_string().contains(said)), "{notes:?}");

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Resource, getrlimit};
 
+use super::browsers::Browsers;
 use super::discovery::{self, Discovery};
 use super::layers::{Found, Layers, SettingsError};
 use super::locks::LockExpiry;
@@ -25,24 +26,30 @@ use crate::telemetry::audit::AuditLog;
 pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, SettingsError> {
     refuse_what_is_not_offered(layers)?;
     let mut notes = notes::of(layers)?;
-    let standalone = layers.switch("nacos.standalone", false)?;
+    let standalone = layers.switch("nacos.standalone", !suggests_cluster(layers, &home))?;
     let (storage, storage_choice) = storage::read(layers, standalone, &mut notes)?;
     notes.extend(auth::warning(layers)?);
     notes.extend(compat::notes(layers)?);
     let Endpoint { listen, port, context_path } = endpoint(layers)?;
-    let ip = self_ip::choose(layers)?;
+    let ip = self_ip::choose(layers, standalone)?;
     let discovery = if standalone { None } else { discovery::read(layers, &ip, port)? };
     let members = members(layers, &home, standalone, &context_path, discovery)?;
     notes.extend(unused_for_members(layers, &home, members.lookup));
     notes.extend(auth::identity_warning(layers)?.filter(|_| !standalone));
     notes.extend([auth::overruled(layers)?, exceptions::warnings(layers)?].concat());
+    let (grpc, https) = (layers.switch("tandem.grpc", true)?, https::read(layers)?);
+    let tls = tls::read(layers, https.is_some())?;
+    if grpc {
+        tls::match_ports(layers, https.as_ref(), tls.as_ref())?;
+    }
     Ok(Settings {
         ip,
         port,
         listen,
-        grpc: layers.switch("tandem.grpc", true)?,
-        tls: tls::read(layers)?,
-        https: https::read(layers)?,
+        grpc,
+        tls,
+        https,
+        browsers: Browsers::read(layers)?,
         context_path,
         standalone,
         function_mode: function_mode(layers)?,
@@ -60,7 +67,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         istio: istio::read(layers)?,
         raft: raft(layers)?,
         identity: auth::identity(layers)?,
-        auth: auth::read(layers)?,
+        auth: auth::read(layers, &home)?,
         allowances: exceptions::allowed(layers)?,
         ldap: ldap::read(layers)?,
         audit: audit(layers, &home)?,
@@ -74,6 +81,13 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         limits: limits(layers)?,
         home,
     })
+}
+
+/// Whether the settings name members, or a database server that members may share.
+fn suggests_cluster(layers: &Layers, home: &Path) -> bool {
+    let of_members = ["nacos.member.list", environment::SERVERS, "address.server.domain", discovery::NAMES];
+    let mut keys = of_members.into_iter().chain(["nacos.core.member.lookup.type", "db.url", "db.url.0"]);
+    keys.any(|key| layers.get(key) != Ok(None)) || home.join("conf").join("cluster.conf").exists()
 }
 
 /// Reads the address of the HTTP port.
@@ -190,7 +204,7 @@ fn members(
             "all, or addresses and networks such as 10.1.2.3,172.17.0.0/16",
             Trusted::parse,
         )?,
-        trusts_loopback: layers.switch("tandem.peer.trust-loopback", default.trusts_loopback)?,
+        trusts_loopback: layers.stated_switch("tandem.peer.trust-loopback")?,
         tls: peer_tls::read(layers)?.map(Arc::new),
         tolerated: exceptions::tolerated(layers)?,
         address_server: AddressServer {
@@ -283,7 +297,9 @@ fn history_retention(layers: &Layers) -> Result<Duration, SettingsError> {
 }
 
 fn audit(layers: &Layers, home: &Path) -> Result<AuditLog, SettingsError> {
-    let folder = home.join(layers.text("tandem.audit.dir")?.as_deref().unwrap_or("logs"));
+    // In the image, only `data` outlasts the container.
+    let default = if environment::is_of_image(layers) { "data/logs" } else { "logs" };
+    let folder = home.join(layers.text("tandem.audit.dir")?.as_deref().unwrap_or(default));
     Ok(match number(layers, "tandem.audit.max-size-mb", 100, 0, 1_000_000)? {
         0 => AuditLog::default(),
         mebibytes => AuditLog::new(folder, mebibytes << 20),

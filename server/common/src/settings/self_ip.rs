@@ -3,6 +3,7 @@
 //! 2. the host name, if `nacos.inetutils.prefer-hostname-over-ip` is set
 //! 3. the first IPv4 address that is not loopback and passes the filters, from the interface with the lowest index
 //! 4. the IPv4 address of the host name
+//! 5. for a node without members, loopback
 
 use std::net::{IpAddr, Ipv4Addr, ToSocketAddrs};
 
@@ -16,7 +17,7 @@ use super::layers::{Layers, SettingsError};
 ///
 /// # Errors
 /// If an explicit value is neither an IP address nor a resolvable name, or if there is no address.
-pub(super) fn choose(layers: &Layers) -> Result<String, SettingsError> {
+pub(super) fn choose(layers: &Layers, is_standalone: bool) -> Result<String, SettingsError> {
     for key in ["nacos.server.ip", "nacos.inetutils.ip-address"] {
         if let Some(found) = layers.get(key)? {
             return match resolvable(&found.value) {
@@ -44,6 +45,7 @@ pub(super) fn choose(layers: &Layers) -> Result<String, SettingsError> {
         .first(candidates)
         .map(|ip| ip.to_string())
         .or_else(|| name.as_deref().and_then(resolve_v4).map(|ip| ip.to_string()))
+        .or_else(|| is_standalone.then(|| Ipv4Addr::LOCALHOST.to_string()))
         .ok_or_else(|| SettingsError("this host has no address that peers can reach; set nacos.server.ip".to_owned()))
 }
 
@@ -127,7 +129,7 @@ fn resolve_v4(host: &str) -> Option<Ipv4Addr> {
     })
 }
 
-fn host_name() -> Option<String> {
+pub(super) fn host_name() -> Option<String> {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     (!name.is_empty()).then_some(name)
 }
@@ -184,9 +186,9 @@ mod tests {
     fn an_explicit_value_must_resolve() {
         let mut layers = Layers::default();
         layers.set("nacos.inetutils.ip-address", "127.0.0.9", super::super::layers::Origin::Default);
-        assert_eq!(choose(&layers).unwrap(), "127.0.0.9");
+        assert_eq!(choose(&layers, true).unwrap(), "127.0.0.9");
         layers.set("nacos.server.ip", "no such host", super::super::layers::Origin::Flag("--ip".to_owned()));
-        let error = choose(&layers).unwrap_err().to_string();
+        let error = choose(&layers, true).unwrap_err().to_string();
         assert_eq!(
             error,
             "nacos.server.ip is \"no such host\" (from the flag --ip), but it must be an IP address or a host name that resolves"

@@ -7,12 +7,14 @@ use super::auth::{self, Access};
 use super::files::Files;
 use super::flags::Flags;
 use super::keys::{self, Use};
-use super::layers::{Found, Layers, SettingsError, masked};
-use super::{Settings, environment, ldap, notes, read};
+use super::layers::{Found, Layers, Origin, SettingsError, masked};
+use super::{Endpoint, Settings, compat, environment, ldap, notes, read};
+use crate::compat::Version;
 
 /// All sources of one node at one moment.
 pub struct Sources {
-    home: PathBuf,
+    /// `nacos.home`.
+    pub home: PathBuf,
     pub(super) layers: Layers,
     /// Every file that counts if it exists.
     pub files: Vec<PathBuf>,
@@ -43,13 +45,21 @@ impl Sources {
         read::settings(self.home.clone(), &self.layers)
     }
 
+    /// The address of the HTTP port, whether the other settings are valid or not.
+    ///
+    /// # Errors
+    /// As [`Settings::load`].
+    pub fn endpoint(&self) -> Result<Endpoint, SettingsError> {
+        read::endpoint(&self.layers)
+    }
+
     /// The settings that a running node applies.
     ///
     /// # Errors
     /// As [`Settings::load`].
     pub fn access(&self) -> Result<Access, SettingsError> {
         notes::of(&self.layers)?;
-        Ok(Access { auth: auth::read(&self.layers)?, identity: auth::identity(&self.layers)? })
+        Ok(Access { auth: auth::read(&self.layers, &self.home)?, identity: auth::identity(&self.layers)? })
     }
 
     /// Whether authentication is enabled for all callers, and for operators. `None` where no source has the key. A
@@ -59,6 +69,39 @@ impl Sources {
             let said = keys.iter().filter(|key| self.layers.get(key) != Ok(None));
             said.map(|key| self.layers.switch(key, true).unwrap_or(true)).max()
         })
+    }
+
+    /// Whether a source says who must log in.
+    ///
+    /// # Errors
+    /// As [`Settings::load`].
+    pub fn decides_logins(&self) -> Result<bool, SettingsError> {
+        auth::is_decided(&self.layers)
+    }
+
+    /// Whether a source has a signing key that nobody else knows.
+    pub fn has_secret_key(&self) -> bool {
+        auth::has_secret_key(&self.layers)
+    }
+
+    /// The version of Nacos that the keys and variables were written for.
+    pub fn shown_version(&self) -> Option<Version> {
+        compat::shown(&self.layers)
+    }
+
+    /// Whether the node runs in its image.
+    pub fn is_of_image(&self) -> bool {
+        environment::is_of_image(&self.layers)
+    }
+
+    /// The newest name of a key that a source has, which wins over the others.
+    pub fn name_in_use(&self, key: &str) -> String {
+        keys::other_names(key).filter(|name| self.layers.has(name)).last().unwrap_or_else(|| key.to_owned())
+    }
+
+    /// The source of the value of a key, if it has one.
+    pub fn origin(&self, key: &str) -> Option<Origin> {
+        Some(self.layers.get(key).ok()??.origin)
     }
 
     /// Every honoured key that has a value, by its main name. Secrets are masked.
@@ -78,6 +121,7 @@ impl Sources {
         let value = |sources: &Sources, key| sources.layers.text(key).ok().flatten();
         let mut changed: Vec<_> = keys.filter(|key| value(self, key) != value(former, key)).collect();
         changed.retain(|key| !key.starts_with(auth::PREFIX) || key.starts_with(ldap::PREFIX) || *key == ldap::TYPE);
+        changed.retain(|key| *key != auth::PASSWORD);
         changed.sort_unstable();
         changed.dedup();
         changed

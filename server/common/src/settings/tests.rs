@@ -131,7 +131,8 @@ fn lookup_is_chosen_like_the_official_node() {
     assert_eq!(pick(&[conf], &[], &format!("{kind}=address-server")).unwrap(), LookupKind::AddressServer);
     assert_eq!(pick(&[conf], &[], &format!("{kind}=other")).unwrap(), LookupKind::File);
     assert_eq!(pick(&[], &[("address_server_domain", "h")], "x=").unwrap(), LookupKind::AddressServer);
-    assert!(pick(&[], &[], "x=").unwrap_err().to_string().contains("without members"));
+    assert_eq!(pick(&[], &[], "x=").unwrap(), LookupKind::Standalone);
+    assert!(pick(&[], &[], "nacos.standalone=false").unwrap_err().to_string().contains("without members"));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::https::HttpsSettings;
 use super::layers::{Layers, SettingsError};
 
 /// The beginning of all keys.
@@ -25,7 +26,7 @@ pub struct TlsSettings {
 }
 
 /// Reads the settings. `None` if TLS is off.
-pub(super) fn read(layers: &Layers) -> Result<Option<TlsSettings>, SettingsError> {
+pub(super) fn read(layers: &Layers, has_https: bool) -> Result<Option<TlsSettings>, SettingsError> {
     let key = |name: &str| format!("{PREFIX}{name}");
     if !layers.switch(&key("enableTls"), false)? {
         return Ok(None);
@@ -38,15 +39,44 @@ pub(super) fn read(layers: &Layers) -> Result<Option<TlsSettings>, SettingsError
         layers.parsed(&key(name), None, "the path of a file: this node has no class path", path)?.ok_or_else(missing)
     };
     // With `trustAll` any self-made certificate passes, so asking for a certificate would prove nothing.
-    let checks_clients = layers.switch(&key("mutualAuthEnable"), false)? && !layers.switch(&key("trustAll"), false)?;
+    let is_mutual = layers.switch(&key("mutualAuthEnable"), false)?;
+    let checks_clients = is_mutual && !layers.switch(&key("trustAll"), false)?;
     Ok(Some(TlsSettings {
         chain: file("certChainFile", "enableTls")?,
         key: file("certPrivateKey", "enableTls")?,
         client_issuers: checks_clients.then(|| file("trustCollectionCertFile", "mutualAuthEnable")).transpose()?,
-        allows_plain_text: layers.switch(&key("compatibility"), true)?,
+        allows_plain_text: layers.switch(&key("compatibility"), !is_mutual && !has_https)?,
         protocols: layers.list(&key("protocols"))?,
         ciphers: layers.list(&key("ciphers"))?,
     }))
+}
+
+/// Checks that neither of the two ports for clients gives away in silence what the other one demands. Both serve the same data.
+pub(super) fn match_ports(
+    layers: &Layers,
+    https: Option<&HttpsSettings>,
+    grpc: Option<&TlsSettings>,
+) -> Result<(), SettingsError> {
+    let strict_grpc = grpc.filter(|tls| !tls.allows_plain_text);
+    let (enable, mutual) = (format!("{PREFIX}enableTls"), format!("{PREFIX}mutualAuthEnable"));
+    let (demand, key, [strict, lax]) = match (https, grpc) {
+        (Some(_), None) => ("the HTTP port demands TLS", &*enable, ["true", "false"]),
+        (None, _) if strict_grpc.is_some() => ("the gRPC port demands TLS", "server.ssl.enabled", ["true", "false"]),
+        (Some(https), Some(grpc)) if https.needs_certificate && grpc.client_issuers.is_none() => {
+            ("the HTTP port demands client certificates", &*mutual, ["true", "false"])
+        }
+        (Some(https), _) if !https.needs_certificate && strict_grpc.is_some_and(|it| it.client_issuers.is_some()) => {
+            ("the gRPC port demands client certificates", "server.ssl.client-auth", ["need", "none"])
+        }
+        _ => return Ok(()),
+    };
+    match layers.get(key)? {
+        Some(_) => Ok(()),
+        None => Err(SettingsError(format!(
+            "{demand}, and nothing says so for the other port, which serves the same data: add {key}={strict} with its \
+             files (docs/expose-a-node.md), or {key}={lax} to do without"
+        ))),
+    }
 }
 
 #[cfg(test)]
@@ -63,7 +93,7 @@ mod tests {
         for (name, value) in properties.split(' ').filter_map(|property| property.split_once('=')) {
             layers.set(&format!("{PREFIX}{name}"), value, Origin::Default);
         }
-        read(&layers)
+        read(&layers, false)
     }
 
     #[test]

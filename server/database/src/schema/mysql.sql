@@ -143,6 +143,9 @@ INSERT IGNORE INTO users (username, password, enabled)
     VALUES ('nacos', '$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu', TRUE);
 INSERT IGNORE INTO roles (username, role) VALUES ('nacos', 'ROLE_ADMIN');
 
+-- Marks the tables as Tandem's own, whose default password it may replace.
+CREATE TABLE IF NOT EXISTS tandem_schema (id int NOT NULL PRIMARY KEY);
+
 -- The last one: a database that has it is never changed by this script.
 CREATE TABLE IF NOT EXISTS config_info (
     id bigint NOT NULL AUTO_INCREMENT PRIMARY KEY,

@@ -150,3 +150,6 @@ CREATE INDEX ON his_config_info (gmt_modified);
 -- The first user, with the password nacos.
 INSERT INTO users VALUES ('nacos', '$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu', TRUE);
 INSERT INTO roles VALUES ('nacos', 'ROLE_ADMIN');
+
+-- Marks the tables as Tandem's own, whose default password it may replace.
+CREATE TABLE tandem_schema (id integer PRIMARY KEY);

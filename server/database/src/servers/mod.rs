@@ -72,27 +72,64 @@ pub struct Examined {
 /// # Errors
 /// If a file for TLS cannot be used.
 pub async fn examine(storage: &StorageSettings) -> anyhow::Result<Vec<Examined>> {
-    Ok(examine_with_layouts(storage).await?.into_iter().map(|(server, _)| server).collect())
-}
-
-/// As [`examine`], with the tables that each server has.
-///
-/// # Errors
-/// As there.
-pub async fn examine_with_layouts(storage: &StorageSettings) -> anyhow::Result<Vec<(Examined, Option<Layout>)>> {
-    let finding = async |pool: &Pool, tables: &mut Option<Layout>| {
+    let finding = async |pool: &Pool| {
         let mut connection = pool.connect().await?;
         let tls = if connection.is_encrypted().await? { "with TLS" } else { "without TLS" };
-        *tables = schema::recognise(&mut connection).await?;
+        let tables = schema::recognise(&mut connection).await?;
         let Some(layout) = tables else { return Ok(format!("empty, so the node creates the tables; {tls}")) };
         connection.rows(&sql(PROBE)).await.map(|_| format!("writable, with the tables of {layout}; {tls}"))
     };
     let examined = async |pool: &Pool| {
-        let mut tables = None;
-        let finding = finding(pool, &mut tables).await.map_err(|failure: Failure| failure.to_string());
-        (Examined { address: pool.address.clone(), finding }, tables)
+        let finding = finding(pool).await.map_err(|failure: Failure| failure.to_string());
+        Examined { address: pool.address.clone(), finding }
     };
     Ok(join_all(Pool::all(storage, None)?.iter().map(examined)).await)
+}
+
+/// The tables of the first server that responds. `None` if it has none. Waits for servers that are still starting, and changes
+/// nothing.
+///
+/// # Errors
+/// If no server can be used.
+pub async fn tables(storage: &StorageSettings) -> anyhow::Result<Option<Layout>> {
+    let recognise = async |pool: &Pool| schema::recognise(&mut pool.connect().await?).await;
+    let (all, begun) = (Pool::all(storage, None)?, Instant::now());
+    loop {
+        let mut failures = Failures::since(begun);
+        for pool in &all {
+            match recognise(pool).await {
+                Ok(layout) => return Ok(layout),
+                Err(failure) => failures.add(pool, &failure),
+            }
+        }
+        if !failures.may_end {
+            return Err(failures.into_error());
+        }
+        sleep(RETRY).await;
+    }
+}
+
+/// Why the servers could not be used in one round of attempts.
+struct Failures {
+    begun: Instant,
+    reasons: Vec<String>,
+    /// Whether a server may still be starting.
+    may_end: bool,
+}
+
+impl Failures {
+    fn since(begun: Instant) -> Self {
+        Failures { begun, reasons: Vec::new(), may_end: false }
+    }
+
+    fn add(&mut self, pool: &Pool, failure: &Failure) {
+        self.may_end |= matches!(failure, Failure::Broken(_)) && self.begun.elapsed() < pool.limits.wait;
+        self.reasons.push(format!("{}: {failure}", pool.address));
+    }
+
+    fn into_error(self) -> anyhow::Error {
+        anyhow::anyhow!("no database of db.url can be used ({})", self.reasons.join("; "))
+    }
 }
 
 impl Servers {
@@ -101,7 +138,7 @@ impl Servers {
     pub(crate) async fn connect(storage: &StorageSettings, version: Option<Version>) -> anyhow::Result<(Self, Layout)> {
         let (all, begun) = (Pool::all(storage, version)?, Instant::now());
         loop {
-            let (mut reasons, mut may_come, mut standby) = (Vec::new(), false, None);
+            let (mut failures, mut standby) = (Failures::since(begun), None);
             for (place, pool) in all.iter().enumerate() {
                 match prepare(pool).await {
                     Ok(Prepared { layout, tls, refusal: None }) => {
@@ -110,17 +147,14 @@ impl Servers {
                     }
                     Ok(Prepared { layout, refusal: Some(failure), .. }) => {
                         standby = standby.or(Some((place, layout)));
-                        reasons.push(format!("{}: {failure}", pool.address));
+                        failures.reasons.push(format!("{}: {failure}", pool.address));
                     }
-                    Err(failure) => {
-                        may_come |= matches!(failure, Failure::Broken(_)) && begun.elapsed() < pool.limits.wait;
-                        reasons.push(format!("{}: {failure}", pool.address));
-                    }
+                    Err(failure) => failures.add(pool, &failure),
                 }
             }
-            if !may_come {
-                let why = reasons.join("; ");
-                let Some((place, layout)) = standby else { bail!("no database of db.url can be used ({why})") };
+            if !failures.may_end {
+                let Some((place, layout)) = standby else { return Err(failures.into_error()) };
+                let why = failures.reasons.join("; ");
                 warn!(why, "no database takes writes; this node starts with what a read-only one has");
                 let trouble = Trouble { why, is_unreachable: false };
                 return Ok((Servers { all, state: Mutex::new((place, Some(trouble))) }, layout));

@@ -68,6 +68,7 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
             char::MAX
         },
         is_postgres,
+        is_own: has("tandem_schema"),
         has_database_clock: false,
         has_gray_entries: ["publish_type", "gray_name", "ext_info"]
             .iter()

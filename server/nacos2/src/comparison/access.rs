@@ -6,6 +6,7 @@ use tandem_auth::token::Tokens;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
 use tandem_common::peers::transport::PeerHttp;
+use tandem_common::settings::Settings;
 use tandem_common::settings::auth::SigningKey;
 use tandem_common::settings::exceptions::Topic;
 
@@ -27,6 +28,13 @@ pub(super) async fn in_any_cluster(asked: Asked<'_>) -> Option<Finding> {
     let is_here = asked.settings.auth.is_enabled;
     // A node that is closed opens nothing.
     if is_here { None } else { switch(asked, "nacos.core.auth.enabled", is_here, is_closed(asked, OF_CLIENTS).await?) }
+}
+
+/// Whether a member serves clients without a login.
+pub async fn is_open(settings: &Settings, member: &Seen) -> bool {
+    let is_of_3 = member.version.is_some_and(|version| version.has(Behaviour::OperatorsLogIn));
+    let asked = Asked { settings, address: &member.address };
+    is_closed(asked, if is_of_3 { OF_CLIENTS_3 } else { OF_CLIENTS }).await == Some(false)
 }
 
 pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {

@@ -19,6 +19,7 @@ use tandem_common::settings::Settings;
 use tandem_common::settings::exceptions::Topic;
 use tandem_database::Database;
 
+pub use self::access::is_open;
 use crate::questions::Asked;
 use crate::survey::{Cluster, Seen};
 

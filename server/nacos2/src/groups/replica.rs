@@ -79,11 +79,6 @@ impl<R: Records> GroupReplica<R> {
 }
 
 impl<R: Records> HostedState for GroupReplica<R> {
-    /// A stopped member may be an official node. Official logs have no cluster id, so a second group would go unnoticed.
-    fn may_begin_without_members(&self) -> bool {
-        false
-    }
-
     fn founded(&self) {}
 
     fn check_entry(&self, _: &Configuration) -> Option<Bytes> {

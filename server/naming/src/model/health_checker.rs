@@ -1,5 +1,7 @@
 //! How persistent instances of a cluster are checked, as JSON (compat/spec/naming-api.md §10.1).
 
+use std::borrow::Cow;
+
 use std::fmt::{self, Formatter};
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
@@ -86,6 +88,48 @@ pub fn parse(text: &str) -> Result<HealthChecker, NamingError> {
             Ok(HealthChecker::Mysql { user, pwd, cmd })
         }
         _ => Ok(HealthChecker::None),
+    }
+}
+
+/// Stands for a secret that the caller may not see.
+const MASK: &str = "******";
+
+/// Whether a caller sees the password and the headers of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Secrets {
+    /// It may change them.
+    Shown,
+    /// It may only read the service.
+    Masked,
+}
+
+impl HealthChecker {
+    /// The check as a caller sees it.
+    pub fn seen(&self, secrets: Secrets) -> Cow<'_, Self> {
+        let mut seen = Cow::Borrowed(self);
+        if secrets == Secrets::Masked
+            && let Some(secret) = seen.to_mut().secret().filter(|secret| !secret.is_empty())
+        {
+            MASK.clone_into(secret);
+        }
+        seen
+    }
+
+    /// Puts the secret of the stored check in the place of a mask.
+    pub(crate) fn unmask(&mut self, mut stored: Self) {
+        if std::mem::discriminant(self) == std::mem::discriminant(&stored)
+            && let Some((secret, stored)) = self.secret().filter(|secret| *secret == MASK).zip(stored.secret())
+        {
+            std::mem::swap(secret, stored);
+        }
+    }
+
+    fn secret(&mut self) -> Option<&mut String> {
+        match self {
+            HealthChecker::Http { headers, .. } => Some(headers),
+            HealthChecker::Mysql { pwd, .. } => pwd.as_mut(),
+            HealthChecker::Tcp | HealthChecker::None => None,
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use super::catalog_responses::{
 use super::view::shown_in_order;
 use crate::error::NamingError;
 use crate::json::JsonBuffer;
+use crate::model::health_checker::Secrets;
 use crate::model::validate::{group_of, ipv4, name_of};
 use crate::model::{Cluster, Service, ServiceState};
 
@@ -20,18 +21,18 @@ use crate::model::{Cluster, Service, ServiceState};
 const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 
 /// `GET service`.
-pub fn service_detail(service: &Service) -> Vec<u8> {
-    jackson::to_vec(&ServiceDetail::of(service.id(), &service.read()))
+pub fn service_detail(service: &Service, secrets: Secrets) -> Vec<u8> {
+    jackson::to_vec(&ServiceDetail::of(service.id(), &service.read(), secrets))
 }
 
 /// `GET catalog/service`.
-pub fn catalog_service(service: &Service) -> Vec<u8> {
-    jackson::to_vec(&CatalogService::of(service.id(), &service.read()))
+pub fn catalog_service(service: &Service, secrets: Secrets) -> Vec<u8> {
+    jackson::to_vec(&CatalogService::of(service.id(), &service.read(), secrets))
 }
 
 /// Writes a cluster, as `catalog/service` shows it and as the record of a service contains it.
 pub(crate) fn catalog_cluster(json: &mut JsonBuffer, service: &str, name: &str, cluster: &Cluster, empty: bool) {
-    json.value(&CatalogCluster::of(service, name, cluster, empty));
+    json.value(&CatalogCluster::of(service, name, cluster, empty, Secrets::Shown));
 }
 
 /// `GET catalog/instances`: one page of a cluster's instances.

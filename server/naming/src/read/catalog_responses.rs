@@ -9,6 +9,7 @@ use tandem_common::java::{self, jackson::any_number};
 
 use super::view::clusters_in_order;
 use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
+use crate::model::health_checker::Secrets;
 use crate::model::validate::{group_of, name_of};
 use crate::model::{Cluster, HealthChecker, Instance, Metadata, Selector, ServiceId, ServiceState};
 
@@ -29,15 +30,15 @@ pub(super) struct ServiceDetail<'a> {
 #[serde(rename_all = "camelCase")]
 struct ClusterDetail<'a> {
     name: &'a str,
-    health_checker: &'a HealthChecker,
+    health_checker: Cow<'a, HealthChecker>,
     metadata: &'a Metadata,
 }
 
 impl<'a> ServiceDetail<'a> {
-    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState) -> Self {
+    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState, secrets: Secrets) -> Self {
         let detail = |(name, Cluster { health_checker, metadata, .. }): (&'a str, &'a Cluster)| ClusterDetail {
             name,
-            health_checker,
+            health_checker: health_checker.seen(secrets),
             metadata,
         };
         ServiceDetail {
@@ -70,11 +71,11 @@ struct ServiceSettings<'a> {
 }
 
 impl<'a> CatalogService<'a> {
-    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState) -> Self {
+    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState, secrets: Secrets) -> Self {
         let ServiceDetail { name, protect_threshold, group_name, selector, metadata, .. } =
-            ServiceDetail::of(id, state);
+            ServiceDetail::of(id, state, secrets);
         let used = state.used_clusters();
-        let cluster = |(name, cluster)| CatalogCluster::of(&id.name, name, cluster, !used.contains(name));
+        let cluster = |(name, cluster)| CatalogCluster::of(&id.name, name, cluster, !used.contains(name), secrets);
         let clusters = clusters_in_order(state).into_iter().map(cluster).collect();
         CatalogService {
             service: ServiceSettings { name, protect_threshold, group_name, selector, metadata },
@@ -88,7 +89,7 @@ impl<'a> CatalogService<'a> {
 pub(super) struct CatalogCluster<'a> {
     service_name: &'a str,
     name: &'a str,
-    health_checker: &'a HealthChecker,
+    health_checker: Cow<'a, HealthChecker>,
     default_port: u16,
     default_check_port: u16,
     #[serde(rename = "useIPPort4Check")]
@@ -102,11 +103,17 @@ pub(super) struct CatalogCluster<'a> {
 }
 
 impl<'a> CatalogCluster<'a> {
-    pub(super) fn of(service_name: &'a str, name: &'a str, cluster: &'a Cluster, empty: bool) -> Self {
+    pub(super) fn of(
+        service_name: &'a str,
+        name: &'a str,
+        cluster: &'a Cluster,
+        empty: bool,
+        secrets: Secrets,
+    ) -> Self {
         CatalogCluster {
             service_name,
             name,
-            health_checker: &cluster.health_checker,
+            health_checker: cluster.health_checker.seen(secrets),
             default_port: 80,
             default_check_port: 80,
             use_instance_port: cluster.use_instance_port,

@@ -31,6 +31,7 @@ pub fn update(
         {
             cluster.default_port = known.default_port;
         }
+        state.clusters.get(name).inspect(|known| cluster.health_checker.unmask(known.health_checker.clone()));
         state.clusters.insert(name.to_owned(), cluster);
         state.recorded_clusters = state.clusters.len();
         state.last_modified = now_ms();

@@ -43,6 +43,24 @@ pub struct Header {
     /// Why it may lack the latest changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caveat: Option<String>,
+    /// The id of the cluster, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    /// The version of Nacos that the node responded as.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub responds_as: Option<String>,
+}
+
+impl Header {
+    /// Reads the first line of a backup, and verifies nothing.
+    ///
+    /// # Errors
+    /// If that is no header.
+    pub fn read(input: &mut dyn BufRead) -> anyhow::Result<Self> {
+        let mut line = Vec::new();
+        input.take(MARK_BYTES_MAX).read_until(b'\n', &mut line)?;
+        Ok(serde_json::from_slice(&line)?)
+    }
 }
 
 /// A line between the first and the last.
@@ -185,7 +203,15 @@ mod tests {
     fn written() -> (Vec<u8>, Vec<Value>) {
         let row = vec![Value::Null, Value::Integer(i64::MIN), "line\nbreak \" 中😀\u{0}".into()];
         let (source, storage) = ("here".to_owned(), "embedded".to_owned());
-        let header = Header { format: format::FORMAT, created_ms: 1, source, storage, caveat: None };
+        let header = Header {
+            format: format::FORMAT,
+            created_ms: 1,
+            source,
+            storage,
+            caveat: None,
+            cluster: None,
+            responds_as: None,
+        };
         let mut bytes = Vec::new();
         let columns = ["a", "b", "c"].map(str::to_owned);
         write(&mut bytes, &header, |take| take(Piece::Table("t", &columns)).and_then(|()| take(Piece::Row(&row))))

@@ -61,7 +61,15 @@ impl Source {
             (true, false) => "mysql",
             (true, true) => "postgresql",
         };
-        let header = Header { format: FORMAT, created_ms: now_ms(), source, storage: storage.to_owned(), caveat: None };
+        let header = Header {
+            format: FORMAT,
+            created_ms: now_ms(),
+            source,
+            storage: storage.to_owned(),
+            caveat: None,
+            cluster: None,
+            responds_as: None,
+        };
         Source { header, naming, tables, _scratch: None }
     }
 
@@ -89,6 +97,13 @@ impl Source {
     #[must_use]
     pub fn with_caveat(mut self, caveat: Option<String>) -> Self {
         self.header.caveat = caveat;
+        self
+    }
+
+    /// The same data with the id of its cluster, and the version of Nacos that this responds as.
+    #[must_use]
+    pub fn of_cluster(mut self, id: Option<String>, responds_as: Option<String>) -> Self {
+        (self.header.cluster, self.header.responds_as) = (id, responds_as);
         self
     }
 

@@ -1,4 +1,4 @@
-//! Begins a group. Members without a log found it only when no member has a log. Otherwise two groups with different
+//! Begins a group. Members without a log found it only when every member has said that it has none. Otherwise two groups with different
 //! histories would exist, and the data of one would be lost.
 //!
 //! Members from DNS cannot know that their list is complete. They wait until `tandem.cluster.size` of them have met.
@@ -21,8 +21,6 @@ use super::{RaftHost, group_of, listed, peer_of_member, voters_of};
 
 /// Time between two checks whether the group can be founded.
 const FOUNDING_LOOK: Duration = Duration::from_millis(50);
-/// A group that may begin without members does so when they have been down for this long.
-const FOUNDING_WAIT: Duration = Duration::from_secs(30);
 /// After this time without a leader the group is taken to have lost its majority, for example because disks were wiped.
 const LEADERLESS_WAIT: Duration = Duration::from_secs(10);
 /// A wait is logged after this time.
@@ -36,9 +34,7 @@ type PeerLog = (Member, Option<bool>);
 enum Founding {
     /// No member has a log.
     Now,
-    /// Only after a wait: these members are down, and any of them may have a log.
-    Without(Vec<String>),
-    /// No, for this reason: a running member has a log, or has not reported yet whether it has one.
+    /// No, for this reason: a member has a log, or has not said whether it has one.
     Never(String),
 }
 
@@ -56,7 +52,13 @@ impl Founding {
         }
         match unknown.is_empty() {
             true => Founding::Now,
-            false => Founding::Without(unknown.into_iter().map(|peer| peer.address.clone()).collect()),
+            false => {
+                let down: Vec<&str> = unknown.iter().map(|peer| &*peer.address).collect();
+                Founding::Never(format!(
+                    "{} must run, and may have persistent data; start every member, or list fewer",
+                    down.join(", ")
+                ))
+            }
         }
     }
 
@@ -110,32 +112,15 @@ impl RaftHost {
     pub(super) async fn found(&self, HostedGroup { raft, state, is_optional, .. }: &HostedGroup) {
         let (members, group) = (&self.members, raft.name());
         let size = self.settings.members.discovery.as_ref().map(|discovery| discovery.size);
-        let (mut since, mut down_since, mut said) = (Instant::now(), Instant::now(), String::new());
+        let (mut since, mut said) = (Instant::now(), String::new());
         let mut led_at = Instant::now();
         while raft.status().configuration.peers.is_empty() {
             let with_log = async |peer: Member| (peer.clone(), self.has_log(&peer, group).await);
             let peers = join_all(members.peers().into_iter().map(with_log)).await;
-            let founding = match size.map_or_else(
-                || Founding::of(&peers),
-                |size| Founding::of_discovered(&peers, members.self_address(), size),
-            ) {
-                Founding::Without(down) if !state.may_begin_without_members() => {
-                    Founding::Never(format!("{} must run, and may have persistent data", down.join(", ")))
-                }
-                founding => founding,
+            let founding = match size {
+                None => Founding::of(&peers),
+                Some(size) => Founding::of_discovered(&peers, members.self_address(), size),
             };
-            let obstacle = match &founding {
-                Founding::Now => String::new(),
-                Founding::Without(down) => format!(
-                    "{} cannot be asked for persistent data; a group is founded without after {} s",
-                    down.join(", "),
-                    FOUNDING_WAIT.as_secs()
-                ),
-                Founding::Never(why) => why.clone(),
-            };
-            if !matches!(founding, Founding::Without(_)) {
-                down_since = Instant::now();
-            }
             if !is_only_copy(&peers, group, &self.me) || size.is_some() && self.misses_voter(group) {
                 led_at = Instant::now();
             } else if led_at.elapsed() >= LEADERLESS_WAIT {
@@ -148,23 +133,24 @@ impl RaftHost {
                 }
                 led_at = Instant::now();
             }
-            if obstacle.is_empty() || down_since.elapsed() >= FOUNDING_WAIT {
-                let listed = listed(members);
-                // Members of Nacos 1.4 do not say whether they have a log, but they name their leader.
-                if self.leader_elsewhere(raft).await.is_none() {
-                    if let Founding::Without(down) = founding {
-                        tracing::warn!(?down, "the group for persistent data is founded without members that are down");
+            match founding {
+                Founding::Now => {
+                    let voters = if size.is_some() { vec![self.me.clone()] } else { listed(members) };
+                    // Members of Nacos 1.4 do not say whether they have a log, but they name their leader.
+                    if self.leader_elsewhere(raft).await.is_none() {
+                        state.founded();
+                        raft.found(Configuration::of(voters));
                     }
-                    state.founded();
-                    raft.found(Configuration::of(if size.is_some() { vec![self.me.clone()] } else { listed }));
+                    sleep(ASK_TIMEOUT).await;
                 }
-                sleep(ASK_TIMEOUT).await;
-            } else if obstacle != said && since.elapsed() >= FOUNDING_QUIET {
-                match is_optional {
-                    true => tracing::info!(group, "this group has not begun: {obstacle}"),
-                    false => tracing::warn!(group, "persistent data is not served yet: {obstacle}"),
+                Founding::Never(obstacle) if obstacle != said && since.elapsed() >= FOUNDING_QUIET => {
+                    match is_optional {
+                        true => tracing::info!(group, "this group has not begun: {obstacle}"),
+                        false => tracing::warn!(group, "persistent data is not served yet: {obstacle}"),
+                    }
+                    (said, since) = (obstacle, Instant::now());
                 }
-                (said, since) = (obstacle, Instant::now());
+                Founding::Never(_) => {}
             }
             // A look at an official member is a call.
             sleep(if members.all_may_be_tandem() { FOUNDING_LOOK } else { ASK_TIMEOUT }).await;
@@ -199,7 +185,7 @@ mod tests {
         let never = |peers: &[Member]| matches!(founding(peers), Founding::Never(_));
         assert_eq!(founding(&[]), Founding::Now);
         assert_eq!(founding(&[tandem("false"), official]), Founding::Now);
-        assert_eq!(founding(&[tandem("false"), down.clone()]), Founding::Without(vec!["h:2".to_owned()]));
+        assert!(never(&[tandem("false"), down.clone()]));
         assert!(never(&[tandem("true"), down.clone()]) && never(&[down, silent]) && never(&[Member::own("h", 1)]));
     }
 

@@ -43,8 +43,6 @@ const DRAIN_MAX: Duration = Duration::from_secs(2);
 
 /// The replicated state of a group, as its host needs it.
 pub trait HostedState: Debug + Send + Sync {
-    /// Whether a new group may begin without the members that are down, after a wait.
-    fn may_begin_without_members(&self) -> bool;
     /// Notes that this node founds the group.
     fn founded(&self);
     /// The entry at which every member hashes its state. `None` while one of these voters cannot take it.
@@ -246,6 +244,11 @@ impl RaftHost {
     /// Waits until all that the required groups have committed is applied here. Returns false if a leader does not confirm that.
     pub async fn is_current(&self) -> bool {
         join_all(self.required().map(|group| group.raft.read())).await.iter().all(Result::is_ok)
+    }
+
+    /// The Raft address of the leader of the first group.
+    pub fn leader(&self) -> Option<String> {
+        Some(self.groups.first()?.raft.status().leader.as_ref()?.to_string())
     }
 
     /// Whether this node leads the first group.

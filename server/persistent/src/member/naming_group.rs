@@ -46,11 +46,6 @@ fn check_entry() -> Bytes {
 }
 
 impl HostedState for NamingGroup {
-    /// Such a member refuses to join if it returns with a log.
-    fn may_begin_without_members(&self) -> bool {
-        true
-    }
-
     fn founded(&self) {
         self.formats.founded();
     }

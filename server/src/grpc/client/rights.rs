@@ -48,6 +48,13 @@ impl Client {
         }
     }
 
+    /// The user of the latest token, unless that rests on the default password.
+    pub(in crate::grpc) fn own_login(&self) -> Option<String> {
+        let Rights { user, unchecked, .. } = &self.state.lock().rights;
+        let user = user.clone().or_else(|| self.node.auth().ok()?.holder_of(unchecked.as_ref()?))?;
+        (!user.has_default_password()).then_some(user.name)
+    }
+
     /// Holds subscriptions, listeners and watches to the present permissions.
     pub(in crate::grpc) fn review_rights(&self) {
         let mut state = self.state.lock();

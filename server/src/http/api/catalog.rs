@@ -82,7 +82,7 @@ fn service<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         };
         let service = find(node, request, name)?
             .ok_or_else(|| NamingError::not_found(format!("service {name} is not found!")))?;
-        Ok(Response::json_text(catalog::catalog_service(&service)))
+        Ok(Response::json_text(catalog::catalog_service(&service, request.secrets_of(service.id()))))
     })
 }
 

@@ -97,7 +97,7 @@ fn detail<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             .read()
             .get(&id)
             .ok_or_else(|| NamingError::not_found(format!("service {} is not found!", id.name)))?;
-        Ok(Response::json_text(catalog::service_detail(&service)))
+        Ok(Response::json_text(catalog::service_detail(&service, request.secrets_of(service.id()))))
     })
 }
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use rand::distr::{Alphanumeric, SampleString as _};
 use serde_json::{Value, json};
 use tandem_auth::manage::Filter;
 use tandem_auth::passwords::TOO_MANY_GUESSES;
@@ -77,7 +76,7 @@ pub(in crate::http) fn log_in<'a>(node: &'a Arc<Node>, request: &'a Request, is_
 pub(in crate::http) async fn set_up_admin(node: &Node, request: &Request) -> Result<Option<Value>, ApiError> {
     let password = match request.params.get("password").filter(|password| !java::is_blank(password)) {
         Some(password) => password.to_owned(),
-        None => Alphanumeric.sample_string(&mut rand::rng(), 20),
+        None => tandem_auth::passwords::generate(),
     };
     let is_first = node.auth()?.set_up_admin(&password, asker(request), guard::speaks_as_member(node, request)).await?;
     Ok(is_first.then(|| json!({"username": DEFAULT_USER, "password": password})))

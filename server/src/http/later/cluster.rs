@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 use tandem_naming::model::validate::{group_of, name_of};
-use tandem_naming::model::{Cluster, HealthChecker, Metadata, health_checker};
+use tandem_naming::model::{Cluster, HealthChecker, Metadata, ServiceId, health_checker};
 use tandem_naming_service::services::with_storable_port;
 
 use super::call::Call;
@@ -37,10 +37,10 @@ pub(super) struct ClusterInfo {
 }
 
 impl ClusterInfo {
-    pub(super) fn of(call: Call<'_>, name: &str, cluster: &Cluster) -> Self {
+    pub(super) fn of(call: Call<'_>, service: &ServiceId, name: &str, cluster: &Cluster) -> Self {
         ClusterInfo {
             cluster_name: name.to_owned(),
-            health_checker: match &cluster.health_checker {
+            health_checker: match &*cluster.health_checker.seen(call.request.secrets_of(service)) {
                 HealthChecker::Tcp => json!({"type": "TCP"}),
                 HealthChecker::None => json!({"type": "NONE"}),
                 HealthChecker::Http { path, headers, expected_response_code: code } => {

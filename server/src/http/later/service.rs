@@ -113,7 +113,7 @@ impl Detail {
             namespace_id: (!call.is_v2()).then(|| id.namespace.to_string()),
             service_name: name_of(&id.name).to_owned(),
             group_name: group_of(&id.name).to_owned(),
-            cluster_map: clusters.map(|(name, it)| (name.clone(), ClusterInfo::of(call, name, it))).collect(),
+            cluster_map: clusters.map(|(name, it)| (name.clone(), ClusterInfo::of(call, id, name, it))).collect(),
             metadata: state.metadata.clone(),
             protect_threshold: state.protect_threshold,
             selector: match &state.selector {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use tandem_auth::resource::{self, Action};
 use tandem_common::telemetry::audit;
 
+use crate::home;
 use crate::http::guard::Resource;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
@@ -30,6 +31,8 @@ pub(in crate::http) fn backup<'a>(node: &'a Arc<Node>, request: &'a Request) -> 
         let unavailable = |why: String| ApiError { status: 503, causes: vec![why] };
         let turn = node.large_transfer()?;
         let source = node.replication.backup(node).await.map_err(|error| unavailable(format!("{error:#}")))?;
+        let source =
+            source.of_cluster(home::cluster_id(&node.settings.home), Some(node.compat().version().to_string()));
         tracing::info!(to = %request.peer, user = request.user.as_ref().map(|it| &it.name), "a backup is sent");
         audit::done("backup", node.settings.address());
         let download = Download::of(None, move |out| {

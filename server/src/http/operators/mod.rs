@@ -7,6 +7,7 @@
 //! - [`core_cluster`]: the member list, and commands for the consensus group
 //! - [`config_ops`]: upkeep of configurations
 //! - [`backup`]: all persistent data in one file
+//! - [`report`]: the state of the node for its commands
 //! - [`status_page`]: a read-only page, for nodes without a console
 //! - [`actuator`]: health for probes, metrics for Prometheus
 
@@ -18,6 +19,7 @@ pub(crate) mod config_ops;
 pub(crate) mod core_cluster;
 pub(crate) mod host_load;
 pub(crate) mod operator;
+pub(crate) mod report;
 pub(crate) mod status_page;
 
 /// The endpoints.
@@ -25,7 +27,13 @@ pub(crate) fn routes() -> Vec<Route> {
     [
         Family::NamingV1.of([operator::routes()]),
         Family::ConfigV1.of([config_ops::routes()]),
-        Family::Plain.of([core_cluster::routes(), backup::routes(), status_page::routes(), actuator::routes()]),
+        Family::Plain.of([
+            core_cluster::routes(),
+            backup::routes(),
+            report::routes(),
+            status_page::routes(),
+            actuator::routes(),
+        ]),
     ]
     .concat()
 }

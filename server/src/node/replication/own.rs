@@ -44,9 +44,6 @@ impl Replication for OwnReplication {
             let database = node.open_database().await?;
             // Old rows of a cluster that has finished are dated in this zone.
             remembered_zone(&node.settings.home).inspect(|offset_s| database.follow_zone_of_members(*offset_s));
-            if let Some(version) = node.version_of_tables() {
-                tracing::warn!("{}", version.advice("tables"));
-            }
             start_group(node, stored, &database).await?;
             if !node.settings.standalone {
                 start_survey(node);

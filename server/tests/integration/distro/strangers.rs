@@ -70,7 +70,9 @@ const FOR_MEMBERS: [(&str, &str); 18] = [
     ("GET", "/v1/cs/communication/tandem/listeners"),
     ("GET", "/v1/cs/communication/watcherConfigs"),
 ];
-const FOR_OPERATORS: [(&str, &str); 24] = [
+const FOR_OPERATORS: [(&str, &str); 26] = [
+    ("GET", "/v1/core/ops/status"),
+    ("GET", "/v1/core/ops/clients"),
     ("GET", "/v1/core/ops/backup"),
     ("PUT", "/v1/ns/operator/switches"),
     ("PUT", "/v1/ns/ops/switches"),

@@ -10,6 +10,7 @@ mod pacing;
 mod recorded;
 mod slow_clients;
 mod tls;
+mod tunnel;
 
 use std::time::Duration;
 

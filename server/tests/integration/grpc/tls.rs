@@ -1,20 +1,16 @@
 //! TLS beside plain text on the port for clients.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
 use tandem_common::settings::tls::TlsSettings;
 use tandem_server::grpc::tls::Tls;
-use tokio::io::{AsyncWriteExt as _, copy_bidirectional};
-use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
 
 use super::client::Client;
+use super::tunnel::tunnel;
 use super::{is_closed, port, registration, server, subscription};
 
 fn file(name: &str) -> PathBuf {
@@ -26,32 +22,6 @@ fn usual() -> TlsSettings {
     TlsSettings { chain, key, allows_plain_text: true, ..TlsSettings::default() }
 }
 
-/// Opens a port that passes one plain connection on with TLS. `identity` is the beginning of the names of the files with
-/// the client's certificate and key.
-async fn tunnel(to: u16, identity: Option<&str>) -> u16 {
-    let certificate = |name: &str| CertificateDer::from_pem_file(file(&format!("{name}certificate.pem"))).unwrap();
-    let key = |name: &str| PrivateKeyDer::from_pem_file(file(&format!("{name}key.pem"))).unwrap();
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate("")).unwrap();
-    let config = ClientConfig::builder().with_root_certificates(roots);
-    let mut config = match identity {
-        Some(name) => config.with_client_auth_cert(vec![certificate(name)], key(name)).unwrap(),
-        None => config.with_no_client_auth(),
-    };
-    config.alpn_protocols = vec![b"h2".to_vec()];
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    tokio::spawn(async move {
-        let (mut plain, _) = listener.accept().await?;
-        let stream = TcpStream::connect(("127.0.0.1", to)).await?;
-        let name = "localhost".try_into().unwrap();
-        let mut encrypted = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
-        assert_eq!(encrypted.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
-        copy_bidirectional(&mut plain, &mut encrypted).await
-    });
-    port
-}
-
 async fn is_served(port: u16) -> bool {
     let Ok(client) = Client::try_connect(port).await else { return false };
     client.try_ask("ServerCheckRequest", json!({})).await.is_ok()
@@ -60,7 +30,7 @@ async fn is_served(port: u16) -> bool {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_with_and_without_tls_find_each_other() {
     let server = server(|settings| settings.tls = Some(usual())).await;
-    let mut encrypted = Client::start(tunnel(port(&server), None).await).await;
+    let mut encrypted = Client::start(tunnel(port(&server), Some("h2"), None).await).await;
     encrypted.done("SubscribeServiceRequest", subscription("shop")).await;
     let plain = Client::start(port(&server)).await;
     // The push is larger than all buffers on its way.
@@ -87,7 +57,7 @@ async fn the_settings_decide_which_clients_are_served() {
         let server = server(|settings| settings.tls.clone_from(&tls)).await;
         let mut served = vec![is_served(port(&server)).await];
         for identity in [None, Some(""), Some("client-")] {
-            served.push(is_served(tunnel(port(&server), identity).await).await);
+            served.push(is_served(tunnel(port(&server), Some("h2"), identity).await).await);
         }
         assert_eq!(served, expected, "{tls:?}");
     }

@@ -36,13 +36,13 @@ impl Drop for Release {
 }
 
 impl Release {
-    fn install() -> Self {
+    fn install(flags: &str) -> Self {
         let context = std::env::var("TANDEM_TEST_CONTEXT").unwrap();
         let release = Release { context, namespace: format!("chart-{}", rand::random::<u32>()) };
         let namespace = &release.namespace;
         release.run(&format!("kubectl create namespace {namespace}"));
         release.run(&format!("kubectl label namespace {namespace} pod-security.kubernetes.io/enforce=restricted"));
-        release.run("helm install tandem CHART");
+        release.run(format!("helm install tandem CHART {flags}").trim_end());
         release.until_ready(3);
         release
     }
@@ -101,7 +101,7 @@ impl Release {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a Kubernetes: deploy/check-chart"]
 async fn upgrade_and_scaling_fail_no_request() {
-    let release = Release::install();
+    let release = Release::install("--set peerTls.mode=off");
     release.run("helm test tandem");
     let (password, load) = (release.password(), release.load().await);
     let refusal = release.call("helm upgrade tandem CHART --set peerTls.mode=required").unwrap_err();
@@ -126,7 +126,7 @@ async fn upgrade_and_scaling_fail_no_request() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a Kubernetes: deploy/check-chart"]
 async fn the_cluster_recovers_from_a_killed_pod_and_a_lost_claim() {
-    let release = Release::install();
+    let release = Release::install("");
     release.run("helm upgrade tandem CHART --set backup.enabled=true");
     let load = release.load().await;
     std::thread::sleep(Duration::from_secs(3));

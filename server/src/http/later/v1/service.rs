@@ -58,7 +58,7 @@ pub(super) async fn remove(node: &Node, request: &Request) -> Result<Response, A
 pub(super) async fn detail(node: &Node, request: &Request) -> Result<Response, ApiError> {
     let id = service_of(node, request, Read)?;
     let service = node.naming.read().get(&id).ok_or_else(|| ApiError::internal(unknown(&id)))?;
-    Ok(Response::json_text(catalog::service_detail(&service)))
+    Ok(Response::json_text(catalog::service_detail(&service, request.secrets_of(service.id()))))
 }
 
 pub(super) async fn list(node: &Node, request: &Request) -> Result<Response, ApiError> {

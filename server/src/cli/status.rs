@@ -1,0 +1,80 @@
+//! `tandem-server status`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use http::StatusCode;
+use serde::de::DeserializeOwned;
+use tandem_common::settings::Settings;
+use tandem_common::settings::auth::MEMBER;
+use tokio::runtime::Handle;
+
+use super::remote::{self, Call, Login, Remote};
+use super::{Environment, Place, local_url};
+use crate::http::operators::report::{ListedMember, Report, STATUS};
+
+#[derive(Debug, Args)]
+pub struct Status {
+    /// A running node, such as http://10.0.0.1:8848 [default: the node in --home]
+    #[arg(long, value_name = "URL")]
+    at: Option<String>,
+    /// An administrator, where callers must log in; the password is read from NACOS_PASSWORD
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// PEM file with the issuers to trust at an https URL [default: the public authorities]
+    #[arg(long, value_name = "FILE")]
+    cacert: Option<PathBuf>,
+    #[command(flatten)]
+    place: Place,
+}
+
+impl Status {
+    pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<ExitCode> {
+        let login = Login::of_flag(self.user, &mut environment);
+        let settings = self.place.load(environment)?;
+        let url = self.at.clone().unwrap_or_else(|| local_url(&settings));
+        let node = Remote::new(&url, &settings.context_path, login, self.cacert.as_deref())?;
+        let report: Report = fetch(&node, STATUS, self.at.is_none().then_some(&settings))?;
+        lines(&report).for_each(|line| println!("{}", line.replace(char::is_control, " ")));
+        Ok(if report.is_ready && report.alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}
+
+/// Asks a node. The key in its own settings stands in for a login.
+pub(super) fn fetch<T: DeserializeOwned>(node: &Remote, path: &str, own: Option<&Settings>) -> anyhow::Result<T> {
+    let proof = own.map(|settings| settings.auth.member_header().1);
+    let call = Call { path, header: proof.as_deref().map(|proof| (MEMBER, proof)), ..Call::default() };
+    match Handle::current().block_on(node.ask(&call))? {
+        (StatusCode::OK, body) => {
+            serde_json::from_str(&body).with_context(|| format!("{} is no Tandem node", node.base))
+        }
+        (StatusCode::FORBIDDEN, _) => Err(node.forbidden()),
+        (StatusCode::NOT_FOUND, _) => {
+            bail!("{} is no Tandem node of 0.3.0 or later, or has another context path", node.base)
+        }
+        (status, body) => bail!("{} answers {}", node.base, remote::shown(status, &body)),
+    }
+}
+
+fn lines(report: &Report) -> impl Iterator<Item = String> {
+    let member = |ListedMember { address, state, is_tandem, responds_as }: &ListedMember| {
+        let kind = if *is_tandem { "Tandem, as Nacos" } else { "Nacos" };
+        let version = responds_as.as_ref().map(|version| format!(", {kind} {version}")).unwrap_or_default();
+        format!("  {address}: {}{version}", format!("{state:?}").to_lowercase())
+    };
+    let alarms = if report.alarms.is_empty() { "none".to_owned() } else { report.alarms.len().to_string() };
+    [
+        format!("Node:            {}, {}", report.address, if report.is_ready { "ready" } else { "not ready" }),
+        format!("Version:         Tandem {}, responds as Nacos {}", report.release, report.responds_as),
+        format!("Authentication:  {}", report.authentication),
+        format!("Storage:         {}", report.storage),
+        format!("Raft leader:     {}", report.leader.as_deref().unwrap_or("none")),
+        format!("Members:         {}", report.members.len()),
+    ]
+    .into_iter()
+    .chain(report.members.iter().map(member))
+    .chain([format!("Alarms:          {alarms}")])
+    .chain(report.alarms.iter().map(|(name, why)| format!("  {name}: {why}")))
+}

@@ -1,0 +1,114 @@
+//! `GET /v1/core/ops/status` and `/clients`: the state of a node, for `tandem-server status` and `enable-auth`. Official nodes
+//! have no such endpoints.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tandem_cluster::member::{Member, MemberState};
+use tandem_common::tasks;
+use tandem_persistent::member::RaftHost;
+
+use crate::http::guard::Resource;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::routes::{Answer, Caller, Route};
+use crate::node::Node;
+
+/// The path of the [`Report`].
+pub(crate) const STATUS: &str = "/v1/core/ops/status";
+/// The path of the list of [`Client`]s.
+pub(crate) const CLIENTS: &str = "/v1/core/ops/clients";
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Report {
+    pub(crate) address: String,
+    pub(crate) release: String,
+    pub(crate) responds_as: String,
+    pub(crate) is_ready: bool,
+    pub(crate) authentication: String,
+    /// Whether the administrator has a password of its own.
+    pub(crate) has_password: bool,
+    pub(crate) storage: String,
+    /// Its Raft address.
+    pub(crate) leader: Option<String>,
+    pub(crate) members: Vec<ListedMember>,
+    /// Name and sentence of each.
+    pub(crate) alarms: Vec<(String, String)>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ListedMember {
+    pub(crate) address: String,
+    pub(crate) state: MemberState,
+    pub(crate) is_tandem: bool,
+    pub(crate) responds_as: Option<String>,
+}
+
+/// An application at one address.
+#[derive(Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Client {
+    pub(crate) address: String,
+    /// Its name and SDK, or what it does by HTTP.
+    pub(crate) about: String,
+    /// The user that it has logged in as. That of an HTTP client is not known.
+    pub(crate) user: Option<String>,
+}
+
+/// The endpoints.
+pub(crate) fn routes() -> Vec<Route> {
+    let routes = [Route::local("GET", STATUS, status), Route::local("GET", CLIENTS, clients).reading_all()];
+    routes.map(|route| route.meant_for(Caller::Operator).reads(Resource::Everything)).into()
+}
+
+fn status<'a>(node: &'a Arc<Node>, _: &'a Request) -> Answer<'a> {
+    let listed = |member: Member| ListedMember {
+        is_tandem: member.is_tandem(),
+        responds_as: member.responds_as().map(|version| version.to_string()),
+        state: member.state,
+        address: member.address,
+    };
+    Box::pin(async move {
+        let has_password = match node.auth() {
+            Ok(auth) if !node.lacks_database() => auth.is_set_up().await.unwrap_or_default(),
+            _ => false,
+        };
+        Response::json(&Report {
+            address: node.settings.address(),
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            responds_as: node.compat().version().to_string(),
+            is_ready: node.is_ready(),
+            authentication: node.login_scope().to_owned(),
+            has_password,
+            storage: node.settings.storage.kind().to_owned(),
+            leader: node.raft().and_then(RaftHost::leader),
+            members: node.members.all().into_iter().map(listed).collect(),
+            alarms: node.alarms().into_iter().map(|(alarm, why)| (alarm.name().to_owned(), why)).collect(),
+        })
+    })
+}
+
+fn clients<'a>(node: &'a Arc<Node>, _: &'a Request) -> Answer<'a> {
+    Box::pin(async { Response::json(&tasks::wait(|| all_clients(node))) })
+}
+
+fn all_clients(node: &Node) -> BTreeSet<Client> {
+    let by_http = |address: String, deed: &str| Client { address, about: format!("{deed} by HTTP"), user: None };
+    let mut clients = BTreeSet::new();
+    for (connection, user) in node.connections.get().iter().flat_map(|connections| connections.logins()) {
+        let about = format!("{} ({})", connection.app, connection.version);
+        clients.insert(Client { address: connection.peer.ip().to_canonical().to_string(), about, user });
+    }
+    for service in node.naming.read().services() {
+        let state = service.read();
+        let beating = state.all().filter(|instance| instance.ephemeral && instance.connection().is_none());
+        clients.extend(beating.map(|instance| by_http(instance.ip.to_string(), "sends heartbeats")));
+    }
+    let subscribers = node.subscribers.all().into_iter().filter(|subscriber| subscriber.connection.is_none());
+    clients.extend(subscribers.map(|it| by_http(it.address.ip().to_canonical().to_string(), "subscribes")));
+    let listeners = node.configs.get().into_iter().flat_map(|configs| configs.polls.clients());
+    clients.extend(listeners.map(|address| by_http(address, "waits for configurations")));
+    clients
+}
