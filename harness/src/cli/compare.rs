@@ -8,22 +8,28 @@ use clap::{Args, ValueEnum as _};
 use super::access_args::ProtocolName;
 use super::measure::{self, MeasureArgs, Output};
 use crate::cluster::TargetSpec;
+use crate::cluster::reference::FIRST_VERSION;
 use crate::cluster::spec::Kind;
 use crate::compare::profile::{Profile, ProfileName};
 use crate::conformance::case::GRPC_REFERENCES;
-use crate::conformance::session::VERSION;
 use crate::report;
 use crate::results::{OVERVIEW, Outcome, Results};
 
 const OVERVIEW_TARGETS: [&str; 2] = ["3xtandem", "3xnacos@2.3.2"];
 
 /// The generation of today's clients first, then that of 1.x.
-const QUICK_TARGETS: [&str; 6] =
-    ["3xtandem/grpc", "3xnacos@2.3.2/grpc", "3xnacos@2.3.2/grpc/tuned", "3xtandem", "3xnacos@1.4.1", "2xnacos+tandem"];
+const QUICK_TARGETS: [&str; 6] = [
+    "3xtandem/grpc",
+    "3xnacos@2.3.2/grpc",
+    "3xnacos@2.3.2/grpc/tuned",
+    "3xtandem",
+    "3xnacos@1.4.1",
+    "2xnacos@1.4.1+tandem",
+];
 
 const TARGETS_HELP: &str = "Clusters to measure, or the URLs of one that runs, separated by commas. /grpc or /v1 after a \
-    cluster chooses its protocol, and /tuned switches off the delays of real Nacos [default: 3xtandem 3xnacos@2.3.2; the \
-    other profiles take 3xtandem 3xnacos@1.4.1 2xnacos+tandem, and quick takes both sets]";
+    cluster chooses its protocol, and /tuned switches off the delays of real Nacos [default: 3xtandem 3xnacos; the \
+    other profiles add 2xnacos+tandem, and quick adds Nacos 1.4.1 instead]";
 
 /// Compare Tandem with Nacos 2.3.2, or any targets with each other, and write a report.
 ///
@@ -83,14 +89,14 @@ impl CompareArgs {
         let kinds = || targets.iter().flat_map(TargetSpec::node_kinds);
         let is_overview = profile.name == OVERVIEW;
         if kinds().any(Kind::is_nacos_1) || self.measure.run.expect.is_some() && !is_overview {
-            return VERSION;
+            return FIRST_VERSION;
         }
         let [second, third] = GRPC_REFERENCES;
         let measured = kinds().find_map(|it| match it {
             Kind::Nacos(Some(version)) => Some(if version.starts_with("2.") { second } else { third }),
             _ => None,
         });
-        measured.unwrap_or(if is_overview { second } else { VERSION })
+        measured.unwrap_or(second)
     }
 }
 
@@ -142,11 +148,11 @@ mod tests {
     }
 
     #[test]
-    fn expectations_and_http_get_the_targets_of_nacos_1() {
+    fn expectations_get_the_targets_of_nacos_1() {
         let all = format!("quick: {} as 1.4.1", QUICK_TARGETS.join(" "));
         assert_eq!([plan("--expect f"), plan("--profile quick")], [all.as_str(); 2]);
-        assert_eq!(plan("--protocol v1"), "quick: 3xtandem 3xnacos@1.4.1 2xnacos+tandem as 1.4.1");
-        assert_eq!(plan("--profile full"), "full: 3xtandem 3xnacos@1.4.1 2xnacos+tandem as 1.4.1");
+        assert_eq!(plan("--protocol v1"), "quick: 3xtandem 3xnacos@2.3.2 2xnacos@2.3.2+tandem as 2.3.2");
+        assert_eq!(plan("--profile full"), "full: 3xtandem 3xnacos@2.3.2 2xnacos@2.3.2+tandem as 2.3.2");
         assert_eq!(plan("3xtandem 3xnacos@2.3.2 --expect f"), "quick: 3xtandem 3xnacos@2.3.2 as 1.4.1");
     }
 }

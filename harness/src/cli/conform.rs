@@ -19,17 +19,18 @@ use super::measure::run_id;
 use super::random;
 use super::repeat::Repeat;
 use crate::cluster::options::COMPAT;
+use crate::cluster::reference::{DEFAULT_VERSION, FIRST_VERSION};
 use crate::cluster::spec::Kind;
-use crate::cluster::{LaunchOptions, TargetSpec, interrupted};
+use crate::cluster::{LaunchOptions, TargetSpec, interrupted, remote};
 use crate::compare::record::Record;
 use crate::compat;
-use crate::conformance::case::{CaseSet, GRPC, Topology, sequences_of};
+use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES, Topology, sequences_of};
 use crate::conformance::clients::sdk::Sdk;
 use crate::conformance::difference::is_known;
 use crate::conformance::hole;
 use crate::conformance::members::session::MixedSession;
 use crate::conformance::runner;
-use crate::conformance::session::{Outcome as Verdicts, Session, VERSION};
+use crate::conformance::session::{Outcome as Verdicts, Session};
 use crate::doctor::is_reference_required;
 use crate::report;
 use crate::results::{CaseResult, Conformance, Counts, Level, Outcome, Skipped};
@@ -45,10 +46,13 @@ use crate::spelling;
 #[derive(Debug, Args)]
 pub(super) struct Conform {
     /// Servers to judge, without a count. For example tandem, nacos@1.3.0, http://host:8848
-    #[arg(value_name = "TARGET", default_value = "tandem")]
+    #[arg(value_name = "TARGET", default_value = "tandem", value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// Version of Nacos that the target is compared with: 1.4.1, 2.3.2 or 3.1.0
-    #[arg(long = "as", value_name = "VERSION", default_value = VERSION)]
+    /// Version of Nacos that the target is compared with: 1.4.1, 2.3.2 or 3.1.0 [default: the nearest to that of a
+    /// running server, 1.4.1 with --topology mixed, else 2.3.2]
+    #[arg(long = "as", value_name = "VERSION", id = "version")]
+    stated_version: Option<String>,
+    #[arg(skip)]
     version: String,
     /// Topology: one server, a cluster of three, both, or one target between two real nodes
     #[arg(long, value_enum, default_value_t = Shape::Standalone)]
@@ -137,6 +141,15 @@ impl Conform {
         Ok(LaunchOptions { access: self.login.options(&self.targets)?, ..self.launch.options() })
     }
 
+    /// The reference of the generation that the first running server says it is of.
+    async fn usual_version(&self) -> Result<&'static str> {
+        let Some(urls) = self.targets.iter().find_map(TargetSpec::urls) else { return Ok(DEFAULT_VERSION) };
+        let nodes = remote::reach(urls, &self.options()?.access).await?;
+        let generation = nodes.first().and_then(|node| node.version.split_inclusive('.').next());
+        let mut references = GRPC_REFERENCES.into_iter().chain([FIRST_VERSION]);
+        Ok(generation.and_then(|start| references.find(|it| it.starts_with(start))).unwrap_or(DEFAULT_VERSION))
+    }
+
     /// Whether the verdict on a case is asked for.
     fn asks_for(&self, case: &CaseResult) -> bool {
         let of_area = self.areas.is_empty() || self.areas.iter().any(|area| case.area.contains(area.as_str()));
@@ -146,7 +159,13 @@ impl Conform {
     }
 }
 
-pub(super) async fn run(args: Conform) -> Result<ExitCode> {
+pub(super) async fn run(mut args: Conform) -> Result<ExitCode> {
+    args.version = match &args.stated_version {
+        Some(version) => version.clone(),
+        // What members send each other is specified for 1.4.
+        None if args.topology == Shape::Mixed => FIRST_VERSION.to_owned(),
+        None => args.usual_version().await?.to_owned(),
+    };
     let is_special = grpc::is_asked_for(&args)? || args.areas.iter().any(|it| it == hostile::AREA);
     let at_used = match () {
         // The official clients use names of their own and change no switch.

@@ -13,7 +13,6 @@ use super::time::duration;
 use crate::client::Protocol;
 use crate::cluster::nemesis::{Clocks, find_library};
 use crate::cluster::network;
-use crate::cluster::spec::Kind;
 use crate::cluster::{Network, TargetSpec, check_versions, nacos2};
 use crate::compare::profile::Profile;
 use crate::compare::scenarios::{self, Done};
@@ -26,8 +25,7 @@ use crate::spelling;
 ///
 /// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
 /// run with a Tandem node does not hold what a scenario demands, or could not be judged. Runs of official nodes
-/// alone are shown beside it. Exits with 2 when nothing could be run here. Clients speak gRPC by default only beside real
-/// Nacos 2.x or 3.x.
+/// alone are shown beside it. Exits with 2 when nothing could be run here.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
     /// Scenarios and targets in any order. For example kill-and-restart mine.toml 3xtandem 2xnacos+tandem
@@ -67,7 +65,7 @@ impl FaultArgs {
         let (mut files, mut targets) = (Vec::new(), Vec::new());
         for word in &self.words {
             let named = known.iter().find(|file| file.file_stem().is_some_and(|it| it == word.as_str()));
-            match (named, word.parse::<TargetSpec>()) {
+            match (named, TargetSpec::of_user(word)) {
                 (Some(_), _) if self.all => bail!("--all runs every scenario of this project, so name none"),
                 (Some(file), _) => files.push(file.clone()),
                 _ if word.ends_with(".toml") => files.push(word.into()),
@@ -156,13 +154,11 @@ async fn measured(
     if let Some(reason) = asked.and_then(|it| scenarios::protocol_refusal(it.into())) {
         bail!(reason);
     }
-    // The bounds in the scenario files are those of HTTP clients, so Tandem alone keeps that protocol.
-    let has_nacos = targets.iter().flat_map(TargetSpec::node_kinds).any(|it| matches!(it, Kind::Nacos(_)));
     let mut begun = measure::begin(targets, args.run, Profile::none("fault"))?;
     if let Some(reason) = scenarios::access_refusal(&begun.parts.options.access) {
         bail!(reason);
     }
-    begun.choose_protocol(asked, has_nacos).await?;
+    begun.choose_protocol(asked, true).await?;
     if args.with_http {
         begun.parts.options.access.add_http_clients();
     }

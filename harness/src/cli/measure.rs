@@ -16,6 +16,7 @@ use super::launch_args::SETUP_HELP;
 use super::{COULD_NOT_RUN, LaunchArgs};
 use crate::client::Protocol;
 use crate::client::text::visible;
+use crate::cluster::reference::DEFAULT_VERSION;
 use crate::cluster::setup::Setup;
 use crate::cluster::spec::Kind;
 use crate::cluster::{LaunchOptions, Progress, TargetSpec, check_versions, interrupted, nacos2, remote};
@@ -23,7 +24,6 @@ use crate::compare::expect::{Expectations, Judged};
 use crate::compare::profile::Profile;
 use crate::compare::{self, Ending, Parts, Plan};
 use crate::compat;
-use crate::conformance::session::VERSION;
 use crate::doctor::is_reference_required;
 use crate::experiment::{KEEP, NEEDS_V1};
 use crate::report;
@@ -37,7 +37,7 @@ pub(super) const NOT_HELD: u8 = 1;
 #[derive(Debug, Args)]
 pub(super) struct MeasureArgs {
     /// Clusters to measure. For example 3xtandem, 3xnacos@1.4.1, 2xnacos+tandem, http://host1:8848,http://host2:8848
-    #[arg(value_name = "TARGET", default_values_t = default_targets())]
+    #[arg(value_name = "TARGET", default_values_t = default_targets(), value_parser = TargetSpec::of_user)]
     pub(super) targets: Vec<TargetSpec>,
     #[command(flatten)]
     pub(super) run: RunArgs,
@@ -129,7 +129,7 @@ impl Samples {
 
 /// The targets of a command line that names none.
 pub(super) fn default_targets() -> Vec<TargetSpec> {
-    ["3xtandem", "3xnacos@1.4.1", "2xnacos+tandem"].iter().filter_map(|it| it.parse().ok()).collect()
+    ["3xtandem", "3xnacos", "2xnacos+tandem"].iter().filter_map(|it| TargetSpec::of_user(it).ok()).collect()
 }
 
 /// A command that measures, ready to run.
@@ -171,9 +171,7 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let mut options = args.launch.options_with(args.auth, args.access.options(&targets)?);
     options.kubernetes = args.kubernetes.options();
     args.setup.iter().try_for_each(|it| options.set_up(it))?;
-    if let Some(version) = later_version(&targets) {
-        options.stand_in_for(version);
-    }
+    options.stand_in_beside(&targets);
     // Beside a mixed cluster, official ones get a database too, so that all have the same storage.
     options.with_mariadb = targets.iter().all(nacos2::is_cluster) && !targets.iter().all(TargetSpec::is_all_nacos);
     let progress = options.progress.clone();
@@ -190,14 +188,7 @@ pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -
     let plan = Plan { id, targets, out, profile, scenarios, seed: args.seed, require_all, one_by_one: false };
     let parts = Parts { options, compat };
     let output = if args.json { Output::Json } else { Output::Full };
-    Ok(Begun { plan, parts, stop, progress, output, version: VERSION, expectations })
-}
-
-/// The version of Nacos 2.x or 3.x that the other targets are compared with, unless one of them has Nacos 1.x.
-fn later_version(targets: &[TargetSpec]) -> Option<&str> {
-    let kinds = || targets.iter().flat_map(TargetSpec::node_kinds);
-    let version = kinds().find_map(|kind| if let Kind::Nacos(version) = kind { version.as_deref() } else { None });
-    version.filter(|_| !kinds().any(Kind::is_nacos_1))
+    Ok(Begun { plan, parts, stop, progress, output, version: DEFAULT_VERSION, expectations })
 }
 
 /// Measures the targets as the profile says. `held` is the command's own verdict on the results.
@@ -215,7 +206,6 @@ pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun
     let mut begun = begin(args.targets, args.run, profile)?;
     begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);
     begun.parts.options.access.is_guest = true;
-    // A mixed cluster has Nacos 1.x, so it gets HTTP v1 anyway.
     let needs_v1 = begun.plan.profile.uniform.iter().any(|it| it.experiment.needs_v1());
     begun.choose_protocol(asked, !needs_v1).await?;
     Ok(begun)

@@ -56,7 +56,7 @@ Examples:
   tandem fault kill-and-restart 3xtandem  a fault under load
 
 Targets: [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into
-one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],...
+one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],... nacos alone is 2.3.2.
 
 Exit codes: 0 passed, 1 a check failed, 2 could not run.";
 

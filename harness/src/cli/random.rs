@@ -71,8 +71,8 @@ pub(super) async fn run(args: &RandomArgs, operations: u64, context: Around<'_>)
     if is_later {
         // Otherwise, every call would have to wait for this delay until queries show it.
         launch.properties.entry(PUSH_DELAY.to_owned()).or_insert_with(|| "0".to_owned());
-        launch.stand_in_for(context.version);
     }
+    launch.stand_in_for(context.version);
     for kind in &context.subjects {
         let subject = start(kind, &launch).await?;
         if !is_later && let Err(error) = check(&subject).await {

@@ -10,17 +10,18 @@ use clap::Args;
 use super::LaunchArgs;
 use super::access_args::URL_USERS;
 use super::conform::guest::{AtUsed, guarded};
+use crate::cluster::reference::{DEFAULT_VERSION, FIRST_VERSION};
 use crate::cluster::spec::Kind;
 use crate::cluster::{TargetSpec, interrupted, launch};
 use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
 use crate::conformance::record::{Recording, record};
-use crate::conformance::session::{VERSION, launch_options};
+use crate::conformance::session::launch_options;
 
 /// Record what a real server answers to every case.
 #[derive(Debug, Args)]
 pub(super) struct RecordArgs {
-    /// Target to record: one server or a cluster of three, for example nacos@1.4.1 or 3xnacos@1.4.1
-    #[arg(value_name = "TARGET", default_value = "nacos@1.4.1")]
+    /// Target to record: one server or a cluster of three, for example nacos or 3xnacos@1.4.1
+    #[arg(value_name = "TARGET", default_value = "nacos", value_parser = TargetSpec::of_user)]
     target: TargetSpec,
     /// Folder of `compat/cases` whose cases are sent
     #[arg(long, value_name = "SEQUENCE", default_value = ALL_SEQUENCES[0], value_parser = ALL_SEQUENCES)]
@@ -28,7 +29,7 @@ pub(super) struct RecordArgs {
     /// Ids of the cases whose responses are replaced; all cases are sent, since they build on each other
     #[arg(long = "case", value_name = "ID", value_delimiter = ',')]
     cases: Vec<String>,
-    /// Version the recordings are filed under [default: that of the target if it is 2.x or later, else 1.4.1]
+    /// Version the recordings are filed under [default: that of the target, with 1.4.1 for all of 1.x, else 2.3.2]
     #[arg(long = "as", value_name = "VERSION")]
     version: Option<String>,
     /// Folder with the conformance cases, which also takes the recordings
@@ -43,10 +44,11 @@ pub(super) struct RecordArgs {
 
 pub(super) async fn run(args: RecordArgs) -> Result<ExitCode> {
     let of_target = args.target.node_kinds().find_map(|kind| match kind {
-        Kind::Nacos(version) if !kind.is_nacos_1() => version.as_deref(),
+        _ if kind.is_nacos_1() => Some(FIRST_VERSION),
+        Kind::Nacos(version) => version.as_deref(),
         _ => None,
     });
-    let version = args.version.as_deref().or(of_target).unwrap_or(VERSION);
+    let version = args.version.as_deref().or(of_target).unwrap_or(DEFAULT_VERSION);
     let cases = CaseSet::load_as(&args.compat, &args.sequence, version)?;
     let unknown = args.cases.iter().find(|id| !cases.cases.iter().any(|case| case.id == **id));
     if let Some(id) = unknown {

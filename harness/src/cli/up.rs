@@ -21,6 +21,7 @@ const SEED: u64 = 0;
 #[derive(Debug, Args)]
 pub(super) struct Up {
     /// For example 3xtandem, 3xnacos@1.4.1, 2xnacos+tandem, docker:nacos/nacos-server:1.4.1
+    #[arg(value_parser = TargetSpec::of_user)]
     target: TargetSpec,
     /// Do not measure the latency of changes with a test instance every ten seconds
     #[arg(long)]

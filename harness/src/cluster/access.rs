@@ -1,7 +1,7 @@
 //! How the harness reaches a target: protocol, namespace, credentials and TLS.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::options::LaunchOptions;
 use crate::client::tls::Tls;
@@ -21,9 +21,6 @@ pub(crate) const AUTHENTICATION_PROPERTY: &str = "nacos.core.auth.enabled";
 /// The switches for logins that are on by default from Nacos 3.0 on.
 pub(crate) const OPERATORS_LOG_IN: [&str; 2] = ["nacos.core.auth.admin.enabled", "nacos.core.auth.console.enabled"];
 
-/// 64 bytes in Base64, which every version accepts. It is public, like the password.
-const TOKEN_KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==";
-
 /// The properties that turn authentication on, under the names of all versions.
 const AUTHENTICATION: [(&str, &str); 4] = [
     (AUTHENTICATION_PROPERTY, "true"),
@@ -32,13 +29,13 @@ const AUTHENTICATION: [(&str, &str); 4] = [
     ("nacos.core.auth.enable.userAgentAuthWhite", "false"),
 ];
 
-/// The identity and the signing key of all nodes.
-const SECRETS: [(&str, &str); 4] = [
-    ("nacos.core.auth.server.identity.key", "test-identity"),
-    ("nacos.core.auth.server.identity.value", "of-a-test-cluster"),
-    ("nacos.core.auth.default.token.secret.key", TOKEN_KEY),
-    ("nacos.core.auth.plugin.nacos.token.secret.key", TOKEN_KEY),
-];
+/// What lets the harness log in as [`FIRST_USER`] at Tandem nodes, as at real Nacos.
+const AS_AT_NACOS: [(&str, &str); 2] =
+    [("tandem.auth.allow", "default-password"), ("tandem.peer.trust-loopback", "true")];
+
+/// The identity and the signing key of all nodes of this run. Every version accepts 64 hexadecimal digits as 48 bytes in Base64.
+static SECRETS: LazyLock<[String; 2]> =
+    LazyLock::new(|| [(); 2].map(|()| format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())));
 
 /// The user's choices for the access to all targets of a run.
 #[derive(Debug, Clone, Default)]
@@ -103,6 +100,12 @@ impl LaunchOptions {
         self.access.authenticates = true;
         self.add_defaults(&AUTHENTICATION);
         self.share_identity();
+        self.keep_first_user();
+    }
+
+    /// Has Tandem nodes keep the administrator with the password of a new Nacos.
+    pub(crate) fn keep_first_user(&mut self) {
+        self.add_defaults(&AS_AT_NACOS);
     }
 
     /// Prepares for an operator's users, whose passwords are unknown, and for the parameters of the operator's JDBC URL.
@@ -115,7 +118,13 @@ impl LaunchOptions {
 
     /// Gives all nodes one identity and one signing key.
     pub(super) fn share_identity(&mut self) {
-        self.add_defaults(&SECRETS);
+        let [identity, key] = &*SECRETS;
+        self.add_defaults(&[
+            ("nacos.core.auth.server.identity.key", "test-identity"),
+            ("nacos.core.auth.server.identity.value", identity),
+            ("nacos.core.auth.default.token.secret.key", key),
+            ("nacos.core.auth.plugin.nacos.token.secret.key", key),
+        ]);
     }
 
     fn add_defaults(&mut self, properties: &[(&str, &str)]) {

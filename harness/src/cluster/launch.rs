@@ -17,11 +17,11 @@ use super::nacos::{self, Nacos};
 use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice};
 use super::ports::{CONSOLE_OFFSET, Ports};
 use super::process::{self, CommandLine};
-use super::reference::{Artifact, CacheState, DEFAULT_VERSION};
+use super::reference::{Artifact, CacheState, DEFAULT_VERSION, FIRST_VERSION};
 use super::rnacos::Rnacos;
 use super::runtime::Runtime;
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat, lines};
-use super::spec::{Kind, TargetSpec};
+use super::spec::{Kind, TargetSpec, is_first_generation};
 use super::tandem::Tandem;
 use super::{Cluster, Node, NodeKind, is_of_jraft, nacos2, remote};
 use crate::cluster::guard::Guard;
@@ -88,7 +88,11 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     if is_nacos_2 {
         Box::pin(nacos2::share(&mut cluster, spec, &launchers, options)).await?;
     }
-    let options = &cluster.with_shared(options);
+    let mut options = cluster.with_shared(options);
+    if launchers.iter().any(|launcher| launcher.is_tandem()) {
+        options.stand_in_for(launchers.iter().find_map(|it| it.official_version()).unwrap_or(DEFAULT_VERSION));
+    }
+    let options = &options;
     let started = start(&mut cluster, spec, &launchers, options).await;
     if let Err(error) = started {
         if let Some(dest) = options.keep_logs.as_ref().filter(|_| !cluster.nodes.is_empty()) {
@@ -201,7 +205,7 @@ pub(crate) async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -
 /// What to install, if one of these kinds is real Nacos and this machine cannot start it.
 pub(crate) async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> Option<String> {
     let artifact = |kind: &&Kind| match kind {
-        Kind::Nacos(version) => Artifact::of(version.as_deref().unwrap_or(DEFAULT_VERSION)),
+        Kind::Nacos(version) => Artifact::of(version.as_deref().unwrap_or(FIRST_VERSION)),
         _ => None,
     };
     let artifacts: Vec<_> = kinds.iter().filter_map(artifact).collect();
@@ -219,7 +223,7 @@ pub(crate) async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> O
 /// Finds real Nacos: first in the given distribution, then as the official image, then as Maven artifacts.
 async fn find_nacos(version: Option<String>, options: &LaunchOptions, guard: &Arc<Guard>) -> anyhow::Result<Launcher> {
     if options.nacos_home.is_none() && options.reference != ReferenceChoice::Maven {
-        let tag = version.clone().unwrap_or_else(|| DEFAULT_VERSION.to_owned());
+        let tag = version.clone().unwrap_or_else(|| FIRST_VERSION.to_owned());
         match find_image(format!("nacos/nacos-server:{}", docker::official_tag(&tag))).await {
             Ok(launcher) => return Ok(launcher),
             Err(error) if options.reference == ReferenceChoice::Docker => return Err(error),
@@ -447,6 +451,20 @@ impl Launcher {
             Self::Image { contents, .. } => nacos::ip_for(&contents.version),
             Self::Tandem(_) | Self::Rnacos(_) => nacos::ip_for(""),
         }
+    }
+
+    fn is_tandem(&self) -> bool {
+        matches!(self, Self::Tandem(_) | Self::Image { contents: Contents { kind: NodeKind::Tandem, .. }, .. })
+    }
+
+    /// The version that a Tandem node responds as beside this server, if that is real Nacos.
+    fn official_version(&self) -> Option<&str> {
+        let version = match self {
+            Self::Nacos(nacos) => &nacos.version,
+            Self::Image { contents, .. } if contents.kind == NodeKind::Nacos => &contents.version,
+            _ => return None,
+        };
+        Some(if is_first_generation(version) { FIRST_VERSION } else { version })
     }
 
     /// Whether the server needs a leader of its JRaft groups to start, like real Nacos.

@@ -11,7 +11,7 @@ use anyhow::{Context, bail};
 use super::java::Java;
 use super::options::LaunchOptions;
 use super::process::CommandLine;
-use super::reference::{ARTIFACTS, Artifact, DEFAULT_VERSION};
+use super::reference::{ARTIFACTS, Artifact, FIRST_VERSION};
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat};
 use super::spec::is_first_generation;
 use crate::cluster::guard::Guard;
@@ -105,7 +105,7 @@ impl Nacos {
             let home = home.canonicalize().with_context(|| format!("cannot find {}", home.display()))?;
             return Ok(Self { java, version: found, source: Source::Distribution(home), quick_java });
         }
-        let asked = version.unwrap_or(DEFAULT_VERSION);
+        let asked = version.unwrap_or(FIRST_VERSION);
         let artifact = Artifact::of(asked).ok_or_else(|| unknown(asked))?;
         let dir = artifact.resolve(guard, options.progress.as_ref())?;
         Ok(Self { java, version: artifact.version.to_owned(), source: Source::Maven { dir, artifact }, quick_java })

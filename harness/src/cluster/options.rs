@@ -14,8 +14,9 @@ use super::dump::Dump;
 use super::kubernetes::Kubernetes;
 use super::mariadb::PLATFORM;
 use super::progress::{Progress, Silent};
+use super::reference::FIRST_VERSION;
 use super::setup::Setup;
-use super::spec::TargetSpec;
+use super::spec::{Kind, TargetSpec};
 
 /// Default time limit for a start. The slowest observed start took 110 s, on a machine with load 40
 /// (`compat/spec/reference-targets.md` §6).
@@ -187,6 +188,15 @@ impl LaunchOptions {
     /// Has Tandem nodes respond as this version of Nacos, unless a property names another one.
     pub(crate) fn stand_in_for(&mut self, version: &str) {
         self.properties.entry(COMPAT.to_owned()).or_insert_with(|| version.to_owned());
+    }
+
+    /// Has Tandem nodes respond as the real Nacos that they are compared with: 1.4 if any target has 1.x, else the first.
+    pub(crate) fn stand_in_beside(&mut self, targets: &[TargetSpec]) {
+        let kinds = || targets.iter().flat_map(TargetSpec::node_kinds);
+        let first = kinds().find_map(|kind| if let Kind::Nacos(version) = kind { version.as_deref() } else { None });
+        if let Some(version) = kinds().any(Kind::is_nacos_1).then_some(FIRST_VERSION).or(first) {
+            self.stand_in_for(version);
+        }
     }
 
     /// Lets operators in without a login at nodes that stand in for Nacos 3, as at the reference.

@@ -58,8 +58,10 @@ macro_rules! pinned {
     };
 }
 
-/// The version that a target without a version means: the one that every other server is compared with.
-pub(crate) const DEFAULT_VERSION: &str = "1.4.1";
+/// The version that `nacos` means on a command line, and that Tandem nodes respond as beside no other.
+pub(crate) const DEFAULT_VERSION: &str = "2.3.2";
+/// The reference for 1.x. Results and histories of earlier releases mean it by `nacos`.
+pub(crate) const FIRST_VERSION: &str = "1.4.1";
 
 /// All available versions, oldest first.
 pub(crate) const ARTIFACTS: [Artifact; 6] = [

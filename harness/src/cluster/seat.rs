@@ -67,6 +67,11 @@ impl Seat {
         format!("{}:{}", self.ip, self.port)
     }
 
+    /// The property that keeps other hosts away from a node on loopback.
+    pub(crate) fn confinement(&self) -> Option<(&'static str, &str)> {
+        self.ip.starts_with("127.").then_some(("server.address", &self.ip))
+    }
+
     pub(crate) fn logs(&self) -> PathBuf {
         self.home.join("logs")
     }
@@ -85,7 +90,7 @@ impl Seat {
         }
         let mut properties = String::new();
         let asked = options.properties_of(self.index).map(|(key, value)| (key.as_str(), value.as_str()));
-        for (key, value) in base.iter().copied().chain(asked) {
+        for (key, value) in base.iter().copied().chain(self.confinement()).chain(asked) {
             // Later lines take precedence, so the user's properties override the template.
             let _ = writeln!(properties, "{key}={value}");
         }
@@ -141,7 +146,7 @@ mod tests {
         };
         seat(dir.path().to_owned(), false).write(&[("a", "template")], &options).unwrap();
         let read = |name: &str| std::fs::read_to_string(dir.path().join("conf").join(name)).unwrap();
-        assert_eq!(read("application.properties"), "a=template\na=all\na=this node\n");
+        assert_eq!(read("application.properties"), "a=template\nserver.address=127.0.0.1\na=all\na=this node\n");
         assert_eq!(read("cluster.conf"), "127.0.0.1:14001\n127.0.0.1:14002\n");
     }
 

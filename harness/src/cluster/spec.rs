@@ -16,6 +16,7 @@ use std::str::FromStr;
 use http::Uri;
 use thiserror::Error;
 
+use super::reference::DEFAULT_VERSION;
 use crate::client::Protocol;
 use crate::spelling;
 
@@ -56,7 +57,7 @@ pub enum Kind {
     Tandem,
     /// This project's server as of a former commit.
     Former(Commit),
-    /// Real Nacos, of a version or of whichever the launcher takes by default.
+    /// Real Nacos of a version. A scenario may leave it to the cluster; a stored target without one has 1.4.1.
     Nacos(Option<String>),
     /// A container of an image, `name[:tag]`.
     Docker(String),
@@ -129,6 +130,20 @@ impl TargetSpec {
         Self::of_groups(vec![Group { count, kind }])
     }
 
+    /// Reads a target of a command line, where `nacos` is of [`DEFAULT_VERSION`]. The result names every version.
+    pub(crate) fn of_user(text: &str) -> Result<Self, SpecError> {
+        let mut spec: Self = text.parse()?;
+        for group in &mut spec.groups {
+            if let Kind::Nacos(version) = &mut group.kind {
+                version.get_or_insert_with(|| DEFAULT_VERSION.to_owned());
+            }
+        }
+        if spec.protocol.is_some_and(|it| it != Protocol::V1) && spec.node_kinds().any(Kind::is_nacos_1) {
+            return Err(SpecError::Protocol(text.to_owned()));
+        }
+        Ok(spec)
+    }
+
     /// A cluster of these groups.
     pub(crate) fn of_groups(groups: Vec<Group>) -> Self {
         Self { groups, protocol: None, is_tuned: false }
@@ -198,7 +213,7 @@ pub(crate) fn is_first_generation(version: &str) -> bool {
 }
 
 impl Kind {
-    /// Whether this is real Nacos before 2.0, as the default version is.
+    /// Whether this is real Nacos before 2.0.
     pub(crate) fn is_nacos_1(&self) -> bool {
         matches!(self, Self::Nacos(version) if version.as_deref().is_none_or(is_first_generation))
     }
@@ -235,9 +250,6 @@ impl FromStr for TargetSpec {
                 None if suffix == TUNED && spec.is_all_nacos() => spec.is_tuned = true,
                 _ => return Err(SpecError::Suffix(text.to_owned())),
             }
-        }
-        if spec.protocol.is_some_and(|it| it != Protocol::V1) && spec.node_kinds().any(Kind::is_nacos_1) {
-            return Err(SpecError::Protocol(text.to_owned()));
         }
         Ok(spec)
     }
@@ -490,7 +502,8 @@ mod tests {
         for text in ["tandem/", "tandem/grcp", "tandem/tuned", "2xnacos+tandem/tuned", "tandem/v1/grpc"] {
             assert_eq!(parse(text), Err(SpecError::Suffix(text.to_owned())));
         }
-        assert!(matches!(parse("3xnacos/grpc"), Err(SpecError::Protocol(_))));
+        assert!(matches!(TargetSpec::of_user("3xnacos@1.4.1/grpc"), Err(SpecError::Protocol(_))));
+        assert_eq!(TargetSpec::of_user("2xnacos+tandem/grpc").unwrap().to_string(), "2xnacos@2.3.2+tandem/grpc");
         for text in ["http://host:8848/grpc", "docker:team/tuned"] {
             assert_eq!(
                 parse(text).map(|it| (it.protocol, it.is_tuned, it.to_string())),

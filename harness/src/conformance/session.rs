@@ -16,12 +16,10 @@ use super::recording::Recordings;
 use super::runner;
 use crate::cluster::nacos::is_naming_only;
 use crate::cluster::options::PUSH_DELAY;
+use crate::cluster::reference::FIRST_VERSION;
 use crate::cluster::spec::{Kind, is_first_generation};
 use crate::cluster::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch};
 use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
-
-/// Version of the recorded real server. Targets must match it by default.
-pub(crate) const VERSION: &str = "1.4.1";
 
 /// Why a target gets no case for the console's port.
 pub(super) const NO_CONSOLE: &str =
@@ -199,7 +197,7 @@ impl Session {
     /// there are other subjects.
     fn is_beside_itself(&self, kind: &Kind) -> bool {
         let version = match kind {
-            Kind::Nacos(version) => version.as_deref().unwrap_or(VERSION),
+            Kind::Nacos(version) => version.as_deref().unwrap_or(FIRST_VERSION),
             _ => return false,
         };
         self.live_reference && self.subjects.len() > 1 && version == self.version
@@ -216,6 +214,7 @@ pub(crate) fn options_of_sequence(sequence: &str, given: &LaunchOptions) -> Laun
     }
     if sequence == AUTH {
         options.properties.extend(logins::properties());
+        options.keep_first_user();
     }
     options
 }
@@ -235,9 +234,9 @@ pub(crate) fn launch_options(
         options.properties.extend(logins::later_properties());
         options.authenticate();
     }
+    options.stand_in_for(version);
     if !is_first_generation(version) {
         without_push_delay(sequence, &mut options);
-        options.stand_in_for(version);
         options.open_to_operators();
         // Cases register instances for 15 minutes, and later ones read them. Real Nacos would drop them after three (L21).
         options.properties.entry("nacos.naming.client.expired.time".to_owned()).or_insert_with(|| "3600000".to_owned());

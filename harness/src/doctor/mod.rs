@@ -411,7 +411,7 @@ mod tests {
         assert!(matches!(decide(&all()).source, ReferenceSource::NacosHome { .. }));
         let broken = Found { nacos_home: Some((dir, Err("no distribution".into()))), ..all() };
         let chosen = decide(&broken);
-        assert_eq!(chosen.source, ReferenceSource::Docker { image: "nacos/nacos-server:1.4.1".into() });
+        assert_eq!(chosen.source, ReferenceSource::Docker { image: "nacos/nacos-server:v2.3.2".into() });
         assert_eq!(chosen.passed_over, ["no distribution"]);
         assert!(matches!(
             decide(&Found { nacos_home: None, docker: false, ..all() }).source,

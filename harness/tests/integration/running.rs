@@ -257,7 +257,9 @@ async fn used() -> Cluster {
 }
 
 async fn used_cluster(target: &str) -> Cluster {
-    let cluster = launch(&target.parse().unwrap(), &crate::options()).await.unwrap();
+    let mut options = crate::options();
+    options.properties.insert("tandem.compat".to_owned(), "1.4".to_owned());
+    let cluster = launch(&target.parse().unwrap(), &options).await.unwrap();
     for line in [
         "PUT /v1/ns/operator/switches?entry=check&value=false",
         "PUT /v1/ns/operator/switches?entry=clientBeatInterval&value=7000",

@@ -8,6 +8,7 @@ use clap::Args;
 
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
+use crate::cluster::reference::FIRST_VERSION;
 use crate::compare::profile::{Planned, Profile};
 use crate::experiment::agreement::AgreementPlan;
 use crate::experiment::agreement::grpc::OverGrpc;
@@ -65,5 +66,10 @@ pub(super) async fn run(args: AgreementArgs) -> Result<ExitCode> {
     let held = |results: &Results| {
         results.agreements.len() == targets && results.agreements.iter().all(|it| it.outcome == Outcome::Pass)
     };
-    measure::prepare(args.measure, profile).await?.run(held).await
+    let mut begun = measure::prepare(args.measure, profile).await?;
+    if !is_grpc {
+        // Over HTTP v1, the operations expect the rules of 1.x.
+        begun.parts.options.stand_in_for(FIRST_VERSION);
+    }
+    begun.run(held).await
 }

@@ -37,7 +37,7 @@ const LIMIT: Duration = Duration::from_secs(12 * 3600);
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ConfigArgs {
     /// Clusters to measure
-    #[arg(value_name = "TARGET", default_values = ["2xnacos+tandem", "3xtandem"])]
+    #[arg(value_name = "TARGET", default_values = ["2xnacos+tandem", "3xtandem"], value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
     /// Publications at each node
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]

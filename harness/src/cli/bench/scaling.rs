@@ -27,7 +27,7 @@ const WARM_UP: Duration = Duration::from_secs(20);
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ScalingArgs {
     /// Clusters to measure
-    #[arg(value_name = "TARGET", default_values = ["tandem", "3xtandem", "5xtandem"])]
+    #[arg(value_name = "TARGET", default_values = ["tandem", "3xtandem", "5xtandem"], value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
     /// Highest number of instances per service; 1, 10, 100 and so on are measured
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]

@@ -15,12 +15,14 @@ pub(super) async fn run(args: &Conform, sdks: &[Sdk]) -> Result<ExitCode> {
     sdks.sort_unstable();
     sdks.dedup();
     let record = record();
+    let mut launch = args.launch.options();
+    launch.stand_in_beside(&args.targets);
     let session = ClientSession {
         sdks,
         targets: args.targets.clone(),
         stamp: record.stamp().to_owned(),
         with_logins: args.logins,
-        launch: args.launch.options(),
+        launch,
     };
     let verdicts = tokio::select! {
         done = session.run() => done?,

@@ -18,7 +18,8 @@ use crate::doctor::is_reference_required;
 /// # Errors
 /// When other cases are asked for, too.
 pub(super) fn is_asked_for(args: &Conform) -> Result<bool> {
-    if args.areas.is_empty() && args.cases.is_empty() || !is_first_generation(&args.version) {
+    if args.areas.is_empty() && args.cases.is_empty() || !args.stated_version.as_deref().is_none_or(is_first_generation)
+    {
         return Ok(false);
     }
     let cases = CaseSet::load(&args.compat()?.join("cases").join(GRPC))?;
@@ -28,10 +29,11 @@ pub(super) fn is_asked_for(args: &Conform) -> Result<bool> {
     if !wanted.contains(&true) {
         return Ok(false);
     }
-    if wanted.contains(&false) || args.topology != Shape::Standalone {
+    let is_alone = !wanted.contains(&false) && args.topology == Shape::Standalone;
+    if !is_alone && is_first_generation(&args.version) {
         bail!("cases of gRPC clients are for one server, and run with other cases only after --as 2.3.2 or --as 3.1.0");
     }
-    Ok(true)
+    Ok(is_alone)
 }
 
 pub(super) async fn run(args: &Conform) -> Result<ExitCode> {

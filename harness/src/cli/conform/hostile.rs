@@ -47,12 +47,14 @@ pub(super) fn is_asked_for(args: &Conform) -> Result<bool> {
 }
 
 pub(super) async fn run(args: &Conform) -> Result<ExitCode> {
+    let mut launch = args.launch.options();
+    launch.stand_in_for(&args.version);
     let session = HostileSession {
         subjects: subjects(&args.targets)?,
         reference: (!args.recordings_only).then(|| Kind::Nacos(Some(args.version.clone()))),
         attacks: chosen(&args.hostile.attacks)?,
         duration: Duration::from_secs(args.hostile.attack_seconds),
-        launch: args.launch.options(),
+        launch,
     };
     let mut record = record();
     let mut done = Done::default();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::ensure;
 
 use super::Contents;
+use crate::cluster::access::AUTHENTICATION_PROPERTY;
 use crate::cluster::options::LaunchOptions;
 use crate::cluster::ports::CONSOLE_OFFSET;
 use crate::cluster::seat::Seat;
@@ -51,7 +52,8 @@ pub(crate) fn variables(
     variables.push(("JVM_XMN", format!("{}m", heap / 2)));
 
     // Each key stands once, because Spring joins the values of a repeated argument.
-    let mut properties: BTreeMap<&str, &str> = base_properties(contents).iter().copied().collect();
+    let mut properties: BTreeMap<&str, &str> =
+        base_properties(contents).iter().copied().chain(seat.confinement()).collect();
     if contents.kind == NodeKind::Nacos && !seat.standalone && seat.members.len() == 1 {
         // With the image's default, a node without peers waits for their data for ever.
         properties.insert("nacos.naming.data.warmup", "false");
@@ -78,6 +80,7 @@ fn base_properties(contents: &Contents) -> &'static [(&'static str, &'static str
     match contents.kind {
         NodeKind::Nacos if contents.version.starts_with("2.") => &nacos::PROPERTIES_2,
         _ if contents.is_nacos_3() => &nacos::PROPERTIES_3,
+        NodeKind::Tandem => &[(AUTHENTICATION_PROPERTY, "false")],
         _ => &[],
     }
 }

@@ -22,7 +22,7 @@ use tandem_docker::split_tag;
 
 use super::NodeKind;
 use super::docker::{Contents, official_tag};
-use super::reference::DEFAULT_VERSION;
+use super::reference::FIRST_VERSION;
 use super::spec::Kind;
 
 pub use job::{Job, WORKER_SUBCOMMAND};
@@ -76,7 +76,7 @@ impl Kubernetes {
                 (image, NodeKind::Tandem, tag)
             }
             Kind::Nacos(version) => {
-                let version = version.as_deref().unwrap_or(DEFAULT_VERSION);
+                let version = version.as_deref().unwrap_or(FIRST_VERSION);
                 (format!("{}:{}", self.nacos_image, official_tag(version)), NodeKind::Nacos, version.to_owned())
             }
             Kind::Docker(image) => (image.clone(), NodeKind::Docker, "unknown".to_owned()),

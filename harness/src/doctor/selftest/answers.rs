@@ -10,13 +10,13 @@ use super::relay::{Relays, behind_relays};
 use super::{Complaint, record};
 use crate::client::Protocol;
 use crate::cluster::Cluster;
+use crate::cluster::reference::FIRST_VERSION;
 use crate::compare::expect::Expectations;
 use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES};
 use crate::conformance::difference::Differences;
 use crate::conformance::play::Pace;
 use crate::conformance::recording::Recordings;
 use crate::conformance::runner;
-use crate::conformance::session::VERSION;
 use crate::report;
 use crate::results::{CaseResult, Level, Outcome, Results};
 
@@ -39,7 +39,8 @@ pub(super) async fn complaints(
     if bugs.is_empty() {
         return Ok(Vec::new());
     }
-    let (sequence, version) = if protocol == Protocol::Grpc { (GRPC, GRPC_REFERENCES[0]) } else { ("naming", VERSION) };
+    let (sequence, version) =
+        if protocol == Protocol::Grpc { (GRPC, GRPC_REFERENCES[0]) } else { ("naming", FIRST_VERSION) };
     let mut cases = CaseSet::load_as(compat, sequence, version)?;
     cases.cases.retain(|it| PLAYED.contains(&it.area.as_str()) || PLAYED.contains(&it.id.as_str()));
     let recordings = Recordings::load(&compat.join("recordings").join(version))?;

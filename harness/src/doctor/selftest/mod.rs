@@ -20,6 +20,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 
 use crate::client::Protocol;
+use crate::cluster::reference::FIRST_VERSION;
 use crate::cluster::{Cluster, LaunchOptions, launch};
 use crate::compare::record::Record;
 use bugs::{BUGS, Bug, By};
@@ -63,6 +64,10 @@ impl Trial {
 /// When there is no such check, a cluster cannot be started, or a run cannot take place.
 pub async fn run(compat: &Path, options: &LaunchOptions, only: &str) -> Result<Vec<Trial>> {
     ensure!(chosen(only).next().is_some(), "there is no check {only:?}");
+    // The bugs of HTTP v1 and their checks are written for the rules of 1.x.
+    let mut options = options.clone();
+    options.stand_in_for(FIRST_VERSION);
+    let options = &options;
     let node = launch(&"tandem".parse()?, options).await?;
     let mut trials = Vec::new();
     // One protocol after the other: the runs of both at once would overload two cores.
