@@ -22,6 +22,8 @@ services:
   node3:
     extends: {file: compat/docker/nodes.yml, service: tandem}
     hostname: node3
+    # All nodes start at once, so this one cannot ask the others.
+    environment: {TANDEM_COMPAT: "1.4"}
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"

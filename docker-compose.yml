@@ -1,52 +1,82 @@
-# Two official nodes and one Tandem node in one cluster, with their configurations in MySQL:
+# Two official nodes of Nacos 2.3.2 and one Tandem node in one cluster, with authentication and MySQL:
 #
 #   docker compose up --detach
+#   docker compose exec node1 cat /secrets/password    # the password of the user nacos
 #
-# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
-# The other files of this name start other clusters of three (compat/docker/README.md); the nodes are always at ports
-# 8848, 8849 and 8850 of this machine. Needs Compose 2.26 or later.
+# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead. NACOS_VERSION=3.1.0 chooses that
+# version; each has volumes of its own. compat/docker/README.md has the other variables and clusters. The nodes are always at
+# ports 8848, 8849 and 8850 of this machine. Needs Compose 2.26 or later.
+
+x-image: &image
+  image: ${NACOS_IMAGE:-nacos/nacos-server:v${NACOS_VERSION:-2.3.2}}
+
+x-official: &official
+  <<: *image
+  extends: {file: compat/docker/nodes.yml, service: official-mysql}
+  environment:
+    NACOS_AUTH_ENABLE: "true"
+  # Nacos 2.x has the first route, and 3.x the second.
+  healthcheck:
+    test:
+      - CMD
+      - bash
+      - -c
+      - >-
+        for route in v1/console/health v3/admin/core/state; do
+        exec 3<>/dev/tcp/127.0.0.1/8848 && printf 'GET /nacos/%s/readiness HTTP/1.0\r\n\r\n' "$$route" >&3 &&
+        read -r _ status _ <&3 && [[ $$status == 200 ]] && exit; done; exit 1
+  depends_on:
+    mysql: {condition: service_healthy}
 
 services:
   schema:
+    <<: *image
     extends: {file: compat/docker/nodes.yml, service: schema}
-    volumes: ["schema:/schema"]
+    volumes: ["schema:/schema", "secrets:/secrets"]
 
   mysql:
     extends: {file: compat/docker/nodes.yml, service: mysql}
-    volumes: ["schema:/docker-entrypoint-initdb.d:ro", "mysql:/var/lib/mysql"]
+    volumes: ["schema:/docker-entrypoint-initdb.d:ro", "mysql:/var/lib/mysql", "secrets:/secrets:ro"]
     depends_on:
       schema: {condition: service_completed_successfully}
 
   node1:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    <<: *official
     hostname: node1
-    ports: ["${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"]
-    volumes: ["node1-nacos:/home/nacos/data"]
-    depends_on:
-      mysql: {condition: service_healthy}
+    ports:
+      - "${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"
+      - "${PUBLISH:-127.0.0.1}:${NODE1_GRPC_PORT:-9848}:9848"
+    volumes: ["node1:/home/nacos/data", "secrets:/secrets:ro"]
 
   node2:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    <<: *official
     hostname: node2
-    ports: ["${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"]
-    volumes: ["node2-nacos:/home/nacos/data"]
-    depends_on:
-      mysql: {condition: service_healthy}
+    ports:
+      - "${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"
+      - "${PUBLISH:-127.0.0.1}:${NODE2_GRPC_PORT:-9849}:9848"
+    volumes: ["node2:/home/nacos/data", "secrets:/secrets:ro"]
 
   node3:
     extends: {file: compat/docker/nodes.yml, service: tandem-mysql}
     hostname: node3
+    environment:
+      NACOS_AUTH_ENABLE: "true"
+      # All nodes start at once, so this one cannot ask the others.
+      TANDEM_CLUSTER_NACOS: ${NACOS_VERSION:-2.3.2}
     ports:
       - "${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"
       - "${PUBLISH:-127.0.0.1}:${NODE3_GRPC_PORT:-9850}:9848"
-    volumes: ["node3-tandem:/home/nacos/data", "node3-tandem-conf:/home/nacos/conf"]
+      # With NACOS_VERSION=3.1.0. Without CONSOLE_PORT, Docker chooses a free port.
+      - "${PUBLISH:-127.0.0.1}:${CONSOLE_PORT:-}:8080"
+    volumes: ["node3:/home/nacos/data", "node3-conf:/home/nacos/conf", "secrets:/home/nacos/init.d:ro"]
     depends_on:
       mysql: {condition: service_healthy}
 
 volumes:
-  schema:
-  mysql:
-  node1-nacos:
-  node2-nacos:
-  node3-tandem:
-  node3-tandem-conf:
+  schema: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-schema"}
+  secrets: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-secrets"}
+  mysql: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-mysql"}
+  node1: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-node1"}
+  node2: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-node2"}
+  node3: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-node3"}
+  node3-conf: {name: "${COMPOSE_PROJECT_NAME}_${NACOS_VERSION:-2.3.2}-node3-conf"}

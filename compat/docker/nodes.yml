@@ -50,12 +50,12 @@ services:
 
   official-mysql:
     extends: {service: official}
+    entrypoint: [bash, -ac, "source /secrets/variables && exec bash bin/docker-startup.sh"]
     environment: &mysql
       SPRING_DATASOURCE_PLATFORM: mysql
       MYSQL_SERVICE_HOST: mysql
       MYSQL_SERVICE_DB_NAME: nacos
       MYSQL_SERVICE_USER: nacos
-      MYSQL_SERVICE_PASSWORD: ${MYSQL_PASSWORD:-nacos}
       MYSQL_SERVICE_DB_PARAM: characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&autoReconnect=true&useSSL=false&allowPublicKeyRetrieval=true
 
   # Its image brings its own health check.
@@ -63,6 +63,8 @@ services:
     extends: {service: "tandem-image${TANDEM_IMAGE:+-named}"}
     environment: &tandem
       <<: *node
+      # As the official image has it. The ports are published to this machine alone, unless PUBLISH says otherwise.
+      NACOS_AUTH_ENABLE: "false"
       # Operator calls from this machine arrive from the bridge's gateway: docs/expose-a-node.md.
       TANDEM_PEER_TRUSTED: ${TRUSTED:-}
 
@@ -83,31 +85,60 @@ services:
     environment:
       MYSQL_DATABASE: nacos
       MYSQL_USER: nacos
-      MYSQL_PASSWORD: ${MYSQL_PASSWORD:-nacos}
-      MYSQL_ROOT_PASSWORD: ${MYSQL_PASSWORD:-nacos}
+      MYSQL_PASSWORD_FILE: /secrets/database-password
+      MYSQL_ROOT_PASSWORD_FILE: /secrets/database-password
     # Over TCP, which is shut while the schema is being read in.
     healthcheck:
       test:
         - CMD-SHELL
-        - $$(command -v mariadb-admin || echo mysqladmin) ping -h 127.0.0.1 -u nacos -p"$$MYSQL_PASSWORD" --silent
+        - $$(command -v mariadb-admin || echo mysqladmin) ping -h 127.0.0.1 -u nacos -p"$$(cat /secrets/database-password)" --silent
       interval: 3s
       timeout: 5s
       retries: 40
 
-  # The tables of Nacos, out of its own jars: the official image brings no script for them.
+  # Takes the tables out of the official image, and makes all secrets at the first start.
   schema:
     extends: {service: "official-image${NACOS_IMAGE:+-named}"}
     ulimits: *ulimits
     user: root
     working_dir: /tmp
+    environment:
+      DATABASE_PASSWORD: ${MYSQL_PASSWORD:-}
+      PASSWORD: ${NACOS_PASSWORD:-}
     entrypoint:
       - bash
       - -euc
       - |
-        export PATH="$$PATH:$$JAVA_HOME/bin"
-        fat=/home/nacos/target/nacos-server.jar
-        if [[ -f $$fat ]]; then jar xf "$$fat" BOOT-INF/lib; fi
-        shopt -s nullglob
-        config=(/home/nacos/lib/nacos-config-*.jar BOOT-INF/lib/nacos-config-*.jar)
-        jar xf "$${config[0]}" META-INF/nacos-db.sql
-        printf '%s\n' "$$(<META-INF/nacos-db.sql)" >/schema/nacos.sql
+        random() { read -r uuid </proc/sys/kernel/random/uuid && printf %s "$${uuid//-/}"; }
+        # keep NAME GIVEN FORMER: a volume of a release before 0.3.0 has the former default.
+        keep() {
+          if [[ -s /secrets/$$1 ]]; then return; fi
+          if [[ -s /schema/nacos.sql ]]; then usual=$$3; else usual=$$(random); fi
+          printf '%s
+' "$${2:-$$usual}" >"/secrets/$$1"
+        }
+        keep database-password "$$DATABASE_PASSWORD" nacos
+        keep password "$$PASSWORD" tandem
+        if [[ -s /secrets/variables ]]; then source /secrets/variables; fi
+        key=$${NACOS_AUTH_TOKEN:-$$(random)$$(random)$$(random)} identity=$${NACOS_AUTH_IDENTITY_VALUE:-$$(random)}
+        database=$$(</secrets/database-password) password=$$(</secrets/password)
+        printf '%s=%q
+' NACOS_AUTH_TOKEN "$$key" NACOS_AUTH_IDENTITY_KEY serverIdentity NACOS_AUTH_IDENTITY_VALUE "$$identity" \
+          MYSQL_SERVICE_PASSWORD "$$database" >/secrets/variables
+        printf '%s=%s
+' nacos.core.auth.default.token.secret.key "$$key" nacos.core.auth.server.identity.key serverIdentity \
+          nacos.core.auth.server.identity.value "$$identity" db.password "$${database//\/\\}" \
+          tandem.auth.password "$${password//\/\\}" >/secrets/custom.properties
+
+        tables=/home/nacos/conf/mysql-schema.sql
+        # The image of 1.4 has them only in its jars.
+        if [[ ! -f $$tables ]]; then
+          export PATH="$$PATH:$$JAVA_HOME/bin"
+          fat=/home/nacos/target/nacos-server.jar tables=META-INF/nacos-db.sql
+          if [[ -f $$fat ]]; then jar xf "$$fat" BOOT-INF/lib; fi
+          shopt -s nullglob
+          config=(/home/nacos/lib/nacos-config-*.jar BOOT-INF/lib/nacos-config-*.jar)
+          jar xf "$${config[0]}" "$$tables"
+        fi
+        printf '%s
+' "$$(<"$$tables")" >/schema/nacos.sql

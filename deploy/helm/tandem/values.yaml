@@ -18,8 +18,9 @@ auth:
 
 # Mutual TLS between the pods.
 peerTls:
-  # "off", optional or required. A running release takes one step at a time.
-  mode: "off"
+  # "off", optional or required. Empty means required for a new release, while a running one keeps its mode.
+  # A running release takes one step at a time.
+  mode: ""
   # A Secret with the keys tls.crt, tls.key and ca.crt, as cert-manager writes it. Without one, the chart generates it for ten years.
   existingSecret: ""
 
@@ -46,7 +47,8 @@ service:
 # How long a pod still serves after SIGTERM, until no proxy sends it new connections.
 shutdownDelaySeconds: 5
 
-# The version of Nacos that the cluster responds as, such as "2.3" (docs/use-the-apis.md). Empty means 1.4.
+# The version of Nacos that the cluster responds as, such as "2.3" (docs/use-the-apis.md). Empty means the one
+# that it has, and 2.3 for a new release.
 # From "3.0" on, the service also has the port 8080 of the console.
 compat: ""
 
@@ -81,7 +83,9 @@ serviceMonitor:
 backup:
   enabled: false
   schedule: "0 3 * * *"
-  # false: each backup replaces latest.backup. true: each has its own file, and nothing removes old ones.
+  # How many backups are kept. The last one of a former cluster, such as one that has lost its data, is kept besides.
+  keep: 7
+  # true keeps all.
   keepAll: false
   # A claim for the files. Without one, the chart makes a claim that outlasts the release.
   existingClaim: ""

@@ -17,9 +17,19 @@ app.kubernetes.io/component: server
 {{ .Values.auth.existingSecret | default (include "tandem.name" .) | quote }}
 {{- end -}}
 
+{{/* The application.properties of the running release; empty for a new one. */}}
+{{- define "tandem.runningProperties" -}}
+{{- dig "data" "application.properties" "" (lookup "v1" "ConfigMap" .Release.Namespace (include "tandem.name" .)) -}}
+{{- end -}}
+
 {{/* The mode of TLS between members; empty if it is off. `--reuse-values` of an earlier chart leaves `peerTls` unset. */}}
 {{- define "tandem.peerTls" -}}
-{{- $mode := dig "mode" "off" (.Values.peerTls | default dict) -}}
+{{- $mode := dig "mode" "" (.Values.peerTls | default dict) -}}
+{{- if not $mode -}}
+{{- $running := include "tandem.runningProperties" . -}}
+{{- $stated := regexFind "tandem.peer.tls.mode=[a-z]+" $running | trimPrefix "tandem.peer.tls.mode=" -}}
+{{- $mode = ternary "required" (default "off" $stated) (empty $running) -}}
+{{- end -}}
 {{- ternary "" $mode (eq $mode "off") -}}
 {{- end -}}
 
@@ -39,14 +49,13 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
 {{- end -}}
 
-{{/* A container that logs in through the service and writes a backup to `file`, below the volume `backups`. */}}
+{{/* A container that logs in through the service and writes a backup into the volume `backups`, which keeps `keep` of them. */}}
 {{- define "tandem.backup" -}}
 name: backup
 {{ include "tandem.container" .root }}
-args: [backup, {{ printf "/backups/%s" .file | quote }}, --force, --home, /backups, --user, nacos,
+args: [backup, /backups, --keep, {{ int .keep | quote }}, --home, /backups, --user, nacos,
   --from, "http://{{ include "tandem.name" .root }}:{{ .root.Values.service.port }}"]
 env:
-  - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: TMPDIR, value: /backups}
   - {name: NACOS_PASSWORD, valueFrom: {secretKeyRef: {name: {{ include "tandem.secret" .root }}, key: admin-password}}}
 resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}}
@@ -80,7 +89,6 @@ tandem.shutdown-delay-secs={{ int .Values.shutdownDelaySeconds }}
 nacos.core.auth.enabled={{ .Values.auth.enabled }}
 nacos.core.auth.server.identity.key=tandem-identity
 management.endpoints.web.exposure.include=health,prometheus
-tandem.audit.dir=data/logs
 {{- with .Values.compat }}
 tandem.compat={{ . }}
 {{- end }}

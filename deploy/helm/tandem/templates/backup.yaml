@@ -18,7 +18,7 @@ spec:
           {{- include "tandem.pod" . | nindent 10 }}
           restartPolicy: Never
           containers:
-            - {{ include "tandem.backup" (dict "root" . "file" (ternary "$(POD).backup" "latest.backup" .Values.backup.keepAll)) | nindent 14 | trim }}
+            - {{ include "tandem.backup" (dict "root" . "keep" (ternary 65535 (default 7 .Values.backup.keep) .Values.backup.keepAll)) | nindent 14 | trim }}
           volumes:
             - {name: backups, persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim | default $name | quote }}}}
 {{- if not .Values.backup.existingClaim }}

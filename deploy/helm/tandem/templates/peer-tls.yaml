@@ -1,5 +1,5 @@
 {{- $name := printf "%s-peer-tls" (include "tandem.name" .) }}
-{{- $running := dig "data" "application.properties" "" (lookup "v1" "ConfigMap" .Release.Namespace (include "tandem.name" .)) }}
+{{- $running := include "tandem.runningProperties" . }}
 {{- $mode := include "tandem.peerTls" . }}
 {{- $leaps := or (and (eq $mode "required") (not (contains "tandem.peer.tls.mode=" $running))) (and (not $mode) (contains "tandem.peer.tls.mode=required" $running)) }}
 {{- if and $running $leaps (gt (int .Values.replicas) 1) }}

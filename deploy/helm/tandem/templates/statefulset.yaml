@@ -41,7 +41,9 @@ spec:
             {{- range $variable, $key := dict "NACOS_AUTH_IDENTITY_VALUE" "identity" "NACOS_AUTH_TOKEN" "token-key" "TANDEM_AUTH_PASSWORD" "admin-password" }}
             - {name: {{ $variable }}, valueFrom: {secretKeyRef: {name: {{ include "tandem.secret" $ }}, key: {{ $key }}}}}
             {{- end }}
+            {{- if hasPrefix "3." (toString .Values.compat) }}
             - {name: NACOS_AUTH_ADMIN_ENABLE, value: {{ quote .Values.auth.enabled }}}
+            {{- end }}
             {{- with .Values.database.existingSecret }}
             - {name: SPRING_DATASOURCE_PLATFORM, value: {{ $.Values.database.platform }}}
             {{- $secret := . }}

@@ -11,5 +11,5 @@ spec:
   {{- include "tandem.pod" . | nindent 2 }}
   restartPolicy: Never
   containers:
-    - {{ include "tandem.backup" (dict "root" . "file" "test.backup") | nindent 6 | trim }}
+    - {{ include "tandem.backup" (dict "root" . "keep" 1) | nindent 6 | trim }}
   volumes: [{name: backups, emptyDir: {}}]
