@@ -28,9 +28,6 @@ static ADJUSTED: AtomicI64 = AtomicI64::new(0);
 /// The last jump that was adopted, ms since the epoch.
 static JUMPED_AT: AtomicI64 = AtomicI64::new(0);
 
-/// The latest result of [`next_ms`].
-static LAST: AtomicI64 = AtomicI64::new(0);
-
 /// Now, ms since the epoch.
 pub fn now_ms() -> i64 {
     #[cfg(feature = "simulation")]
@@ -39,12 +36,6 @@ pub fn now_ms() -> i64 {
     }
     let since = i64::try_from(BEGIN.0.elapsed().as_millis()).unwrap_or(i64::MAX);
     BEGIN.1.saturating_add(since).saturating_add(ADJUSTED.load(Ordering::Relaxed))
-}
-
-/// As [`now_ms`], but later than at every earlier call since the last jump: lists with these timestamps can be put in order.
-pub fn next_ms() -> i64 {
-    let now = now_ms();
-    if LAST.fetch_max(now, Ordering::Relaxed) < now { now } else { LAST.fetch_add(1, Ordering::Relaxed) + 1 }
 }
 
 /// A time in ms since the epoch, in UTC and in a format of `strftime`. A time after the year 9999 shows as the epoch.
@@ -93,7 +84,6 @@ pub async fn watch() {
         ADJUSTED.fetch_add(step, Ordering::Relaxed);
         if step.abs() > FOLLOWED_MS {
             JUMPED_AT.store(now_ms(), Ordering::Relaxed);
-            LAST.store(0, Ordering::Relaxed);
             tracing::warn!(by_ms = step, "the system clock jumped for good: missing beats count from now on");
         } else if jump.is_none() && next.is_some() {
             tracing::warn!(by_ms = ahead_ms, "the system clock jumped: ignored unless it lasts");

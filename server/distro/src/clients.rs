@@ -3,7 +3,7 @@
 //! | message | when | request | response |
 //! |---|---|---|---|
 //! | push | at once after a change, and every second while no member pulls | the next part of the sender's own log | the revision that the receiver has |
-//! | pull | every second, when a member changes, and at the start | the revisions that the sender has | the next part of every log, with its digest and its holder's pulse |
+//! | pull | every second, when a member changes, and at the start | the revisions that the sender has | the next part of every log, with its digest and its holder's pulse; the present stamp of lists |
 //!
 //! Pushes make changes fast. Pulls do everything else: they fill a starting node part by part, find differences, show that
 //! a holder is alive, and relay holders that the sender cannot reach.
@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::{CLIENT_CHANGES, CLIENTS};
+use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics;
 use tandem_common::{clock, tasks};
 use tandem_naming::clients::{Part, Receipt, Revisions};
@@ -39,6 +40,8 @@ const SUSPENDED: Duration = Duration::from_secs(3);
 /// Pause of replication after a suspension. Clients have moved meanwhile, so their closed connections must be read first.
 const WAKING: Duration = Duration::from_secs(1);
 
+static FAR_AHEAD: Seldom = Seldom::every(Duration::from_secs(300));
+
 /// The response to a pull.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -46,6 +49,8 @@ pub struct Pulled {
     parts: Vec<Part>,
     /// Whether the responding node has itself loaded the clients of its peers.
     is_loaded: bool,
+    /// What that node would stamp a list with now.
+    stamp_ms: Option<i64>,
 }
 
 /// The state of the exchange with all peers.
@@ -80,7 +85,8 @@ impl Distro {
     pub async fn clients_beyond(&self, known: &Revisions) -> Pulled {
         self.exchange.until_awake().await;
         *self.exchange.pulled.lock() = Some(Instant::now());
-        Pulled { parts: self.clients.parts(known), is_loaded: self.exchange.is_loaded.load(Ordering::Relaxed) }
+        let (parts, is_loaded) = (self.clients.parts(known), self.exchange.is_loaded.load(Ordering::Relaxed));
+        Pulled { parts, is_loaded, stamp_ms: Some(self.registry.stamps().now()) }
     }
 
     /// Whether a peer that is up lacks own changes up to this revision.
@@ -203,7 +209,13 @@ async fn catch_up(distro: &Distro, peer: &str) -> Result<bool, PeerError> {
     let mut turn = None;
     loop {
         let body = serde_json::to_vec(&distro.clients.revisions()).unwrap_or_default();
-        let Pulled { parts, is_loaded } = distro.client.clients(peer, CLIENTS, body).await?;
+        let Pulled { parts, is_loaded, stamp_ms } = distro.client.clients(peer, CLIENTS, body).await?;
+        if stamp_ms.is_some_and(|stamp_ms| !distro.registry.stamps().follow(stamp_ms)) && FAR_AHEAD.is_due() {
+            tracing::warn!(
+                peer,
+                "that member's clock is over a minute ahead: clients that come from it ignore the lists of this node"
+            );
+        }
         let mut wants_more = false;
         for part in parts {
             let receive = || distro.clients.receive(part);

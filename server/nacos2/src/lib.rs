@@ -10,7 +10,7 @@
 //! # Layout
 //! - [`survey`]: recognises such a cluster, and says why a node cannot join it; `questions`: its requests
 //! - [`comparison`]: the differences between this node and the members; [`watch`]: the same while it runs
-//! - `protocol`: all but the Raft groups; `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too
+//! - `protocol`: all but the Raft groups; `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too; [`http2`]: the guards of both ports
 //! - `reports`: the state of members; `notices`: changed configurations; [`balance`]: their gRPC clients
 //! - `distro`: ephemeral instances; `groups`: persistent data; `instances`: the names and fields that both have
 //! - [`finish`]: turns the cluster into an ordinary one
@@ -23,6 +23,7 @@ pub mod finish;
 pub mod fuzz;
 mod groups;
 mod hessian;
+pub mod http2;
 mod instances;
 mod link;
 mod notices;

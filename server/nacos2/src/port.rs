@@ -58,7 +58,7 @@ async fn connection(protocol: &Arc<MemberProtocol>, stream: TcpStream, peer: Soc
         return Ok(());
     }
     listener::tune(&stream, SILENCE_MAX);
-    let mut http2 = h2::server::Builder::new();
+    let mut http2 = crate::http2::server();
     http2.max_concurrent_streams(STREAMS_MAX).initial_connection_window_size(WINDOW_BYTES);
     let mut connection = timeout(CALL_MAX, http2.initial_window_size(WINDOW_BYTES).handshake(stream)).await??;
     let mut calls = JoinSet::new();

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use super::changes::{Announcer, Change, Changes};
 use super::model::removals::Absent;
 use super::model::{Instance, InstanceKey, Override, Overrides, Service, ServiceId, ServiceState};
+use super::read::stamps::Stamps;
 use super::write::instances::new_service;
 
 /// Above this number, namespaces without a service are forgotten. Official Nacos remembers all, so a caller could
@@ -33,6 +34,7 @@ pub struct Registry {
     announcer: Announcer,
     /// Counts the services that were created or removed.
     names: watch::Sender<u64>,
+    stamps: Arc<Stamps>,
 }
 
 /// Every service twice: in order for lists, and by identity for everything else.
@@ -54,6 +56,11 @@ impl Registry {
     /// An empty registry.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// The clock for the stamps of its lists.
+    pub fn stamps(&self) -> &Arc<Stamps> {
+        &self.stamps
     }
 
     /// Subscribes to every change from now on.

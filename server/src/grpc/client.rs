@@ -31,7 +31,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
-use tracing::{debug, warn};
+use tracing::{debug, info, warn};
 
 use super::outbox::{Outbox, Subject};
 use super::patterns::{Pattern, Patterns};
@@ -54,6 +54,7 @@ pub(super) struct Client {
     /// The official `connectionId`: time, address and port.
     pub(super) id: SmolStr,
     peer: SocketAddr,
+    pub(super) connected: Instant,
     /// As it shares in the limits of the node.
     pub(super) asker: Asker,
     /// Shared by all clients with this address.
@@ -116,9 +117,13 @@ bean!(Setup = Setup::default();
 #[derive(Debug, Default)]
 struct Acknowledgement {
     request_id: Option<String>,
+    result_code: i32,
 }
 
-bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id);
+bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id, "resultCode" => result_code);
+
+/// The `resultCode` of a client that could not handle a message.
+const FAILED: i32 = 500;
 
 impl Client {
     pub(super) fn new(node: Arc<Node>, patterns: Arc<Patterns>, turns: Arc<Turns>, peer: SocketAddr) -> Arc<Self> {
@@ -144,6 +149,7 @@ impl Client {
             node,
             patterns,
             peer,
+            connected: Instant::now(),
             asker,
             turns,
             outbox,
@@ -165,7 +171,7 @@ impl Client {
             // Not every client sends an answer that can be read, and it is heard in any case.
             let acknowledged = jackson::read_bytes::<Acknowledgement>(&received.json).unwrap_or_default();
             if let Some(number) = acknowledged.request_id {
-                self.outbox.acknowledged(&number);
+                self.outbox.replied(&number, received.kind == "ErrorResponse" || acknowledged.result_code == FAILED);
             }
             return;
         }
@@ -273,8 +279,12 @@ impl Client {
         })
     }
 
-    /// Closes the connection.
-    pub(super) fn hang_up(&self) {
+    /// Closes the connection, and logs why. Anybody can open one without a set-up, so those get no line by default.
+    pub(super) fn hang_up(&self, why: &str) {
+        match self.about() {
+            Some(about) => info!(client = %self.id, app = about.app, "a client is disconnected: {why}"),
+            None => debug!(client = %self.id, "a connection is closed: {why}"),
+        }
         self.hung_up.cancel();
     }
 

@@ -11,7 +11,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use h2::server::SendResponse;
 use h2::{RecvStream, SendStream};
 use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
-use tracing::debug;
+use tracing::info;
 
 use super::client::Client;
 use tandem_nacos2::payload;
@@ -28,7 +28,7 @@ pub(super) async fn run(
     let mut outgoing = respond.send_response(frame::head(), false)?;
     tokio::select! {
         received = receive(&client, &mut incoming) => if let Err(Failure(_, why)) = received {
-            debug!(client = %client.id, why, "the stream of a client cannot be read");
+            info!(client = %client.id, why, "the stream of a client is ended, because it cannot be read");
         },
         sent = send(&client, &mut outgoing) => sent?,
     }

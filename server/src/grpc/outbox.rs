@@ -2,7 +2,8 @@
 //! so a slow client gets the latest state and nothing queues without bound.
 //!
 //! A message without an acknowledgement is repeated once after [`ACK_TIMEOUT`], and counts as failed after the same time
-//! again. The connection is reliable, so a client that is alive has got it.
+//! again. The connection is reliable, so a client that is alive has got it. A message at which the client fails is repeated until
+//! it succeeds, and so is a list that SDKs may have dropped for its stamp.
 //!
 //! A list for which there is no memory is postponed. Its service stays due, and the client gets the latest list later.
 //!
@@ -16,7 +17,7 @@ use std::task::{Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use indexmap::IndexMap;
+use indexmap::{IndexMap, IndexSet};
 use parking_lot::Mutex;
 use serde::Serialize;
 use tandem_common::budget::{Asker, Budget};
@@ -26,6 +27,7 @@ use tandem_naming::model::ServiceId;
 use tandem_naming::push::PushCount;
 use tandem_naming::push::connected::{Connection, ListMessage};
 use tandem_naming::push::fingerprint::{Fingerprint, LastList};
+use tandem_naming::read::stamps::Stamps;
 use tokio::time::{Instant, sleep_until};
 
 use crate::node::Node;
@@ -59,6 +61,7 @@ pub(super) struct Outbox {
     asker: Asker,
     answers: Arc<Budget>,
     count: Arc<PushCount>,
+    stamps: Arc<Stamps>,
     longest_pause: Duration,
     messages: Mutex<Messages>,
 }
@@ -67,6 +70,8 @@ pub(super) struct Outbox {
 struct Messages {
     waiting: IndexMap<Subject, Message>,
     unacknowledged: HashMap<Subject, Sent>,
+    /// Subjects whose last message the client may not have taken.
+    untaken: IndexSet<Subject>,
     /// The last list of each subscription.
     lists: HashMap<ServiceId, LastList>,
     held_until: Option<Instant>,
@@ -135,6 +140,16 @@ impl Messages {
         self.put(Subject::Service(service.clone()), Message::new(message.bytes.clone(), Some(message.number), false));
     }
 
+    /// Notes that the client is sent this list of a service.
+    fn note_list(&mut self, service: &ServiceId, list: Fingerprint) {
+        let Some(last) = self.lists.get_mut(service) else { return };
+        if !last.replace(list) {
+            self.untaken.insert(Subject::Service(service.clone()));
+        } else if !self.untaken.is_empty() {
+            self.untaken.swap_remove(&Subject::Service(service.clone()));
+        }
+    }
+
     /// The time before which a waiting message is not sent.
     fn not_before(&self, subject: &Subject, message: &Message, longest_pause: Duration) -> Option<Instant> {
         if self.is_closed || !matches!(subject, Subject::Service(_)) {
@@ -149,7 +164,7 @@ impl Messages {
         self.waiting.shift_remove(&Subject::Service(service.clone()));
         self.postponed.insert(service.clone(), bytes);
         if let Some(last) = self.lists.get_mut(service) {
-            *last = LastList::unknown();
+            last.forget(0);
         }
     }
 }
@@ -158,7 +173,8 @@ impl Outbox {
     pub(super) fn new(asker: Asker, node: &Node) -> Arc<Self> {
         let (answers, count) = (Arc::clone(&node.budgets.answers), Arc::clone(&node.pushes));
         let longest_pause = node.settings.naming.longest_push_pause.get();
-        Arc::new(Outbox { asker, answers, count, longest_pause, messages: Mutex::default() })
+        let stamps = Arc::clone(node.naming.read().stamps());
+        Arc::new(Outbox { asker, answers, count, stamps, longest_pause, messages: Mutex::default() })
     }
 
     /// The numbers of lists, and of notices about configurations, that are not sent yet.
@@ -202,10 +218,8 @@ impl Outbox {
     pub(super) fn list(&self, service: &ServiceId, is_repeated: bool, write: impl FnOnce() -> Vec<u8>) {
         let mut messages = self.messages.lock();
         let number = messages.next_number();
-        let (list, fingerprint) = Fingerprint::of(write);
-        if let Some(last) = messages.lists.get_mut(service) {
-            last.replace(fingerprint);
-        }
+        let list = write();
+        messages.note_list(service, Fingerprint::of(&list));
         let bytes = payload::write(LIST, request(number, &list_fields(&list)));
         match self.answers.take(self.asker, bytes.len()) {
             Some(share) => {
@@ -218,7 +232,7 @@ impl Outbox {
 
     /// Begins to note which list of this service the client has.
     pub(super) fn subscribed(&self, service: &ServiceId) {
-        self.messages.lock().lists.insert(service.clone(), LastList::unknown());
+        self.messages.lock().lists.entry(service.clone()).or_default().forget(0);
     }
 
     /// Writes the list of a service into a response. Some SDKs keep it in place of the pushed one, so the next push is news.
@@ -229,7 +243,7 @@ impl Outbox {
             return write();
         };
         write();
-        *last = LastList::unknown();
+        last.forget(self.stamps.now());
     }
 
     /// Sends no list for a moment. Repeated calls delay a list by at most twice that time.
@@ -273,8 +287,8 @@ impl Outbox {
         messages.waiting.len() + messages.unacknowledged.len()
     }
 
-    /// The client has acknowledged the message with this number.
-    pub(super) fn acknowledged(&self, number: &str) {
+    /// The client has replied to the message with this number.
+    pub(super) fn replied(&self, number: &str, has_failed: bool) {
         let Ok(number) = number.parse::<u64>() else { return };
         let mut messages = self.messages.lock();
         let found = messages.unacknowledged.iter().find(|(_, sent)| sent.number == number);
@@ -282,8 +296,15 @@ impl Outbox {
         if let Some(sent) = messages.unacknowledged.remove(&subject)
             && matches!(subject, Subject::Service(_))
         {
-            self.count.acknowledged(sent.at.elapsed());
+            if has_failed {
+                self.count.failed()
+            } else {
+                self.count.acknowledged(sent.at.elapsed())
+            }
             messages.acknowledges_lists = true;
+        }
+        if has_failed {
+            messages.untaken.insert(subject.clone());
         }
         if messages.waiting.contains_key(&subject) {
             messages.wake();
@@ -296,18 +317,20 @@ impl Outbox {
     /// Whether something waits for the client, for its acknowledgement or for room.
     pub(super) fn is_waiting(&self) -> bool {
         let messages = self.messages.lock();
-        !messages.unacknowledged.is_empty() || !messages.postponed.is_empty() || messages.blocked.is_some()
+        let is_unconfirmed = !messages.unacknowledged.is_empty() || !messages.untaken.is_empty();
+        is_unconfirmed || !messages.postponed.is_empty() || messages.blocked.is_some()
     }
 
-    /// Subjects to tell the client once more, because it did not acknowledge the last message about them.
-    pub(super) fn overdue(&self) -> Vec<Subject> {
-        let mut overdue = Vec::new();
-        self.messages.lock().unacknowledged.retain(|subject, sent| {
+    /// Subjects to tell the client once more, because it has not acknowledged or taken the last message about them.
+    pub(super) fn overdue(&self) -> IndexSet<Subject> {
+        let mut messages = self.messages.lock();
+        let mut overdue = std::mem::take(&mut messages.untaken);
+        messages.unacknowledged.retain(|subject, sent| {
             if sent.at.elapsed() < ACK_TIMEOUT {
                 return true;
             }
             if !sent.is_repeated {
-                overdue.push(subject.clone());
+                overdue.insert(subject.clone());
             } else if matches!(subject, Subject::Service(_)) {
                 self.count.failed();
             }
@@ -321,6 +344,7 @@ impl Outbox {
         let mut messages = self.messages.lock();
         messages.waiting.swap_remove(subject);
         messages.unacknowledged.remove(subject);
+        messages.untaken.swap_remove(subject);
         if let Subject::Service(service) = subject {
             messages.postponed.swap_remove(service);
             messages.lists.remove(service);
@@ -399,8 +423,10 @@ impl Connection for Outbox {
 
     fn offer(&self, service: &ServiceId, message: &ListMessage, list: Fingerprint) -> bool {
         let mut messages = self.messages.lock();
-        let Some(last) = messages.lists.get_mut(service).filter(|last| !last.is(list)) else { return false };
-        last.replace(list);
+        if messages.lists.get(service).is_none_or(|last| last.is(list)) {
+            return false;
+        }
+        messages.note_list(service, list);
         messages.put_list(service, message);
         true
     }

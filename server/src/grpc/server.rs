@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use h2::RecvStream;
 use h2::server::{Connection, SendResponse};
 use tandem_common::{budget, listener};
-use tandem_nacos2::payload;
+use tandem_nacos2::{http2, payload};
 use tandem_raft::transport::frame::{self, Code, Failure, PREFIX_BYTES};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -137,7 +137,7 @@ async fn begin(
 ) -> Option<Box<Connection<Portioned<tls::Stream>, Bytes>>> {
     let handshakes = async {
         let stream = tls::accept(stream, server.tls.as_ref()).await?;
-        let mut http2 = h2::server::Builder::new();
+        let mut http2 = http2::server();
         http2.max_concurrent_streams(STREAMS_MAX).header_table_size(HEADER_TABLE_BYTES);
         http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
         anyhow::Ok(Box::new(http2.handshake(intake.limit(stream)).await?))
@@ -165,10 +165,11 @@ async fn exchange(
         });
         let Some(call) = next.await else { return };
         if !calls.count(has_waited) {
-            return debug!(client = %client.id, "connection closed: too many calls at once");
+            return client.hang_up("its address has too many calls at once");
         }
         let (request, mut respond) = match call {
             Ok(call) => call,
+            Err(error) if error.is_library() => return client.hang_up(&error.to_string()),
             Err(error) => return debug!(client = %client.id, %error, "connection ended"),
         };
         let client = Arc::clone(client);

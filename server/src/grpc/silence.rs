@@ -21,7 +21,7 @@ use tandem_common::telemetry::metrics::GrpcClients;
 use tandem_common::{clock, tasks};
 use tandem_config::key::ConfigKey;
 use tokio::time::Instant;
-use tracing::{debug, warn};
+use tracing::warn;
 
 use super::client::Client;
 use super::outbox::ACK_TIMEOUT;
@@ -150,7 +150,9 @@ fn earliest_deadline(client: &Client, now: Instant) -> Instant {
 
 /// Drops the clients whose unread pushes hold the memory that others wait for. They reconnect and subscribe again.
 fn make_room(clients: &[Arc<Client>]) {
-    let dropped = clients.iter().filter(|client| client.outbox.is_stalled()).map(|client| client.hang_up()).count();
+    let stalled = clients.iter().filter(|client| client.outbox.is_stalled());
+    let dropped =
+        stalled.map(|client| client.hang_up("it does not read its pushes, and others wait for that memory")).count();
     if LACKS_ROOM.is_due() {
         warn!(dropped, "pushes wait for memory; subscribers that have stopped reading are disconnected");
     }
@@ -165,15 +167,12 @@ fn look(client: &Arc<Client>) {
     let (last_heard, asked) = client.silence();
     if client.about().is_none() {
         if last_heard.elapsed() >= limits.idle {
-            client.hang_up();
+            client.hang_up("it has not set up its connection");
         }
         return;
     }
     match asked {
-        Some(asked) if asked.elapsed() >= limits.sign_of_life => {
-            debug!(client = %client.id, "a silent client is dropped");
-            client.hang_up();
-        }
+        Some(asked) if asked.elapsed() >= limits.sign_of_life => client.hang_up("it gives no sign of life"),
         None if last_heard.elapsed() >= limits.silence => client.detect(),
         _ => {}
     }

@@ -2,30 +2,28 @@
 //!
 //! That is known for each subscriber and not for the service, because a response may have shown a state that no round has.
 
-use std::time::Instant;
-
 use twox_hash::XxHash3_64;
 
 /// The only field of a list that differs although nothing has changed.
 const TIME: &[u8] = b"\"lastRefTime\":";
 
-/// The content of a list, and when it was read.
+/// The content of a list, and its stamp.
 #[derive(Debug, Clone, Copy)]
 pub struct Fingerprint {
     hash: u64,
-    read: Instant,
+    stamp_ms: i64,
 }
 
 impl Fingerprint {
-    /// Reads a list as JSON, and returns it with its fingerprint.
-    pub fn of(read: impl FnOnce() -> Vec<u8>) -> (Vec<u8>, Self) {
-        let (read, list) = (Instant::now(), read());
+    /// The fingerprint of a list in JSON.
+    pub fn of(list: &[u8]) -> Self {
         // Metadata may have that key too, but its values are texts.
         let is_time = |text: &[u8]| text.starts_with(TIME) && text.last().is_some_and(u8::is_ascii_digit);
         let (before, time) = list.split_at(list.windows(TIME.len() + 1).rposition(is_time).unwrap_or(list.len()));
-        let after = time.iter().position(|byte| *byte == b',').and_then(|end| time.get(end..));
-        let hash = XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot(before), after.unwrap_or_default());
-        (list, Fingerprint { hash, read })
+        let (time, after) = time.split_at(time.iter().position(|byte| *byte == b',').unwrap_or(time.len()));
+        let stamp_ms = time.strip_prefix(TIME).and_then(|digits| str::from_utf8(digits).ok()?.parse().ok());
+        let hash = XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot(before), after);
+        Fingerprint { hash, stamp_ms: stamp_ms.unwrap_or(i64::MAX) }
     }
 }
 
@@ -33,13 +31,14 @@ impl Fingerprint {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct LastList {
     hash: Option<u64>,
-    read: Option<Instant>,
+    /// The latest stamp that it was sent.
+    stamp_ms: i64,
 }
 
 impl LastList {
-    /// Any list up to now.
-    pub fn unknown() -> Self {
-        LastList { hash: None, read: Some(Instant::now()) }
+    /// Notes that the subscriber may have any list up to this stamp.
+    pub fn forget(&mut self, stamp_ms: i64) {
+        *self = LastList { hash: None, stamp_ms: stamp_ms.max(self.stamp_ms) };
     }
 
     /// Whether the subscriber has this list already.
@@ -47,21 +46,21 @@ impl LastList {
         self.hash == Some(list.hash)
     }
 
-    /// Notes that the subscriber is sent this list. Only some SDKs ignore one that is older than theirs.
-    pub fn replace(&mut self, list: Fingerprint) {
-        self.hash = (self.read <= Some(list.read)).then_some(list.hash);
-        self.read = self.read.max(Some(list.read));
+    /// Notes that the subscriber is sent this list. Returns false if it is no later than an earlier one, so that some SDKs
+    /// drop it.
+    pub fn replace(&mut self, list: Fingerprint) -> bool {
+        let is_later = list.stamp_ms > self.stamp_ms;
+        *self = LastList { hash: is_later.then_some(list.hash), stamp_ms: list.stamp_ms.max(self.stamp_ms) };
+        is_later
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn fingerprint(text: &str) -> Fingerprint {
-        Fingerprint::of(|| text.into()).1
+        Fingerprint::of(text.as_bytes())
     }
 
     #[test]
@@ -75,10 +74,13 @@ mod tests {
     }
 
     #[test]
-    fn after_an_overtaken_list_every_list_is_news() {
-        let (late, mut last) = (fingerprint("late"), LastList::default());
-        let early = Fingerprint { read: late.read - Duration::from_millis(1), ..fingerprint("early") };
-        [late, early].into_iter().for_each(|list| last.replace(list));
-        assert!(!last.is(early) && !last.is(late));
+    fn after_a_list_that_is_not_later_every_list_is_news() {
+        let list = |port, time| fingerprint(&format!(r#"{{"port":{port},"lastRefTime":{time},"valid":true}}"#));
+        for time in [6, 7] {
+            let (first, second, mut last) = (list(80, 7), list(81, time), LastList::default());
+            assert_eq!([first, second].map(|list| last.replace(list)), [true, false]);
+            assert!(!last.is(first) && !last.is(second));
+            assert!(last.replace(list(81, 8)) && last.is(second));
+        }
     }
 }

@@ -260,16 +260,14 @@ impl Push {
         to: &dyn Connection,
         cache_millis: i64,
     ) -> (ListMessage, Fingerprint) {
-        let (list, fingerprint) = Fingerprint::of(|| {
-            let (mut list, query) = (JsonBuffer::new(), InfoQuery { clusters, healthy_only: false, cache_millis });
-            service_info::write(&mut list, &self.registry, id, &query);
-            list.into_bytes()
-        });
+        let (mut list, query) = (JsonBuffer::new(), InfoQuery { clusters, healthy_only: false, cache_millis });
+        service_info::write(&mut list, &self.registry, id, &query, self.registry.stamps().after_change());
+        let list = list.into_bytes();
         self.sequence += 1;
         let bytes = to.message(&list, self.sequence);
         let room = u32::try_from(bytes.len()).ok();
         let room = room.and_then(|room| Arc::clone(&self.room).try_acquire_many_owned(room).ok());
-        (ListMessage::new(bytes, self.sequence, room), fingerprint)
+        (ListMessage::new(bytes, self.sequence, room), Fingerprint::of(&list))
     }
 
     /// Whether a host may be sent further packets. Without this check, anybody could flood other hosts.
@@ -285,25 +283,16 @@ impl Push {
 
     /// The list, as the subscriber would get it in an answer.
     fn render(&self, id: &ServiceId, clusters: &str, grouped_names: bool, cache_millis: i64) -> Vec<u8> {
+        let now = self.registry.stamps().after_change();
         if self.has_later_lists {
-            return service_info::for_v1(
-                &self.registry,
-                id,
-                &InfoQuery { clusters, healthy_only: false, cache_millis },
-            );
+            let query = InfoQuery { clusters, healthy_only: false, cache_millis };
+            return service_info::for_v1(&self.registry, id, &query, now);
         }
         let Some(service) = self.registry.get(id) else {
             return listing::unknown(&id.name, clusters, cache_millis);
         };
-        let query = ListQuery {
-            clusters,
-            healthy_only: false,
-            check_only: false,
-            env: "",
-            cache_millis,
-            grouped_names,
-            now: now_ms(),
-        };
+        let query =
+            ListQuery { clusters, healthy_only: false, check_only: false, env: "", cache_millis, grouped_names, now };
         // If the service may not be listed, the official push contains only the cache time.
         listing::render(&service, &query).unwrap_or_else(|_| format!("{{\"cacheMillis\":{cache_millis}}}").into_bytes())
     }

@@ -149,8 +149,8 @@ impl Push {
         let packets = &mut round.packets[usize::from(shows_groups)];
         // Clients that invent clusters must not delay pushes to others. They can still ask for the list.
         if !packets.contains_key(&to.clusters) && made < self.lists_max {
-            let (data, list) =
-                Fingerprint::of(|| self.render(&round.service, &to.clusters, shows_groups, round.cache_millis));
+            let data = self.render(&round.service, &to.clusters, shows_groups, round.cache_millis);
+            let list = Fingerprint::of(&data);
             packets.insert(to.clusters.clone(), self.pack(&data).map(|packet| (packet, list)));
         }
         packets.get(&to.clusters).cloned().flatten()

@@ -3,7 +3,7 @@
 //! # Layout
 //! - [`Reader`]: finds services for adapters
 //! - [`listing`]: the list of instances that clients get, with the protection against too few healthy ones
-//! - [`service_info`]: the same list for clients from 2.0 on
+//! - [`service_info`]: the same list for clients from 2.0 on; [`stamps`]: the times of both
 //! - [`service_names`]: a page of the names of services
 //! - [`view`]: the order of clusters and instances, and their JSON, kept until the service changes
 //! - [`catalog`]: details of services, clusters and instances for the console
@@ -16,6 +16,7 @@ mod reader;
 pub mod service_checksum;
 pub mod service_info;
 pub mod service_names;
+pub mod stamps;
 pub mod view;
 
 pub use reader::Reader;

@@ -6,6 +6,7 @@ use smol_str::SmolStr;
 use tokio::sync::watch;
 
 use super::service_info::{self, InfoQuery};
+use super::stamps::Stamps;
 use crate::changes::Changes;
 use crate::json::JsonBuffer;
 use crate::model::{Instance, Service, ServiceId};
@@ -73,13 +74,18 @@ impl<'a> Reader<'a> {
         )
     }
 
+    /// The clock for the `lastRefTime` of lists.
+    pub fn stamps(self) -> &'a Arc<Stamps> {
+        self.0.stamps()
+    }
+
     /// Writes that list as gRPC clients get it.
     pub fn write_served(self, json: &mut JsonBuffer, id: &ServiceId, query: &InfoQuery<'_>) {
-        service_info::write(json, self.0, id, query);
+        service_info::write(json, self.0, id, query, self.stamps().now());
     }
 
     /// That list as Nacos 2.x gives it at `/v1`.
     pub fn served_at_v1(self, id: &ServiceId, query: &InfoQuery<'_>) -> Vec<u8> {
-        service_info::for_v1(self.0, id, query)
+        service_info::for_v1(self.0, id, query, self.stamps().now())
     }
 }

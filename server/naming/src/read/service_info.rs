@@ -5,7 +5,6 @@
 
 use std::collections::HashSet;
 
-use tandem_common::clock::next_ms;
 use tandem_common::java;
 
 use super::view::ServiceView;
@@ -56,22 +55,27 @@ pub(crate) fn is_protected(protection: Option<f32>, health: impl ExactSizeIterat
     protection.is_some_and(|threshold| health.filter(|healthy| *healthy).count() as f32 / count as f32 <= threshold)
 }
 
-/// Writes the list. An unknown service has no instances.
-pub fn write(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, query: &InfoQuery<'_>) {
-    write_named(json, registry, id, validate::name_of(&id.name), query);
+/// Writes the list. An unknown service has no instances. The stamp is taken before the instances are read, so the list with the
+/// latest one contains the last change.
+pub fn write(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, query: &InfoQuery<'_>, stamp_ms: i64) {
+    write_named(json, registry, id, validate::name_of(&id.name), query, stamp_ms);
 }
 
 /// The list as Nacos 2.x gives it to clients of 1.x, which expect the group in the name.
-pub(crate) fn for_v1(registry: &Registry, id: &ServiceId, query: &InfoQuery<'_>) -> Vec<u8> {
+pub(crate) fn for_v1(registry: &Registry, id: &ServiceId, query: &InfoQuery<'_>, stamp_ms: i64) -> Vec<u8> {
     let mut json = JsonBuffer::new();
-    write_named(&mut json, registry, id, &id.name, query);
+    write_named(&mut json, registry, id, &id.name, query, stamp_ms);
     json.into_bytes()
 }
 
-fn write_named(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, name: &str, query: &InfoQuery<'_>) {
-    // Clients ignore a list that is older than the one they have. The time is taken before the instances are read, so
-    // the list with the latest time contains the last change.
-    let now = next_ms();
+fn write_named(
+    json: &mut JsonBuffer,
+    registry: &Registry,
+    id: &ServiceId,
+    name: &str,
+    query: &InfoQuery<'_>,
+    stamp_ms: i64,
+) {
     let view = registry.get(id).map(|service| service.view()).filter(|view| view.enabled);
     json.raw("{\"name\":").string(name);
     json.raw(",\"groupName\":").string(validate::group_of(&id.name));
@@ -84,7 +88,9 @@ fn write_named(json: &mut JsonBuffer, registry: &Registry, id: &ServiceId, name:
             false
         }
     };
-    json.raw(",\"lastRefTime\":").int(now).raw(",\"checksum\":\"\",\"allIPs\":false,\"reachProtectionThreshold\":");
+    json.raw(",\"lastRefTime\":")
+        .int(stamp_ms)
+        .raw(",\"checksum\":\"\",\"allIPs\":false,\"reachProtectionThreshold\":");
     json.bool(protected).raw(",\"valid\":true}");
 }
 

@@ -180,6 +180,12 @@ impl Client {
         self.to_stream.as_ref().unwrap().send(payload("NotifySubscriberResponse", &answer, &HashMap::new())).unwrap();
     }
 
+    /// Replies to a push as a client whose handler has failed.
+    pub(crate) fn fail_at(&self, push: &Value) {
+        let answer = json!({"resultCode": 500, "errorCode": 500, "requestId": push["requestId"]});
+        self.to_stream.as_ref().unwrap().send(payload("ErrorResponse", &answer, &HashMap::new())).unwrap();
+    }
+
     /// Whether the server has sent a message of this type since the last look.
     pub(crate) fn was_told(&mut self, kind: &str) -> bool {
         std::iter::from_fn(|| self.from_stream.try_recv().ok()).any(|(found, _)| found == kind)

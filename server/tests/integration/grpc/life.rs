@@ -194,6 +194,22 @@ async fn a_push_without_acknowledgement_is_repeated() {
     assert!(first.elapsed() > Duration::from_secs(4), "repeated too early");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_push_at_which_the_client_fails_is_repeated_until_it_succeeds() {
+    let server = server(|_| {}).await;
+    let mut consumer = Client::connect(port(&server)).await;
+    consumer.set_up(json!({"abilityTable": {}}), false).await;
+    consumer.told("SetupAckRequest").await;
+    consumer.done("SubscribeServiceRequest", subscription("shop")).await;
+    let mut stamps = Vec::new();
+    for _ in 0..3 {
+        let push = consumer.told("NotifySubscriberRequest").await;
+        consumer.fail_at(&push);
+        stamps.push(push["serviceInfo"]["lastRefTime"].as_i64().unwrap());
+    }
+    assert!(stamps.is_sorted_by(|earlier, later| earlier < later), "{stamps:?}");
+}
+
 #[tokio::test]
 async fn a_request_that_is_not_offered_gets_no_error_response() {
     let server = server(|_| {}).await;
