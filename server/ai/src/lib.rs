@@ -6,11 +6,12 @@
 //!
 //! # Layout
 //! - [`mcp`], [`agent`]: the two registries
-//! - `documents`: reads and writes their configurations; `names`: finds summaries; [`json`]: their form
+//! - `documents`: reads their configurations; `change`: writes them; `names`: finds summaries; [`json`]: their form
 //! - [`error`]: the official codes
 //! - here: what both registries share
 
 pub mod agent;
+mod change;
 mod documents;
 pub mod error;
 pub mod json;

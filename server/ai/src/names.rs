@@ -1,18 +1,18 @@
 //! Finds summaries by the names in them. Every client polls its MCP servers by name, so that must not reach the database.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde::Deserialize;
 use tandem_auth::resource::{self, Action, Kind};
-use tandem_config::cache::Cache;
+use tandem_config::cache::{Cache, Followed};
 use tandem_config::key::ConfigKey;
 use tandem_database::page::Page;
 use tokio::sync::Mutex;
 
 use crate::documents::{self, Document};
 use crate::error::{INVALID, Result};
-use crate::{Registries, agent, json, mcp};
+use crate::{Registries, agent, mcp};
 
 /// Maximum bytes of the summaries on a page.
 const PAGE_BYTES_MAX: usize = 32 << 20;
@@ -21,30 +21,46 @@ const PAGE_BYTES_MAX: usize = 32 << 20;
 #[derive(Debug, Default)]
 pub struct NameIndex(Mutex<Summaries>);
 
+/// By namespace and group.
+type Summaries = HashMap<[String; 2], Names>;
+
+/// The summaries of one registry in one namespace.
 #[derive(Debug, Default)]
-struct Summaries {
-    /// The revision of the names of all configurations at which they were collected.
-    revision: Option<u64>,
-    /// By namespace and group.
-    entries: HashMap<[String; 2], Vec<Entry>>,
+struct Names {
+    by_key: HashMap<ConfigKey, Arc<str>>,
+    by_name: BTreeSet<(Arc<str>, ConfigKey)>,
+    /// Those that have changed since they were read.
+    unread: BTreeSet<ConfigKey>,
 }
 
-impl Summaries {
-    fn follow(&mut self, cache: &Cache) {
-        let revision = Some(*cache.names_revision().borrow());
-        if self.revision != revision {
-            *self = Summaries { revision, entries: collect(cache.keys()) };
+impl Names {
+    /// Notes the name in a summary. It is empty if there is no such summary.
+    fn set(&mut self, key: ConfigKey, name: Arc<str>) {
+        self.unread.remove(&key);
+        if let Some(former) = self.by_key.remove(&key) {
+            self.by_name.remove(&(former, key.clone()));
+        }
+        if !name.is_empty() {
+            self.by_name.insert((Arc::clone(&name), key.clone()));
+            self.by_key.insert(key, name);
         }
     }
 }
 
-#[derive(Debug)]
-struct Entry {
-    key: ConfigKey,
-    /// Of the content that had this name.
-    md5: Option<Arc<str>>,
-    /// Empty if the content is no summary.
-    name: Arc<str>,
+fn follow(summaries: &mut Summaries, cache: &Cache) {
+    let Followed { keys, is_all } = cache.changed_in(&[mcp::Summary::GROUP, agent::Summary::GROUP]);
+    if is_all {
+        summaries.clear();
+    }
+    for key in keys {
+        let [_, group, tenant] = key.parts();
+        let names = summaries.entry([tenant, group]).or_default();
+        if cache.get(&key).is_some() {
+            names.unread.insert(key);
+        } else {
+            names.set(key, Arc::default());
+        }
+    }
 }
 
 #[derive(Default, Deserialize)]
@@ -69,47 +85,54 @@ impl<'a> Listing<'a> {
     }
 }
 
-fn collect(keys: Vec<ConfigKey>) -> HashMap<[String; 2], Vec<Entry>> {
-    let mut entries = HashMap::<_, Vec<_>>::new();
-    let is_summary =
-        |key: &ConfigKey| matches!(key.as_str().split('+').nth(1), Some(mcp::Summary::GROUP | agent::Summary::GROUP));
-    for key in keys.into_iter().filter(is_summary) {
-        let [_, group, tenant] = key.parts();
-        entries.entry([tenant, group]).or_default().push(Entry { key, md5: None, name: Arc::default() });
-    }
-    entries
-}
-
 impl Registries<'_> {
     /// Whether another namespace has a summary with this data id.
     pub(crate) async fn exists_elsewhere<T: Document>(self, data_id: &str) -> bool {
         let (mut summaries, cache) = (self.names.0.lock().await, &self.configs.cache);
-        summaries.follow(cache);
-        let mut others = summaries.entries.keys().filter(|[tenant, _]| tenant != self.tenant);
+        follow(&mut summaries, cache);
+        let mut others = summaries.keys().filter(|[tenant, _]| tenant != self.tenant);
         others.any(|[tenant, _]| cache.get(&ConfigKey::new(data_id, T::GROUP, tenant)).is_some())
     }
 
-    /// The summaries of a registry with wanted names, in the order of those names.
-    pub(crate) async fn named<T: Document>(self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<ConfigKey>> {
-        let (mut summaries, cache) = (self.names.0.lock().await, &self.configs.cache);
-        summaries.follow(cache);
-        let mut found = Vec::new();
-        for entry in summaries.entries.get_mut(&[self.tenant, T::GROUP].map(str::to_owned)).into_iter().flatten() {
-            if cache.get(&entry.key).and_then(|item| Some(Arc::clone(&item.formal.as_ref()?.md5))) != entry.md5 {
-                let (content, md5) = self.content(&entry.key).await?.unzip();
-                let named: Named = content.and_then(|content| json::parse(&content).ok()).unwrap_or_default();
-                (entry.md5, entry.name) = (md5, named.name.into());
-            }
-            if !entry.name.is_empty() && is_wanted(&entry.name) {
-                found.push((Arc::clone(&entry.name), entry.key.clone()));
-            }
+    /// Looks at the summaries of a registry by their names.
+    async fn with_names<T: Document, R: Default>(
+        self,
+        look: impl FnOnce(&BTreeSet<(Arc<str>, ConfigKey)>) -> R,
+    ) -> Result<R> {
+        let mut summaries = self.names.0.lock().await;
+        follow(&mut summaries, &self.configs.cache);
+        let Some(names) = summaries.get_mut(&[self.tenant, T::GROUP].map(str::to_owned)) else {
+            return Ok(R::default());
+        };
+        while let Some(key) = names.unread.first().cloned() {
+            let content = self.content(&key).await?;
+            let named: Named =
+                content.and_then(|(content, _)| serde_json::from_slice(&content).ok()).unwrap_or_default();
+            names.set(key, named.name.into());
         }
-        found.sort();
-        Ok(found.into_iter().map(|(_, key)| key).collect())
+        Ok(look(&names.by_name))
     }
 
-    /// A page of the summaries that the user may read.
-    pub(crate) async fn list<T: Document>(self, Listing { name, is_part, page, size }: Listing<'_>) -> Result<Page<T>> {
+    /// The summary with this name.
+    pub(crate) async fn named<T: Document>(self, name: &str) -> Result<Option<ConfigKey>> {
+        let least = (Arc::from(name), ConfigKey::of_text(""));
+        self.with_names::<T, _>(|all| {
+            all.range(least..).next().filter(|(known, _)| **known == *name).map(|(_, key)| key.clone())
+        })
+        .await
+    }
+
+    /// The summaries with wanted names, in the order of those names.
+    pub(crate) async fn all_named<T: Document>(self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<ConfigKey>> {
+        self.with_names::<T, _>(|all| {
+            all.iter().filter(|(name, _)| is_wanted(name)).map(|(_, key)| key.clone()).collect()
+        })
+        .await
+    }
+
+    /// A page of the summaries that the user may read. Each becomes a row at once, because it can take many times its bytes.
+    pub(crate) async fn list<T: Document, R>(self, listing: Listing<'_>, row: impl Fn(T) -> R) -> Result<Page<R>> {
+        let Listing { name, is_part, page, size } = listing;
         self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), Action::Read))?;
         let pattern = format!("*{name}*");
         let is_wanted = |known: &str| {
@@ -117,7 +140,7 @@ impl Registries<'_> {
                 && self.user.is_none_or(|user| user.may(&resource::of_ai(self.tenant, known), Action::Read))
         };
         let Page { total_count, page_number, pages_available, page_items: keys } =
-            Page::of(self.named::<T>(is_wanted).await?, page, size);
+            Page::of(self.all_named::<T>(is_wanted).await?, page, size);
         let (_turn, mut page_items, mut bytes) = (self.configs.lists.acquire().await, Vec::new(), 0);
         for key in &keys {
             let Some((content, _)) = self.content(key).await? else { continue };
@@ -126,7 +149,7 @@ impl Registries<'_> {
                 return Err(INVALID.because(format!("a page has at most {} MiB: ask for less", PAGE_BYTES_MAX >> 20)));
             }
             // One damaged summary must not hide the others.
-            page_items.extend(documents::parsed(key, &content).ok());
+            page_items.extend(documents::parsed(key, &content).ok().map(&row));
         }
         Ok(Page { total_count, page_number, pages_available, page_items })
     }

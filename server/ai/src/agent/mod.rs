@@ -57,8 +57,8 @@ impl Registries<'_> {
     ///
     /// # Errors
     /// Without any permission in the namespace.
-    pub async fn agents(self, listing: Listing<'_>) -> Result<Page<Summary>> {
-        self.list(listing).await
+    pub async fn agents<R>(self, listing: Listing<'_>, row: impl Fn(Summary) -> R) -> Result<Page<R>> {
+        self.list(listing, row).await
     }
 
     /// The summary of an agent.
@@ -80,7 +80,8 @@ impl Registries<'_> {
         let latest = summary.version_details.iter().find(|known| known.latest).map(|known| known.version.as_str());
         let no_latest = || NO_AGENT_VERSION.because(format!("Agent {name} latest version not found"));
         let version = if version.is_empty() { latest.ok_or_else(no_latest)? } else { version };
-        let detail = self.read::<Detail>(&card_id(name, version)).await?.filter(|it| it.card.profile.name == name);
+        let detail = self.read_listed::<Detail>(&card_id(name, version), summary.has_version(version)).await?;
+        let detail = detail.filter(|it| it.card.profile.name == name);
         let mut detail =
             detail.ok_or_else(|| NO_AGENT_VERSION.because(format!("Agent {name} version {version} not found.")))?;
         let registration_type =

@@ -2,14 +2,16 @@
 //!
 //! # Layout
 //! - `model`: the documents; here: reads; `write`: creates, changes and deletes servers
-//! - `endpoints`: the services behind them
+//! - `services`: the services behind them; `endpoints`: the addresses in those
 
 mod endpoints;
 mod model;
+mod services;
 mod write;
 
 use tandem_auth::resource::{Action, Kind};
 use tandem_common::compat::Parameter;
+use tandem_config::key::ConfigKey;
 use tandem_database::page::Page;
 
 use self::model::StoredServer;
@@ -22,6 +24,11 @@ const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
 fn summary_id(id: &str) -> String {
     format!("{id}{SUMMARY_SUFFIX}")
+}
+
+fn id_in(summary: &ConfigKey) -> String {
+    let [data_id, ..] = summary.parts();
+    data_id.trim_end_matches(SUMMARY_SUFFIX).to_owned()
 }
 
 fn server_id(id: &str, version: &str) -> String {
@@ -49,25 +56,23 @@ impl Registries<'_> {
     ///
     /// # Errors
     /// Without any permission in the namespace.
-    pub async fn mcp_servers(self, listing: Listing<'_>) -> Result<Page<Summary>> {
-        Ok(self.list(listing).await?.map(|mut summary: Summary| {
+    pub async fn mcp_servers<R>(self, listing: Listing<'_>, row: impl Fn(Summary) -> R) -> Result<Page<R>> {
+        self.list(listing, |mut summary: Summary| {
             summary.mark_latest();
             summary.server.version_detail =
                 summary.version_details.iter().find(|it| it.is_latest == Some(true)).cloned();
             summary.server.version.clone_from(&summary.latest_published_version);
-            summary
-        }))
+            row(summary)
+        })
+        .await
     }
 
     /// The summary of the server with this id, or without one of that with this name. The permission is checked on the stored name.
     async fn find_server(self, id: &str, name: &str, action: Action) -> Result<Option<Summary>> {
         let id = if id.is_empty() {
             self.permit(name, action)?;
-            let Some(key) = self.named::<Summary>(|known| known == name).await?.into_iter().next() else {
-                return Ok(None);
-            };
-            let [data_id, ..] = key.parts();
-            data_id.trim_end_matches(SUMMARY_SUFFIX).to_owned()
+            let Some(key) = self.named::<Summary>(name).await? else { return Ok(None) };
+            id_in(&key)
         } else {
             self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), action))?;
             id.to_owned()
@@ -91,8 +96,8 @@ impl Registries<'_> {
     async fn stored_server(self, summary: &Summary, version: &str) -> Result<(String, StoredServer)> {
         let (id, last) = (&summary.server.id, summary.version_details.last());
         let version = if version.is_empty() { last.map_or("", |last| &last.version) } else { version };
-        let stored = self.read(&server_id(id, version)).await?.ok_or_else(|| unknown_version(id, version))?;
-        Ok((version.to_owned(), stored))
+        let stored = self.read_listed(&server_id(id, version), summary.has_version(version)).await?;
+        Ok((version.to_owned(), stored.ok_or_else(|| unknown_version(id, version))?))
     }
 
     /// A version of the server with this id, or without one of that with this name.
@@ -103,17 +108,18 @@ impl Registries<'_> {
         self.naming.check_parameter(Parameter::McpName, name)?;
         let mut summary =
             self.find_server(id, name, Action::Read).await?.ok_or_else(|| self.unknown_server(id, name))?;
-        let (version, StoredServer { mut server, tools_description_ref }) =
+        let (version, StoredServer { mut server, tools_description_ref, pending, .. }) =
             self.stored_server(&summary, version).await?;
         summary.mark_latest();
         server.version_detail.get_or_insert_default().is_latest =
             Some(summary.latest_published_version.as_ref() == Some(&version));
         server.version = Some(version);
         let tool_spec = match tools_description_ref {
-            Some(data_id) => self.read(&data_id).await?,
+            Some(data_id) => self.read_listed(&data_id, true).await?,
             None => None,
         };
-        let (backend_endpoints, frontend_endpoints) = (!server.is_local()).then(|| self.endpoints_of(&server)).unzip();
+        let (backend_endpoints, frontend_endpoints) =
+            (!server.is_local()).then(|| self.endpoints_of(&server, &pending)).transpose()?.unzip();
         let (all_versions, namespace_id) = (summary.version_details, self.namespace().to_owned());
         Ok(Detail { server, backend_endpoints, frontend_endpoints, tool_spec, all_versions, namespace_id })
     }

@@ -212,8 +212,20 @@ impl Document for Summary {
     const GROUP: &'static str = "mcp-server-versions";
 
     fn tags(name: &str) -> String {
-        format!("{TAG},mcpServerName={name}")
+        format!("{TAG},{}", name_tag(name))
     }
+}
+
+/// The tag of the summary with this name.
+pub(super) fn name_tag(name: &str) -> String {
+    format!("mcpServerName={name}")
+}
+
+/// A fixed address of a server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Address {
+    pub(super) ip: String,
+    pub(super) port: i32,
 }
 
 /// `McpServerStorageInfo`.
@@ -223,6 +235,12 @@ pub(super) struct StoredServer {
     #[serde(flatten)]
     pub(super) server: Server,
     pub(super) tools_description_ref: Option<String>,
+    /// Whether its service is its own, although that lacks the usual name. Official nodes ignore this field and the next.
+    #[serde(default, rename = "tandemOwnsService", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) owns_unusual_service: bool,
+    /// Fixed addresses that its service may not have yet.
+    #[serde(default, rename = "tandemPending", skip_serializing_if = "Vec::is_empty")]
+    pub(super) pending: Vec<Address>,
 }
 
 impl Document for StoredServer {

@@ -1,20 +1,18 @@
-//! Creates, changes and deletes MCP servers. A write has several steps. All of them are validated first, and a write that was
-//! interrupted is completed by repeating it.
+//! Creates, changes and deletes MCP servers. A write that has failed is whole or absent, and is completed by repeating it.
 
 use serde::Deserialize;
 use tandem_auth::resource::Action;
 use tandem_common::compat::Parameter;
-use tandem_config::publish::Publication;
 use tandem_config::releases::md5;
 use tandem_config::store::search::Search;
 use tandem_config::store::write::Source;
 
-use super::endpoints::Backend;
-use super::model::{Capability, EndpointSpec, Server, StoredServer, Summary, Tools, Version};
+use super::model::{Capability, EndpointSpec, Server, StoredServer, Summary, Tools, Version, name_tag};
 use super::{server_id, summary_id, tools_id, unknown_version};
+use crate::change::Change;
 use crate::documents::Document as _;
 use crate::error::{AiError, CONFLICT, INVALID, MISSING, Result, VERSION_EXISTS};
-use crate::{Registries, check_room, date_of};
+use crate::{Registries, check_room, date_of, endpoint_service};
 
 /// A version of a server, as its publisher sends it.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -25,16 +23,21 @@ pub struct Release {
     /// Its tools.
     #[serde(rename = "toolSpecification")]
     pub tools: Option<Tools>,
+    /// Whether a version loses its tools if this release has none. Otherwise it keeps them.
+    #[serde(skip)]
+    pub clears_tools: bool,
     /// Where it runs. A remote server without this gets a service at which its clients register.
     #[serde(rename = "endpointSpecification")]
     pub endpoint: Option<EndpointSpec>,
 }
 
-/// The validated writes of a version.
-struct Plan {
-    server: Server,
-    backend: Option<Backend>,
-    publications: Vec<Publication>,
+/// What a write of a version expects of its server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Intent {
+    Create,
+    Update,
+    /// Either, but the version must be new.
+    Release,
 }
 
 impl Server {
@@ -51,6 +54,26 @@ impl Server {
 }
 
 impl Summary {
+    /// The summary after the write of a version. The first one is always published.
+    fn with(known: Option<Self>, version: &str, server: &Server, is_published: bool, date: &str) -> Self {
+        let Some(mut summary) = known else {
+            let mut first =
+                Summary { version_details: server.version_detail.iter().cloned().collect(), ..Summary::default() };
+            first.publish(version, server);
+            return first;
+        };
+        if !summary.has_version(version) {
+            summary.version_details.push(Version { version: version.to_owned(), ..Version::default() });
+        }
+        if is_published {
+            summary.publish(version, server);
+            summary.mark_latest();
+            let published = summary.version_details.iter_mut().filter(|known| known.version == version);
+            published.for_each(|known| known.release_date = Some(date.to_owned()));
+        }
+        summary
+    }
+
     /// Makes a version the one that lists show.
     fn publish(&mut self, version: &str, server: &Server) {
         let Server { id, name, protocol, front_protocol, description, repository, enabled, capabilities, .. } =
@@ -78,6 +101,10 @@ fn name_taken(name: &str) -> AiError {
     CONFLICT.because(format!("mcp server `{name}` has existed, please update it rather than create."))
 }
 
+fn version_exists(name: &str, version: &str) -> AiError {
+    VERSION_EXISTS.because(format!("Mcp Server {name} and target version {version} already exist, do not do release"))
+}
+
 impl Registries<'_> {
     /// As `find_server`. The database also knows the servers that other nodes have just created.
     async fn find_to_change(self, id: &str, name: &str) -> Result<Option<Summary>> {
@@ -92,121 +119,160 @@ impl Registries<'_> {
         self.find_server(id, name, Action::Write).await
     }
 
-    /// The id for a new server. It follows from the name, so that simultaneous creations meet at one summary.
-    async fn new_id(self, name: &str) -> Result<String> {
-        let mut hash = md5(format!("{}/{name}", self.tenant).as_bytes());
-        loop {
-            let id = [&hash[..8], &hash[8..12], &hash[12..16], &hash[16..20], &hash[20..]].join("-");
-            match self.read_latest::<Summary>(&summary_id(&id)).await? {
-                // A renamed server keeps its id.
-                Some(summary) if summary.server.name != name => hash = md5(hash.as_bytes()),
-                _ => return Ok(id),
-            }
-        }
-    }
-
-    fn plan(self, Release { mut server, tools, endpoint }: Release, version: &str) -> Result<Plan> {
-        let backend = self.plan_endpoints(&mut server, version, endpoint)?;
-        server.capabilities = Some(tools.iter().map(|_| Capability::Tool).collect());
-        let (id, name, mut publications) = (&server.id, &server.name, Vec::new());
-        let stored = StoredServer {
-            server: server.clone(),
-            tools_description_ref: tools.as_ref().map(|_| tools_id(id, version)),
+    /// As `find_to_change`, and the summary is that which the change is based on.
+    async fn summary_in(self, change: &mut Change<'_>, id: &str, name: &str) -> Result<Option<Summary>> {
+        let Some(Summary { server: Server { id, .. }, .. }) = self.find_to_change(id, name).await? else {
+            return Ok(None);
         };
-        publications.extend(tools.map(|tools| self.publication(&tools_id(id, version), name, &tools)).transpose()?);
-        publications.push(self.publication(&server_id(id, version), name, &stored)?);
-        // The tags of a summary limit the name.
-        self.publication(&summary_id(id), name, &Summary::default())?;
-        Ok(Plan { server, backend, publications })
+        let Some(mut summary) = change.read::<Summary>(&summary_id(&id)).await? else { return Ok(None) };
+        self.permit(&summary.server.name, Action::Write)?;
+        summary.server.id = id;
+        Ok(Some(summary))
     }
 
-    async fn carry_out(self, plan: &Plan, source: &Source) -> Result<()> {
-        if let Some(backend) = &plan.backend {
-            self.register_backend(backend).await?;
-        }
-        for publication in &plan.publications {
-            self.configs.publish(publication, source).await?;
-        }
-        Ok(())
-    }
-
-    /// Creates a server with its first version, and returns its id.
-    ///
-    /// # Errors
-    /// If its name or id is in use, the release is invalid, and without the permission.
-    pub async fn create_mcp_server(self, mut release: Release, source: &Source) -> Result<String> {
-        let (name, server) = (release.server.name.clone(), &mut release.server);
+    /// The id for a new server. Unless its publisher has chosen one, it follows from the name. `None` if another change has just
+    /// created this server.
+    async fn new_id(self, change: &mut Change<'_>, Server { id, name, .. }: &Server) -> Result<Option<String>> {
         if name.trim().is_empty() {
             return Err(MISSING.because("Required parameter 'serverSpecification.name' type String is not present"));
         }
-        if self.find_to_change("", &name).await?.is_some() {
-            return Err(name_taken(&name));
-        }
-        let version = server.settle_version()?;
-        server.version_detail.get_or_insert_default().release_date = Some(date_of(source));
-        let id_taken = || INVALID.because("parameter `serverSpecification.id` conflict with exist mcp server id");
-        if server.id.is_empty() {
-            server.id = self.new_id(&name).await?;
-        } else if !is_uuid(&server.id) {
+        self.permit(name, Action::Write)?;
+        if !id.is_empty() && !is_uuid(id) {
             return Err(INVALID
                 .because("parameter `serverSpecification.id` is not match uuid pattern,  must obey uuid pattern"));
-        } else if self.exists_elsewhere::<Summary>(&summary_id(&server.id)).await {
-            // Official members have one index of ids for all namespaces.
+        }
+        let id_taken = || INVALID.because("parameter `serverSpecification.id` conflict with exist mcp server id");
+        // Official members have one index of ids for all namespaces.
+        if !id.is_empty() && self.exists_elsewhere::<Summary>(&summary_id(id)).await {
             return Err(id_taken());
         }
-        let plan = self.plan(release, &version)?;
-        // The summary comes first: it decides who has the id.
-        self.change(&summary_id(&plan.server.id), source, |present: Option<Summary>| match present {
-            Some(present) if present.server.name == name => Err(name_taken(&name)),
-            Some(_) => Err(id_taken()),
-            None => {
-                let version_details = plan.server.version_detail.iter().cloned().collect();
-                let mut summary = Summary { version_details, ..Summary::default() };
-                summary.publish(&version, &plan.server);
-                Ok((name.clone(), summary))
+        let mut hash = md5(format!("{}/{name}", self.tenant).as_bytes());
+        loop {
+            let derived = [&hash[..8], &hash[8..12], &hash[12..16], &hash[16..20], &hash[20..]].join("-");
+            let candidate = if id.is_empty() { derived } else { id.clone() };
+            match change.read::<Summary>(&summary_id(&candidate)).await? {
+                None => return Ok(Some(candidate)),
+                Some(summary) if summary.server.name == *name => return Ok(None),
+                Some(_) if !id.is_empty() => return Err(id_taken()),
+                // A renamed server keeps its id.
+                Some(_) => hash = md5(hash.as_bytes()),
             }
-        })
-        .await?;
-        self.carry_out(&plan, source).await?;
-        Ok(plan.server.id)
+        }
     }
 
-    /// Adds a version to the server with the release's id or name, or replaces one. A published version may rename the server.
-    ///
-    /// # Errors
-    /// If the server is unknown, the release is invalid, and without the permission for both names.
-    pub async fn update_mcp_server(self, mut release: Release, is_published: bool, source: &Source) -> Result<()> {
-        let (server, date) = (&mut release.server, date_of(source));
-        let version = server.settle_version()?;
-        let known = self.find_to_change(&server.id, &server.name).await?;
-        let known = known.ok_or_else(|| self.unknown_server(&server.id, &server.name))?;
+    /// Adds the documents of a version to a change, and returns its specification.
+    async fn plan_version(self, change: &mut Change<'_>, release: Release, version: &str) -> Result<Server> {
+        let Release { server, tools, clears_tools, endpoint } = release;
+        endpoint_service(&server.name, version)?;
+        let (name, data_id, tools_id) =
+            (server.name.clone(), server_id(&server.id, version), tools_id(&server.id, version));
+        // A damaged document is replaced.
+        let former = change.read::<StoredServer>(&data_id).await.ok().flatten();
+        let kept_tools = former.as_ref().and_then(|it| it.tools_description_ref.clone()).filter(|_| !clears_tools);
+        let tools_description_ref = tools.as_ref().map(|_| tools_id.clone()).or(kept_tools);
+        let capabilities = Some(tools_description_ref.iter().map(|_| Capability::Tool).collect());
+        let server = Server { capabilities, ..server };
+        let mut stored =
+            StoredServer { server, tools_description_ref, owns_unusual_service: false, pending: Vec::new() };
+        if !stored.server.is_local() {
+            self.plan_endpoints(&mut stored, version, endpoint.as_ref(), former.as_ref()).await?;
+        }
+        match tools {
+            Some(tools) => change.put(&tools_id, &name, &tools).await?,
+            None if clears_tools => change.remove::<Tools>(&tools_id).await?,
+            None => {}
+        }
+        change.put(&data_id, &name, &stored).await?;
+        Ok(stored.server)
+    }
+
+    /// Writes a version, and returns the id of its server.
+    async fn store_version(
+        self,
+        intent: Intent,
+        mut asked: Release,
+        is_published: bool,
+        source: &Source,
+    ) -> Result<String> {
+        let (version, mut change) = (asked.server.settle_version()?, Change::new(self, source));
+        loop {
+            let mut release = asked.clone();
+            let server = &mut release.server;
+            let known = match intent {
+                Intent::Create => self.summary_in(&mut change, "", &server.name).await?,
+                Intent::Update => self.summary_in(&mut change, &server.id, &server.name).await?,
+                // The replicas of an application may each choose an id.
+                Intent::Release => match self.summary_in(&mut change, &server.id, &server.name).await? {
+                    None => self.summary_in(&mut change, "", &server.name).await?,
+                    known => known,
+                },
+            };
+            match (intent, &known) {
+                (Intent::Update, None) => return Err(self.unknown_server(&server.id, &server.name)),
+                (_, None) => {
+                    let Some(id) = self.new_id(&mut change, server).await? else {
+                        change.begin_again().await?;
+                        continue;
+                    };
+                    server.id = id;
+                    server.version_detail.get_or_insert_default().release_date = Some(date_of(source));
+                }
+                (_, Some(known)) => {
+                    let Server { id, name, .. } = &known.server;
+                    let is_listed = known.has_version(&version);
+                    let is_whole =
+                        is_listed && !matches!(change.read::<StoredServer>(&server_id(id, &version)).await, Ok(None));
+                    if intent != Intent::Update && is_whole {
+                        // This may repeat a request that has failed after its transaction.
+                        self.register_pending(id, &version, source).await?;
+                    }
+                    match intent {
+                        Intent::Create if is_whole || !is_listed => return Err(name_taken(name)),
+                        Intent::Release if is_whole => return Err(version_exists(name, &version)),
+                        _ => self.continue_server(server, known, &version).await?,
+                    }
+                }
+            }
+            let server = self.plan_version(&mut change, release, &version).await?;
+            let former_name = known.as_ref().map(|known| known.server.name.clone());
+            let summary = Summary::with(known, &version, &server, is_published, &date_of(source));
+            let name = &summary.server.name;
+            change.put(&summary_id(&server.id), name, &summary).await?;
+            if former_name.as_ref() != Some(name) {
+                change.claim(name_tag(name));
+            }
+            if change.commit().await? {
+                self.register_pending(&server.id, &version, source).await?;
+                return Ok(server.id);
+            }
+        }
+    }
+
+    /// Makes a specification one of a known server.
+    async fn continue_server(self, server: &mut Server, known: &Summary, version: &str) -> Result<()> {
         server.id.clone_from(&known.server.id);
         if server.name.trim().is_empty() {
             server.name.clone_from(&known.server.name);
         } else if server.name != known.server.name && self.find_to_change("", &server.name).await?.is_some() {
             return Err(name_taken(&server.name));
         }
-        if !known.has_version(&version) {
-            check_room(known.version_details.len())?;
-        }
-        // The summary comes last: readers must find each version that it lists.
-        let plan = self.plan(release, &version)?;
-        self.carry_out(&plan, source).await?;
-        let Server { id, name, .. } = &plan.server;
-        self.change(&summary_id(id), source, |present: Option<Summary>| {
-            let mut summary = present.ok_or_else(|| self.unknown_server(id, name))?;
-            if !summary.has_version(&version) {
-                summary.version_details.push(Version { version: version.clone(), ..Version::default() });
-            }
-            if is_published {
-                summary.publish(&version, &plan.server);
-                summary.mark_latest();
-                let published = summary.version_details.iter_mut().filter(|known| known.version == version);
-                published.for_each(|known| known.release_date = Some(date.clone()));
-            }
-            Ok((summary.server.name.clone(), summary))
-        })
-        .await
+        if known.has_version(version) { Ok(()) } else { check_room(known.version_details.len()) }
+    }
+
+    /// Creates a server with its first version, and returns its id.
+    ///
+    /// # Errors
+    /// If its name or id is in use, the release is invalid, and without the permission.
+    pub async fn create_mcp_server(self, release: Release, source: &Source) -> Result<String> {
+        self.store_version(Intent::Create, release, true, source).await
+    }
+
+    /// Adds a version to the server with the release's id or name, or replaces one. A published version may rename the server.
+    ///
+    /// # Errors
+    /// If the server is unknown, the release is invalid, and without the permission for both names.
+    pub async fn update_mcp_server(self, release: Release, is_published: bool, source: &Source) -> Result<()> {
+        self.store_version(Intent::Update, release, is_published, source).await.map(drop)
     }
 
     /// Creates the server or its version, as clients do at their start, and returns its id.
@@ -214,29 +280,13 @@ impl Registries<'_> {
     /// # Errors
     /// If the version exists, and as the two other writes.
     pub async fn release_mcp_server(self, release: Release, source: &Source) -> Result<String> {
-        let Server { id, name, version_detail, .. } = release.server.clone();
-        self.naming.check_parameter(Parameter::McpName, &name)?;
-        let Some(Version { version, is_latest, .. }) = version_detail.filter(|it| !it.version.trim().is_empty()) else {
+        self.naming.check_parameter(Parameter::McpName, &release.server.name)?;
+        let Some(Version { is_latest, .. }) =
+            release.server.version_detail.clone().filter(|it| !it.version.trim().is_empty())
+        else {
             return Err(MISSING.because("Required parameter `serverSpecification.versionDetail.version` not present"));
         };
-        let known = match self.find_to_change(&id, &name).await? {
-            Some(known) => known,
-            None => match self.create_mcp_server(release.clone(), source).await {
-                // Another replica was first, maybe with another version.
-                Err(AiError::Refused(CONFLICT, _)) => {
-                    self.find_to_change(&id, &name).await?.ok_or_else(|| name_taken(&name))?
-                }
-                created => return created,
-            },
-        };
-        let stored = self.read_latest::<StoredServer>(&server_id(&known.server.id, &version)).await?;
-        if stored.is_some() && known.has_version(&version) {
-            let name = &known.server.name;
-            return Err(VERSION_EXISTS
-                .because(format!("Mcp Server {name} and target version {version} already exist, do not do release")));
-        }
-        self.update_mcp_server(release, is_latest == Some(true), source).await?;
-        Ok(known.server.id)
+        self.store_version(Intent::Release, release, is_latest == Some(true), source).await
     }
 
     /// Deletes a version of a server, or all if `version` is empty. The server ends with its last version.
@@ -245,28 +295,30 @@ impl Registries<'_> {
     /// If either is unknown, and without the permission.
     pub async fn delete_mcp_server(self, id: &str, name: &str, version: &str, source: &Source) -> Result<()> {
         self.naming.check_parameter(Parameter::McpName, name)?;
-        let known = self.find_to_change(id, name).await?.ok_or_else(|| self.unknown_server(id, name))?;
-        let (Server { id, name, .. }, is_deleted) =
-            (&known.server, |it: &Version| version.is_empty() || it.version == version);
-        if !version.is_empty() && !known.has_version(version) {
-            return Err(unknown_version(id, version));
-        }
-        for known in &known.version_details {
-            if is_deleted(known) {
-                self.remove_backends(name, &known.version).await?;
-                self.remove::<StoredServer>(&server_id(id, &known.version), source).await?;
-                self.remove::<Tools>(&tools_id(id, &known.version), source).await?;
+        let mut change = Change::new(self, source);
+        loop {
+            let mut summary =
+                self.summary_in(&mut change, id, name).await?.ok_or_else(|| self.unknown_server(id, name))?;
+            let (id, mut backends) = (summary.server.id.clone(), Vec::new());
+            if !version.is_empty() && !summary.has_version(version) {
+                return Err(unknown_version(&id, version));
+            }
+            let deleted: Vec<_> =
+                summary.version_details.extract_if(.., |it| version.is_empty() || it.version == version).collect();
+            for Version { version, .. } in &deleted {
+                let stored = change.read::<StoredServer>(&server_id(&id, version)).await.ok().flatten();
+                backends.extend(stored.and_then(|stored| self.backends_of(&stored, version)));
+                change.remove::<Tools>(&tools_id(&id, version)).await?;
+                change.remove::<StoredServer>(&server_id(&id, version)).await?;
+            }
+            summary.latest_published_version.take_if(|latest| latest == version);
+            match summary.version_details.is_empty() {
+                true => change.remove::<Summary>(&summary_id(&id)).await?,
+                false => change.put(&summary_id(&id), &summary.server.name, &summary).await?,
+            }
+            if change.commit().await? {
+                return self.remove_backends(&backends).await;
             }
         }
-        if known.version_details.iter().all(is_deleted) {
-            return self.remove::<Summary>(&summary_id(id), source).await;
-        }
-        self.change(&summary_id(id), source, |present: Option<Summary>| {
-            let mut summary = present.ok_or_else(|| self.unknown_server(id, name))?;
-            summary.version_details.retain(|known| !is_deleted(known));
-            summary.latest_published_version.take_if(|latest| latest == version);
-            Ok((summary.server.name.clone(), summary))
-        })
-        .await
     }
 }

@@ -3,7 +3,7 @@
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 use serde::Serialize;
-use tandem_ai::{Listing, Registries, agent, json};
+use tandem_ai::{Listing, Registries, agent, json, mcp};
 use tandem_database::page::Page;
 
 use super::{Outcome, Reply};
@@ -42,19 +42,13 @@ fn shown(document: &impl Serialize) -> Value {
     Value::from(Serde(value))
 }
 
-fn list<T>(visit: &Visit<'_>, template: &'static str, page: &Page<T>, row: impl Fn(&T) -> Value) -> Outcome {
-    let list = visit.list(page.page_items.iter().map(row).collect(), page.total_count as usize);
-    Ok(Reply::Page(template, context! { list }))
+fn list(visit: &Visit<'_>, template: &'static str, page: Page<Value>) -> Outcome {
+    Ok(Reply::Page(template, context! { list => visit.list(page.page_items, page.total_count as usize) }))
 }
 
 pub(super) async fn servers(visit: &Visit<'_>) -> Outcome {
-    let page = registries(visit)?.mcp_servers(listing(visit)?).await?;
-    list(
-        visit,
-        "mcp-servers",
-        &page,
-        |it| context! { server => shown(&it.server), versions => it.version_details.len() },
-    )
+    let row = |it: mcp::Summary| context! { server => shown(&it.server), versions => it.version_details.len() };
+    list(visit, "mcp-servers", registries(visit)?.mcp_servers(listing(visit)?, row).await?)
 }
 
 /// Names that `/v3` has stored may be outside the alphabet of requests, so the link has the id.
@@ -64,14 +58,14 @@ pub(super) async fn server(visit: &Visit<'_>) -> Outcome {
 }
 
 pub(super) async fn agents(visit: &Visit<'_>) -> Outcome {
-    let page = registries(visit)?.agents(listing(visit)?).await?;
-    list(visit, "agents", &page, |it| {
+    let row = |it: agent::Summary| {
         let agent::Profile { name, description, .. } = &it.profile;
         context! {
             name => name.as_str(), description => shortened(description, TEXT_CHARS_MAX),
             latest => it.latest_published_version.as_deref(), versions => it.version_details.len(),
         }
-    })
+    };
+    list(visit, "agents", registries(visit)?.agents(listing(visit)?, row).await?)
 }
 
 pub(super) async fn agent(visit: &Visit<'_>) -> Outcome {

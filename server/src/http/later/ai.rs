@@ -1,6 +1,7 @@
 //! MCP servers and agents (compat/spec/ai-registries.md). Specifications and cards are JSON in parameters.
 
 use serde::de::DeserializeOwned;
+use serde_json::value::to_raw_value;
 use tandem_ai::error::AiError;
 use tandem_ai::{Listing, Registries, agent, json, mcp};
 use tandem_common::compat::Parameter;
@@ -76,6 +77,7 @@ impl<'a> Call<'a> {
         let mut release = mcp::Release {
             server: self.document("serverSpecification", REFUSAL)?.unwrap_or_default(),
             tools: self.document("toolSpecification", REFUSAL)?,
+            clears_tools: self.request.params.get("toolSpecification").is_some(),
             endpoint: None,
         };
         if release.server.name.is_empty() {
@@ -101,7 +103,10 @@ impl<'a> Call<'a> {
 }
 
 async fn servers(call: Call<'_>) -> Outcome {
-    ok(call.registries()?.mcp_servers(call.listing("mcpName", "accurate")?).await?)
+    ok(call
+        .registries()?
+        .mcp_servers(call.listing("mcpName", "accurate")?, |summary| to_raw_value(&summary).ok())
+        .await?)
 }
 
 async fn server(call: Call<'_>) -> Outcome {
@@ -126,7 +131,7 @@ async fn delete_server(call: Call<'_>) -> Outcome {
 }
 
 async fn agents(call: Call<'_>) -> Outcome {
-    ok(call.registries()?.agents(call.listing("agentName", "")?).await?)
+    ok(call.registries()?.agents(call.listing("agentName", "")?, |summary| to_raw_value(&summary).ok()).await?)
 }
 
 async fn agent_versions(call: Call<'_>) -> Outcome {
