@@ -1,42 +1,249 @@
-//! The locks of clients, as both kinds of cluster have them (compat/spec/grpc.md §9). A lock is a key and the time at which it
-//! expires. It has no owner: anybody can release it, and its holder cannot acquire it again.
+//! The locks of clients, as both kinds of cluster have them (docs/locks.md).
 //!
-//! An operation with an unknown outcome is never repeated. A second release could free the lock of the next holder.
+//! No two clocks are compared. Each node counts the time of a lock from the moment at which it has applied the grant, on its
+//! monotonic clock. A node that applies it late, or again after a restart, therefore errs on the safe side. The leader removes
+//! expired locks through the log, so that no restart brings them back.
+//!
+//! An operation with an unknown outcome is never repeated.
 
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tandem_common::clock::now_ms;
 use tandem_naming::error::NamingError;
+use tokio::time::Instant;
 
 /// The only type of lock that official nodes have.
 pub const LOCK_TYPE: &str = "NACOS_LOCK";
-/// Maximum number of locks that are held at a time. Expired ones are kept until their room is needed.
-pub const LOCKS_MAX: usize = 50_000;
+/// Maximum number of locks. A user gets another one only while more are free than it has, so it has at most half of them.
+pub const LOCKS_MAX: usize = 100_000;
 /// Maximum length of a key.
 pub const KEY_BYTES_MAX: usize = 512;
+/// The longest time that is counted, ms: ten years.
+const LEFT_MAX_MS: i64 = 10 * 365 * 24 * 3_600_000;
 
-/// What a client does with a lock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A client that asks for a lock.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Holder {
+    /// The name of its user. Empty without authentication.
+    pub user: String,
+    /// Its address.
+    pub address: String,
+    /// The id of its connection.
+    pub connection: String,
+}
+
+/// Who has a lock, and for how long.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lease {
+    /// The client.
+    pub holder: Holder,
+    /// The time, ms.
+    pub ms: i64,
+}
+
+/// What is done with a lock.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockOperation {
-    /// Takes a lock that is free or has expired, until this time in milliseconds since the epoch.
-    Acquire(i64),
-    /// Frees a lock.
-    Release,
+    /// Takes a lock that is free.
+    Acquire(Lease),
+    /// Begins the time of a lock anew, unless another client has it by now.
+    Renew(Lease),
+    /// Frees a lock, if this client holds it. It has been connected for this long.
+    Release(Holder, Duration),
+    /// Frees a lock, whoever holds it.
+    ReleaseAny,
+    /// Removes a lock that has expired.
+    Remove,
 }
 
 impl LockOperation {
-    /// Whether it succeeds at the time `now_ms`, for a lock that is free or expires at `expiry_ms`.
-    pub fn succeeds(self, expiry_ms: Option<i64>, now_ms: i64) -> bool {
-        match self {
-            LockOperation::Acquire(_) => expiry_ms.is_none_or(|expiry_ms| expiry_ms <= now_ms),
-            LockOperation::Release => expiry_ms.is_some(),
-        }
-    }
-
-    /// When the lock expires after a success. `None` if it is free.
-    pub fn expiry_ms(self) -> Option<i64> {
-        if let LockOperation::Acquire(expiry_ms) = self { Some(expiry_ms) } else { None }
+    /// What is stored after a success. `None` if the lock is free then.
+    pub fn grant(&self) -> Option<Grant> {
+        let (LockOperation::Acquire(lease) | LockOperation::Renew(lease)) = self else { return None };
+        Some(Grant { expiry_ms: now_ms().saturating_add(lease.ms), lease: Some(lease.clone()) })
     }
 }
 
-/// The error for a lock beyond [`LOCKS_MAX`].
-pub fn too_many() -> NamingError {
-    NamingError::illegal(format!("{LOCKS_MAX} locks are held already"))
+/// A lock as it is stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    /// When it expires by the clock of the node that has granted it, ms since the epoch. This counts only without a lease.
+    pub expiry_ms: i64,
+    /// `None` in the formats of official nodes. Anybody may release such a lock.
+    pub lease: Option<Lease>,
+}
+
+impl Grant {
+    fn user(&self) -> &str {
+        self.lease.as_ref().map_or("", |lease| &lease.holder.user)
+    }
+}
+
+#[derive(Debug)]
+struct Lock {
+    grant: Grant,
+    applied: Instant,
+    end: Instant,
+}
+
+impl Lock {
+    /// Whether a client may release it. A holder that has lost its connection returns from the same address.
+    fn is_of(&self, client: &Holder, connected: Duration) -> bool {
+        let Some(Lease { holder, .. }) = &self.grant.lease else { return true };
+        let has_returned = holder.address == client.address && connected < self.applied.elapsed();
+        holder.user == client.user && (holder.connection == client.connection || has_returned)
+    }
+}
+
+/// The locks as this node has applied them.
+#[derive(Debug, Default)]
+pub struct LockTable {
+    locks: HashMap<String, Lock>,
+    by_end: BTreeSet<(Instant, String)>,
+    /// The number of locks of each user that has some.
+    by_user: HashMap<String, usize>,
+}
+
+impl LockTable {
+    /// Whether an operation succeeds now.
+    ///
+    /// # Errors
+    /// If there is no room for another lock of that user.
+    pub fn admits(&self, key: &str, operation: &LockOperation) -> Result<bool, NamingError> {
+        let known = self.locks.get(key);
+        let held = known.filter(|lock| lock.end > Instant::now());
+        match (operation, held) {
+            (LockOperation::Acquire(lease) | LockOperation::Renew(lease), None) => {
+                self.check_room(&lease.holder.user).map(|()| true)
+            }
+            (LockOperation::Renew(lease), Some(lock)) => Ok(lock.is_of(&lease.holder, Duration::MAX)),
+            (LockOperation::Release(client, connected), Some(lock)) => Ok(lock.is_of(client, *connected)),
+            (LockOperation::ReleaseAny, Some(_)) => Ok(true),
+            (LockOperation::Remove, None) => Ok(known.is_some()),
+            _ => Ok(false),
+        }
+    }
+
+    fn check_room(&self, user: &str) -> Result<(), NamingError> {
+        let (own, all) = (self.by_user.get(user).copied().unwrap_or(0), self.locks.len());
+        match own + all < LOCKS_MAX {
+            true => Ok(()),
+            false => {
+                Err(NamingError::illegal(format!("there is no room for another lock: this user has {own} of {all}")))
+            }
+        }
+    }
+
+    /// Applies a grant, or with `None` the end of a lock. The same grant once more changes nothing.
+    pub fn set(&mut self, key: &str, grant: Option<Grant>) {
+        if self.get(key) == grant.as_ref() {
+            return;
+        }
+        self.remove(key);
+        let Some(grant) = grant else { return };
+        let left_ms = grant.lease.as_ref().map_or_else(|| grant.expiry_ms.saturating_sub(now_ms()), |lease| lease.ms);
+        let applied = Instant::now();
+        let end = applied + Duration::from_millis(left_ms.clamp(0, LEFT_MAX_MS).unsigned_abs());
+        *self.by_user.entry(grant.user().to_owned()).or_default() += 1;
+        self.by_end.insert((end, key.to_owned()));
+        self.locks.insert(key.to_owned(), Lock { grant, applied, end });
+    }
+
+    fn remove(&mut self, key: &str) {
+        let Some((key, lock)) = self.locks.remove_entry(key) else { return };
+        self.by_end.remove(&(lock.end, key));
+        match self.by_user.get_mut(lock.grant.user()) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(self.by_user.remove(lock.grant.user())),
+        }
+    }
+
+    /// The grant of a lock, also if it has expired.
+    pub fn get(&self, key: &str) -> Option<&Grant> {
+        self.locks.get(key).map(|lock| &lock.grant)
+    }
+
+    /// All locks by their keys.
+    pub fn all(&self) -> impl Iterator<Item = (&str, &Grant)> {
+        self.locks.iter().map(|(key, lock)| (key.as_str(), &lock.grant))
+    }
+
+    /// The keys of some locks that have expired.
+    pub fn expired(&self, count_max: usize) -> Vec<String> {
+        let now = Instant::now();
+        self.by_end.iter().take_while(|(end, _)| *end <= now).take(count_max).map(|(_, key)| key.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn holder(user: &str, address: &str, connection: &str) -> Holder {
+        Holder { user: user.to_owned(), address: address.to_owned(), connection: connection.to_owned() }
+    }
+
+    fn lease(user: &str) -> Lease {
+        Lease { holder: holder(user, "10.0.0.1", "first"), ms: 3000 }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_clock_of_the_granting_node_does_not_count() {
+        for expiry_ms in [0, i64::MAX] {
+            let mut table = LockTable::default();
+            table.set("a", Some(Grant { expiry_ms, lease: Some(lease("ann")) }));
+            advance(2 * SECOND).await;
+            assert_eq!(table.admits("a", &LockOperation::Acquire(lease("ann"))), Ok(false));
+            assert_eq!((table.admits("a", &LockOperation::Remove), table.expired(9)), (Ok(false), vec![]));
+            advance(SECOND).await;
+            assert_eq!(table.admits("a", &LockOperation::Acquire(lease("bob"))), Ok(true));
+            assert_eq!((table.admits("a", &LockOperation::Remove), table.expired(9)), (Ok(true), vec!["a".to_owned()]));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_holder_releases_also_over_a_new_connection() {
+        let mut table = LockTable::default();
+        table.set("a", LockOperation::Acquire(lease("ann")).grant());
+        advance(2 * SECOND).await;
+        for (client, connected_s, may) in [
+            (holder("ann", "10.0.0.1", "first"), 9, true),
+            (holder("ann", "10.0.0.1", "new"), 1, true),
+            (holder("ann", "10.0.0.1", "of a former holder"), 9, false),
+            (holder("ann", "10.0.0.2", "new"), 1, false),
+            (holder("bob", "10.0.0.1", "first"), 1, false),
+        ] {
+            let renewal = LockOperation::Renew(Lease { holder: client.clone(), ms: 1 });
+            assert_eq!(table.admits("a", &renewal), Ok(may && client.connection == "first"), "{client:?}");
+            assert_eq!(
+                table.admits("a", &LockOperation::Release(client.clone(), connected_s * SECOND)),
+                Ok(may),
+                "{client:?}"
+            );
+        }
+        advance(SECOND).await;
+        assert_eq!(table.admits("a", &LockOperation::Release(lease("ann").holder, SECOND)), Ok(false));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_user_leaves_room_for_the_next() {
+        let mut table = LockTable::default();
+        let counts = ["ann", "bob"].map(|user| {
+            let operation = LockOperation::Acquire(lease(user));
+            let acquire = |number: &usize| {
+                let key = format!("{user}{number}");
+                table.admits(&key, &operation).map(|_| table.set(&key, operation.grant())).is_ok()
+            };
+            (0..).take_while(acquire).count()
+        });
+        assert_eq!(counts, [LOCKS_MAX / 2, LOCKS_MAX / 4]);
+        table.set("bob0", None);
+        assert_eq!(table.admits("new", &LockOperation::Acquire(lease("bob"))), Ok(true));
+    }
 }

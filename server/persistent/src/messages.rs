@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use tandem_raft::PeerId;
+use tandem_raft::driver::RaftGroup;
 use tandem_raft::transport::client::{AWAY, RaftClient};
 use tonic::Code;
 
@@ -77,9 +78,27 @@ pub enum Forwarded {
     Unknown(String),
 }
 
-/// Sends a write to the leader.
-pub async fn forward(client: &RaftClient, to: &PeerId, request: WriteRequest, timeout: Duration) -> Forwarded {
-    match client.call(to.endpoint(), WRITE, request, timeout).await {
+/// How long a leader that was replaced may still respond. One that has handed over does so at once.
+const FORMER_LEADER_GRACE: Duration = Duration::from_millis(300);
+
+/// Sends a write to the leader of a group. It does not wait long for one that was replaced, because later writes wait behind it.
+pub async fn forward(
+    client: &RaftClient,
+    group: &RaftGroup,
+    to: &PeerId,
+    request: WriteRequest,
+    timeout: Duration,
+) -> Forwarded {
+    let replaced = async {
+        group.wait_replaced(to).await;
+        tokio::time::sleep(FORMER_LEADER_GRACE).await;
+    };
+    let called = tokio::select! {
+        biased;
+        called = client.call(to.endpoint(), WRITE, request, timeout) => called,
+        () = replaced => return Forwarded::Unknown("another member leads now".to_owned()),
+    };
+    match called {
         Ok(answer) => Forwarded::Answered(answer),
         Err(status) if is_unsent(&status) => Forwarded::NotSent(status.message().to_owned()),
         Err(status) => Forwarded::Unknown(status.message().to_owned()),

@@ -54,8 +54,9 @@ fn one_client_holds_a_lock_across_kills(nodes: &mut [Node; 3]) {
             racing.map(|it| it.join().unwrap().unwrap())
         });
         assert_eq!(granted.iter().filter(|it| **it).count(), 1, "{granted:?}");
-        let released = [round, round + 1].map(|at| release(&clients[at % 3], "race"));
-        assert_eq!(released, [Some(true), Some(false)]);
+        let holder = granted.iter().position(|it| *it).unwrap();
+        let released = [holder + 1 + round % 2, holder, holder].map(|at| release(&clients[at % 3], "race"));
+        assert_eq!(released, [Some(false), Some(true), Some(false)]);
     }
 
     assert_eq!(acquire(&clients[0], "kept", LONG_MS), Some(true));
@@ -141,5 +142,39 @@ fn a_lock_needs_a_login_and_no_permission() {
     let user = Sdk::connect(&Api::admin(&node).add_user("ann", &[]), "shop");
     assert_eq!(acquire(&user, "a", LONG_MS), Some(true));
     assert_eq!(ask(&sdk(&node), "RELEASE", json!({"key": "a", "lockType": "NACOS_LOCK"}))["errorCode"], 403);
-    assert_eq!(acquire(&user, "a", LONG_MS), Some(false));
+    let other = Sdk::connect(&Api::admin(&node), "shop");
+    assert_eq!([release(&other, "a"), acquire(&user, "a", LONG_MS)], [Some(false); 2]);
+}
+
+#[test]
+fn a_late_release_frees_no_lock_unless_hand_overs_are_allowed() {
+    for is_allowed in [false, true] {
+        let node = standalone_with(vec![GRPC.to_owned(), format!("-Dtandem.lock.release-by-anybody={is_allowed}")]);
+        let (slow, next) = (served_sdk(&node), sdk(&node));
+        let key = "00-00---000-NACOS_SWITCH_DOMAIN-000---00-00";
+        assert_eq!(acquire(&slow, key, 100), Some(true));
+        node.until("the lock expires", |_| acquire(&next, key, LONG_MS) == Some(true));
+        assert_eq!([release(&slow, key), acquire(&slow, key, 1)], [Some(is_allowed); 2]);
+        assert!(!node.log().contains("cannot be parsed"), "{}", node.log());
+    }
+}
+
+#[test]
+fn the_time_of_a_lock_counts_from_its_grant() {
+    let nodes = cluster_with(&[GRPC]);
+    nodes[0].until("one leads", |_| nodes.iter().any(Node::leads));
+    let (leader, followers): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.leads());
+    let clients = [(); 5].map(|()| served_sdk(leader[0]));
+    let signal = |signal| followers.iter().for_each(|node| rustix::process::kill_process(node.pid(), signal).unwrap());
+    signal(rustix::process::Signal::STOP);
+    let mut grants: Vec<Instant> = std::thread::scope(|scope| {
+        let asking =
+            clients.each_ref().map(|sdk| scope.spawn(|| (acquire(sdk, "a", 1000) == Some(true)).then(Instant::now)));
+        std::thread::sleep(Duration::from_millis(1500));
+        signal(rustix::process::Signal::CONT);
+        asking.into_iter().filter_map(|it| it.join().unwrap()).collect()
+    });
+    grants.sort();
+    assert!(grants.windows(2).all(|pair| pair[1] - pair[0] > Duration::from_millis(200)), "{grants:?}");
+    leader[0].until("the next client gets it", |_| acquire(&clients[0], "a", 1) == Some(true));
 }

@@ -228,6 +228,10 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
         Honoured("how long an operator's changes to an instance outlast the instance, ms [60000]"),
     ),
     ("nacos.prometheus.metrics.enabled", Honoured("serve Prometheus service discovery at /prometheus [true]")),
+    (
+        "tandem.lock.release-by-anybody",
+        Honoured("any client may release a lock, for hand-overs between processes [false]"),
+    ),
     ("tandem.grpc", Honoured("serve gRPC clients (Nacos 2.x and 3.x) on server.port + 1000 [true]")),
     ("nacos.remote.server.rpc.tls.enableTls", Honoured("enable TLS on the gRPC port [false]")),
     ("nacos.remote.server.rpc.tls.certChainFile", Honoured("PEM file with the certificate chain of this node")),

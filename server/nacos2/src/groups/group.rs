@@ -21,6 +21,7 @@ use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::health::{self, InstanceLocks};
+use super::locks;
 use super::machine::{self, PreparedWrite, Records, Shown};
 use super::replica::GroupReplica;
 
@@ -113,7 +114,7 @@ impl Group {
                     Ok(response) => Forwarded::Answered(response),
                     Err(late) => Forwarded::Unknown(late.to_string()),
                 },
-                Some(leader) => messages::forward(client, leader, request.clone(), *forward_timeout).await,
+                Some(leader) => messages::forward(client, &self.raft, leader, request.clone(), *forward_timeout).await,
             };
             match sent {
                 Forwarded::Answered(Response { success: true, data, .. }) => return Ok(data),
@@ -136,11 +137,20 @@ impl Group {
         let prepared = (self.prepare)(&mut request, &self.common.shown);
         let _lock = match prepared {
             Err(error) => return failed(format!("{error:#}")),
-            Ok(PreparedWrite::Response(data)) if self.raft.status().role == Role::Leader => return done(data),
-            Ok(PreparedWrite::Response(_)) => return not_leading(),
+            Ok(PreparedWrite::Lock(ref key)) => Some(self.common.instances.lock(key).await),
             Ok(PreparedWrite::Instance { ref key, .. }) => Some(self.common.instances.lock(key).await),
             Ok(PreparedWrite::Entry) => None,
         };
+        if let Ok(PreparedWrite::Lock(key)) = &prepared {
+            if self.raft.read().await.is_err() || self.raft.status().role != Role::Leader {
+                return not_leading();
+            }
+            match locks::decide(key, &request, &self.common.shown) {
+                Ok(Some(entry)) => request = entry,
+                Ok(None) => return done(locks::outcome(false)),
+                Err(error) => return failed(format!("{error:#}")),
+            }
+        }
         if let Ok(PreparedWrite::Instance { key: (_, names), health: Some((checked, healthy)) }) = prepared {
             // A new leader may not have applied all writes of the former one.
             if self.raft.read().await.is_err() {

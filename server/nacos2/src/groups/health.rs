@@ -11,12 +11,12 @@ use tandem_persistent::messages::WriteRequest;
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::machine::Operation;
-use super::persistent::{Key, Persistent};
+use super::persistent::Persistent;
 
 /// So many that simultaneous writes of different instances rarely share one.
 const LOCKS: usize = 1024;
 
-/// The leader holds the lock of a persistent instance until a write of it has an outcome.
+/// The leader holds the lock of a persistent instance, or of a client's lock, until a write of it has an outcome.
 pub(super) struct InstanceLocks {
     locks: Vec<Mutex<()>>,
     hasher: RandomState,
@@ -27,7 +27,7 @@ impl InstanceLocks {
         InstanceLocks { locks: (0..LOCKS).map(|_| Mutex::new(())).collect(), hasher: RandomState::new() }
     }
 
-    pub(super) async fn lock(&self, key: &Key) -> MutexGuard<'_, ()> {
+    pub(super) async fn lock(&self, key: &impl std::hash::Hash) -> MutexGuard<'_, ()> {
         self.locks[self.hasher.hash_one(key) as usize % LOCKS].lock().await
     }
 }

@@ -1,32 +1,34 @@
 //! The [locks](tandem_persistent::locks) of clients, in the group of Nacos 3.x (compat/spec/members-2.md §5).
 //!
 //! An official member decides by its own clock whether a lock has expired, whenever it applies an entry. So the log does not say
-//! what an official leader has granted. Every acquisition in the log therefore counts as granted, and never shortens its lock. A lock may
+//! what an official leader has granted. Each of its acquisitions therefore counts as granted, and never shortens its lock. A lock may
 //! last longer here than at the leader that granted it, and never shorter. A snapshot of an official member may differ from the
 //! entries before it, so replicas are not compared.
 //!
-//! A Tandem leader adds its time to each entry, which official members ignore. That time decides the response.
-
-use std::collections::BTreeMap;
+//! A Tandem leader decides before the log, and adds the lease to each acquisition. Official members ignore that.
 
 use anyhow::{Context as _, Result, bail};
+use futures::{StreamExt as _, stream};
 use tandem_common::clock::now_ms;
 use tandem_naming::error::NamingError;
-use tandem_persistent::locks::{LOCK_TYPE, LOCKS_MAX, LockOperation, too_many};
+use tandem_persistent::locks::{Grant, Holder, LOCK_TYPE, Lease, LockOperation, LockTable};
+use tandem_persistent::member::is_tandem;
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::KeyValues;
+use tandem_raft::core::message::Role;
 
 use super::Groups;
 use super::machine::{PreparedWrite, Records, Shown, map_in};
+use super::writes::ENTRIES_MAX;
 use crate::hessian::{self, Value};
 
-/// Key in the `extend_info` of an entry: the time of its leader, ms since the epoch.
-const LEADER_TIME: &str = "tandemTime";
+/// Keys in the `extend_info`: of a request from a Tandem node, its [`LockOperation`]; of an entry of a Tandem leader, the [`Lease`].
+const OPERATION: &str = "tandemOperation";
+const LEASE: &str = "tandemLease";
 const ACQUIRE: &str = "ACQUIRE";
 const RELEASE: &str = "RELEASE";
-
-/// The expiry of each lock by its key, ms since the epoch.
-pub(crate) type LockTable = BTreeMap<String, i64>;
+/// Expired locks that the leader removes at a time.
+const REMOVED_MAX: usize = 10_000;
 
 /// The records are those of [`Shown::locks`].
 #[derive(Default)]
@@ -34,18 +36,8 @@ pub(crate) struct Locks;
 
 pub(crate) struct LockWrite {
     key: String,
-    operation: LockOperation,
-    leader_ms: Option<i64>,
-}
-
-impl LockWrite {
-    fn succeeds(&self, table: &LockTable) -> bool {
-        self.leader_ms.is_none_or(|now_ms| self.operation.succeeds(table.get(&self.key).copied(), now_ms))
-    }
-
-    fn needs_room(&self, table: &LockTable) -> bool {
-        self.operation != LockOperation::Release && table.len() >= LOCKS_MAX && !table.contains_key(&self.key)
-    }
+    /// `None` for a release.
+    grant: Option<Grant>,
 }
 
 fn bean<'a>(class: &str, fields: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
@@ -61,17 +53,47 @@ fn key_in(lock_key: &Value) -> Option<String> {
     lock_key.get("key").text().filter(|_| lock_key.get("lockType").text() == Some(LOCK_TYPE)).map(str::to_owned)
 }
 
-impl Locks {
-    pub(super) fn request(key: &str, operation: LockOperation) -> WriteRequest {
-        let expiry = operation.expiry_ms().map_or(Value::Null, Value::Long);
-        let info = bean("model.LockInfo", [("key", lock_key(key)), ("endTime", expiry), ("params", Value::Null)]);
-        WriteRequest {
-            group: Self::GROUP.to_owned(),
-            operation: if operation == LockOperation::Release { RELEASE } else { ACQUIRE }.to_owned(),
-            data: hessian::encode(&bean("raft.request.MutexLockRequest", [("lockInfo", info)])),
-            ..WriteRequest::default()
-        }
+/// The official request that leaves this grant.
+fn official(key: &str, grant: Option<&Grant>) -> WriteRequest {
+    let expiry = grant.map_or(Value::Null, |grant| Value::Long(grant.expiry_ms));
+    let info = bean("model.LockInfo", [("key", lock_key(key)), ("endTime", expiry), ("params", Value::Null)]);
+    WriteRequest {
+        group: Locks::GROUP.to_owned(),
+        operation: if grant.is_some() { ACQUIRE } else { RELEASE }.to_owned(),
+        data: hessian::encode(&bean("raft.request.MutexLockRequest", [("lockInfo", info)])),
+        ..WriteRequest::default()
     }
+}
+
+/// The request to the leader.
+pub(super) fn request(key: &str, operation: &LockOperation) -> WriteRequest {
+    let mut request = official(key, operation.grant().as_ref());
+    request.extend_info.extend(serde_json::to_string(operation).map(|json| (OPERATION.to_owned(), json)));
+    request
+}
+
+/// The data of the response.
+pub(super) fn outcome(is_done: bool) -> Vec<u8> {
+    hessian::encode(&Value::Bool(is_done))
+}
+
+/// As the leader, returns the entry for a request. `None` if the lock does not admit it.
+pub(super) fn decide(key: &str, request: &WriteRequest, shown: &Shown) -> Result<Option<WriteRequest>> {
+    let stated = request.extend_info.get(OPERATION).map(|json| serde_json::from_str(json)).transpose()?;
+    // An official member does not say who asks.
+    let lease = |grant: Grant| Lease { holder: Holder::default(), ms: grant.expiry_ms.saturating_sub(now_ms()) };
+    let asked = Locks::parse(request)?.and_then(|write| write.grant).map(lease);
+    let is_named = stated.is_some();
+    let operation = stated.unwrap_or(asked.map_or(LockOperation::ReleaseAny, LockOperation::Acquire));
+    if !shown.locks.lock().admits(key, &operation)? {
+        return Ok(None);
+    }
+    let grant = operation.grant();
+    let mut entry = official(key, grant.as_ref());
+    if let Some(lease) = grant.and_then(|grant| grant.lease).filter(|_| is_named) {
+        entry.extend_info.insert(LEASE.to_owned(), serde_json::to_string(&lease)?);
+    }
+    Ok(Some(entry))
 }
 
 impl Records for Locks {
@@ -85,41 +107,31 @@ impl Records for Locks {
     fn parse(request: &WriteRequest) -> Result<Self::Write> {
         let data = hessian::decode(&request.data)?;
         let info = data.get("lockInfo");
-        let operation = match request.operation.as_str() {
-            ACQUIRE => LockOperation::Acquire(info.get("endTime").long().context("no end time")?),
-            RELEASE => LockOperation::Release,
+        let expiry_ms = match request.operation.as_str() {
+            ACQUIRE => Some(info.get("endTime").long().context("no end time")?),
+            RELEASE => None,
             _ => bail!("an unknown operation"),
         };
-        let leader_ms = request.extend_info.get(LEADER_TIME).and_then(|time| time.parse().ok());
-        Ok(key_in(info.get("key")).map(|key| LockWrite { key, operation, leader_ms }))
+        let lease = request.extend_info.get(LEASE).and_then(|json| serde_json::from_str(json).ok());
+        let grant = expiry_ms.map(|expiry_ms| Grant { expiry_ms, lease });
+        Ok(key_in(info.get("key")).map(|key| LockWrite { key, grant }))
     }
 
-    /// A lock that is held gets no entry, which would prolong it.
-    fn prepare(request: &mut WriteRequest, shown: &Shown) -> Result<PreparedWrite> {
-        let now_ms = now_ms();
-        request.extend_info.insert(LEADER_TIME.to_owned(), now_ms.to_string());
+    fn prepare(request: &mut WriteRequest, _: &Shown) -> Result<PreparedWrite> {
         let write = Self::parse(request)?.with_context(|| format!("a lock needs a key and the type {LOCK_TYPE}"))?;
-        let table = shown.locks.lock();
-        if write.needs_room(&table) && table.values().filter(|expiry_ms| **expiry_ms > now_ms).count() >= LOCKS_MAX {
-            bail!(too_many());
-        }
-        let is_held = write.operation != LockOperation::Release && !write.succeeds(&table);
-        Ok(if is_held { PreparedWrite::Response(hessian::encode(&Value::Bool(false))) } else { PreparedWrite::Entry })
+        Ok(PreparedWrite::Lock(write.key))
     }
 
-    fn outcome(write: &Self::Write, shown: &Shown) -> Vec<u8> {
-        hessian::encode(&Value::Bool(write.as_ref().is_some_and(|write| write.succeeds(&shown.locks.lock()))))
+    fn outcome(write: &Self::Write) -> Vec<u8> {
+        outcome(write.is_some())
     }
 
     fn apply(&mut self, write: Self::Write, shown: &Shown) {
+        let Some(LockWrite { key, grant }) = write else { return };
         let mut table = shown.locks.lock();
-        let Some(write) = write else { return };
-        if let Some(now_ms) = write.leader_ms.filter(|_| write.needs_room(&table)) {
-            table.retain(|_, expiry_ms| *expiry_ms > now_ms);
-        }
-        let former = table.remove(&write.key);
-        if let Some(expiry_ms) = write.operation.expiry_ms() {
-            table.insert(write.key, former.map_or(expiry_ms, |former| former.max(expiry_ms)));
+        let is_shorter = |grant: &Grant| table.get(&key).is_some_and(|former| former.expiry_ms > grant.expiry_ms);
+        if !grant.as_ref().is_some_and(|grant| grant.lease.is_none() && is_shorter(grant)) {
+            table.set(&key, grant);
         }
     }
 
@@ -128,12 +140,12 @@ impl Records for Locks {
     }
 
     fn save(&self, shown: &Shown) -> Option<(String, Vec<u8>)> {
-        let record = |(key, expiry_ms): (&String, &i64)| {
+        let record = |(key, grant): (&str, &Grant)| {
             let held = Value::object("java.util.concurrent.atomic.AtomicInteger", [("value", Value::Int(1))]);
-            let fields = [("expiredTimestamp", Value::Long(*expiry_ms)), ("key", key.as_str().into()), ("state", held)];
+            let fields = [("expiredTimestamp", Value::Long(grant.expiry_ms)), ("key", key.into()), ("state", held)];
             (lock_key(key), bean("core.reentrant.mutex.MutexAtomicLock", fields))
         };
-        let map = Value::map(shown.locks.lock().iter().map(record));
+        let map = Value::map(shown.locks.lock().all().map(record));
         Some(("lock".to_owned(), hessian::encode(&map)))
     }
 
@@ -142,19 +154,39 @@ impl Records for Locks {
             let is_free = lock.get("state").get("value").int() == Some(0);
             key_in(key).zip(lock.get("expiredTimestamp").long()).filter(|_| !is_free)
         };
-        *shown.locks.lock() = map_in(files)?.pairs().iter().filter_map(held).collect();
+        let mut table = LockTable::default();
+        for (key, expiry_ms) in map_in(files)?.pairs().iter().filter_map(held) {
+            table.set(&key, Some(Grant { expiry_ms, lease: None }));
+        }
+        *shown.locks.lock() = table;
         Ok(())
     }
 }
 
 impl Groups {
-    /// Acquires or releases a lock. Returns false if it is held, or was not.
+    /// As the leader, removes locks that have expired.
+    pub async fn remove_expired_locks(&self) {
+        if self.locks.as_ref().is_some_and(|group| group.raft.status().role == Role::Leader) {
+            let keys = self.common.shown.locks.lock().expired(REMOVED_MAX);
+            let remove = |key: String| async move { self.lock(&key, &LockOperation::Remove).await };
+            stream::iter(keys).map(remove).buffer_unordered(ENTRIES_MAX).all(async |removed| removed.is_ok()).await;
+        }
+    }
+
+    /// Carries out an operation on a lock. Returns false if its state does not admit that.
     ///
     /// # Errors
-    /// Before Nacos 3.0, at [`LOCKS_MAX`], and if the group does not confirm the operation.
-    pub async fn lock(&self, key: &str, operation: LockOperation) -> Result<bool, NamingError> {
+    /// Before Nacos 3.0, without room, and if the group does not confirm the operation.
+    pub async fn lock(&self, key: &str, operation: &LockOperation) -> Result<bool, NamingError> {
         let group = self.locks.as_ref().ok_or_else(|| NamingError::illegal("a cluster of Nacos 2.x has no locks"))?;
-        let outcome = group.send(Locks::request(key, operation)).await?;
+        let is_official = |leader| !is_tandem(&self.common.members, &leader);
+        let outcome = match operation {
+            // An official leader would refuse a renewal. Its grant stands.
+            LockOperation::Renew(_) if group.raft.status().leader.is_some_and(is_official) => return Ok(true),
+            // It would take a removal for a release, so that goes to no other node.
+            LockOperation::Remove => group.on_write(request(key, operation)).await.data,
+            _ => group.send(request(key, operation)).await?,
+        };
         let outcome = hessian::decode(&outcome).ok().and_then(|value| value.flag());
         outcome
             .ok_or_else(|| NamingError::Nacos(500, "the leader has not said whether the lock has changed".to_owned()))

@@ -11,6 +11,7 @@ use prost::Message as _;
 use tandem_naming::model::InstanceKey;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
+use tandem_persistent::locks::LockTable;
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::{KeyValues, archive};
 use tandem_raft::core::store::{Applied, ApplyError, Saving, StateMachine, StoreError};
@@ -20,7 +21,6 @@ use twox_hash::XxHash3_64;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
-use super::locks::LockTable;
 use super::persistent::Key;
 use super::rescue::Rescue;
 use crate::hessian::{self, Value};
@@ -54,7 +54,7 @@ pub(crate) trait Records: Default + Send + 'static {
         Self::parse(request).map(|_| PreparedWrite::Entry)
     }
     /// The data of the response to a write that is applied next.
-    fn outcome(_: &Self::Write, _: &Shown) -> Vec<u8> {
+    fn outcome(_: &Self::Write) -> Vec<u8> {
         Vec::new()
     }
     fn apply(&mut self, write: Self::Write, shown: &Shown);
@@ -71,8 +71,8 @@ pub(crate) trait Records: Default + Send + 'static {
 pub(crate) enum PreparedWrite {
     /// Propose it.
     Entry,
-    /// Respond with this data, without an entry.
-    Response(Vec<u8>),
+    /// Decide on it after the other writes of the lock with this key.
+    Lock(String),
     /// Propose it after the other writes of this persistent instance. Of a change of health, only the health counts.
     Instance { key: Key, health: Option<(InstanceKey, bool)> },
 }
@@ -130,7 +130,7 @@ impl<R: Records> StateMachine for Machine<R> {
         if !data.starts_with(&READ) {
             let write = WriteRequest::decode(&**data).map_err(Into::into).and_then(|request| R::parse(&request));
             let write = write.map_err(|error| ApplyError { index, reason: format!("{error:#}") })?;
-            applied.data = R::outcome(&write, &self.shown).into();
+            applied.data = R::outcome(&write).into();
             self.records.apply(write, &self.shown);
         }
         Ok(applied)

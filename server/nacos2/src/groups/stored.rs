@@ -19,7 +19,7 @@ use tandem_raft::snapshot::Archive;
 use tandem_raft::{Configuration, Payload, SnapshotMeta};
 
 use super::NAMES;
-use super::locks::{LockTable, Locks};
+use super::locks::Locks;
 use super::machine::{Machine, Operation, Records, Shown};
 use super::overrides::Overrides;
 use super::persistent::Persistent;
@@ -173,8 +173,8 @@ impl Stored {
         (&self.shown.registry, self.shown.switches.get())
     }
 
-    pub(crate) fn locks(&self) -> LockTable {
-        self.shown.locks.lock().clone()
+    pub(crate) fn locks(&self) -> std::collections::BTreeMap<String, tandem_persistent::locks::Grant> {
+        self.shown.locks.lock().all().map(|(key, grant)| (key.to_owned(), grant.clone())).collect()
     }
 
     /// The name, the files and the voters of each group that was read from a folder.

@@ -3,12 +3,12 @@ use std::path::PathBuf;
 
 use prost::Message as _;
 use tandem_naming::model::{HealthChecker, InstanceKey, Selector, ServiceId, ServiceState};
-use tandem_persistent::locks::{LOCKS_MAX, LockOperation};
+use tandem_persistent::locks::{Holder, Lease, LockOperation};
 use tandem_persistent::messages::WriteRequest;
 use tandem_persistent::state::archive;
 
-use super::locks::Locks;
-use super::machine::{Operation, PreparedWrite, Records, Shown};
+use super::locks::{self, Locks};
+use super::machine::{Operation, Records, Shown};
 use super::overrides::Overrides;
 use super::persistent::Persistent;
 use super::services::Services;
@@ -138,32 +138,26 @@ fn overrides_are_found_at_addresses_with_colons() {
 }
 
 #[test]
-fn the_time_of_the_leader_decides_its_response_and_no_entry_shortens_a_lock() {
+fn an_entry_of_an_official_leader_never_shortens_a_lock_and_a_tandem_leader_logs_only_what_it_grants() {
     let shown = Shown::default();
-    let after = |operation, leader_ms: Option<i64>| {
-        let mut request = Locks::request("a", operation);
-        request.extend_info.extend(leader_ms.map(|ms| ("tandemTime".to_owned(), ms.to_string())));
-        let is_done = Locks::outcome(&Locks::parse(&request).unwrap(), &shown) == b"T";
-        apply(&mut Locks, &request, &shown);
-        (is_done, shown.locks.lock().get("a").copied())
+    let acquire = |ms, connection: &str| {
+        let holder = Holder { connection: connection.to_owned(), ..Holder::default() };
+        locks::request("a", &LockOperation::Acquire(Lease { holder, ms }))
     };
-    let acquire = |until_ms, leader_ms| after(LockOperation::Acquire(until_ms), leader_ms);
-    assert_eq!([50, 30, 60].map(|until_ms| acquire(until_ms, None).1), [50, 50, 60].map(Some));
-    // A leader that has the snapshot of an official member may have granted this one.
-    assert_eq!(acquire(70, Some(59)), (false, Some(70)));
-    assert_eq!(acquire(80, Some(70)), (true, Some(80)));
-    assert_eq!([71, 72].map(|ms| after(LockOperation::Release, Some(ms))), [(true, None), (false, None)]);
-}
+    let expiries = [50_000_000, 30_000_000, 60_000_000].map(|ms| {
+        apply(&mut Locks, &acquire(ms, "first"), &shown);
+        shown.locks.lock().get("a").unwrap().expiry_ms
+    });
+    assert!(expiries[0] == expiries[1] && expiries[1] < expiries[2]);
 
-#[test]
-fn expired_locks_make_room_and_held_ones_do_not() {
-    let shown = Shown::default();
-    shown.locks.lock().extend((0..LOCKS_MAX).map(|number| (number.to_string(), i64::MAX)));
-    let mut request = Locks::request("new", LockOperation::Acquire(i64::MAX));
-    assert!(Locks::prepare(&mut request, &shown).unwrap_err().to_string().contains("50000 locks"));
-    shown.locks.lock().insert("7".to_owned(), 1);
-    assert!(matches!(Locks::prepare(&mut request, &shown), Ok(PreparedWrite::Entry)));
-    apply(&mut Locks, &request, &shown);
-    let table = shown.locks.lock();
-    assert!(table.len() == LOCKS_MAX && table.contains_key("new") && !table.contains_key("7"));
+    let is_logged = |request| {
+        locks::decide("a", &request, &shown).unwrap().inspect(|entry| apply(&mut Locks, entry, &shown)).is_some()
+    };
+    let release = |connection: &str| {
+        let holder = Holder { connection: connection.to_owned(), ..Holder::default() };
+        locks::request("a", &LockOperation::Release(holder, std::time::Duration::MAX))
+    };
+    let requests =
+        [acquire(1, "second"), release("any"), acquire(9_000_000, "second"), release("first"), release("second")];
+    assert_eq!(requests.map(is_logged), [false, true, true, false, true]);
 }

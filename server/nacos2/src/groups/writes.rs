@@ -104,14 +104,14 @@ impl Overriding for Groups {
         &'a self,
         id: &'a ServiceId,
         addresses: &'a [InstanceKey],
-        change: &'a (dyn Fn(&mut OverrideRecord) + Sync),
+        change: &'a (dyn Fn(&InstanceKey, &mut OverrideRecord) + Sync),
     ) -> Answer<'a> {
         Box::pin(async move {
             self.overrides.read().await?;
             let known = self.registry().overrides(id).unwrap_or_default();
             let request = |address: &InstanceKey| {
                 let mut changes = known.get(address).cloned().unwrap_or_default();
-                changes.edit(change);
+                changes.edit(|record| change(address, record));
                 Overrides::request(id, address, Some(&changes))
             };
             self.overrides.write_all(addresses.iter().map(request).collect()).await

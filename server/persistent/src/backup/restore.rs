@@ -15,8 +15,9 @@ use tandem_raft::format::FORMAT;
 use super::file::Piece;
 use crate::disk::folder::{Folder, Seed};
 use crate::disk::salvage::Salvage;
+use crate::locks::Grant;
 use crate::state::KeyValues;
-use crate::writer::locks::record_key;
+use crate::state::locks;
 
 /// Replaces the data of a stopped node, and of its database server if it has one. Returns where its former folder is now.
 ///
@@ -64,10 +65,11 @@ pub fn seed_from_registry(
     reason: &str,
     registry: &Registry,
     switches: &SwitchDomain,
-    locks: &BTreeMap<String, i64>,
+    grants: &BTreeMap<String, Grant>,
 ) -> anyhow::Result<Option<PathBuf>> {
     let mut naming = super::naming_of(registry, switches)?;
-    naming.extend(locks.iter().map(|(key, expiry_ms)| (record_key(key).into(), expiry_ms.to_string().into())));
+    let records = grants.iter().flat_map(|(key, grant)| locks::records(key, Some(grant)));
+    naming.extend(records.filter_map(|(key, value)| Some((key.into(), value?.into()))));
     folder.seed(reason, |_| Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 }))
 }
 

@@ -41,9 +41,11 @@ fn cluster_of(member: &Member) -> Option<ClusterId> {
     ClusterId::parse(member.extend_text(CLUSTER)?.as_bytes())
 }
 
-/// The other members that respond, with their clusters.
+/// The other members that respond, with their clusters. During `finish`, the former cluster and the new one do not judge each other.
 fn known(members: &Members) -> Vec<(Member, ClusterId)> {
-    let peers = members.peers().into_iter().filter(|peer| peer.state == MemberState::Up);
+    let is_finishing = members.own().is_some_and(|own| own.is_finishing());
+    let is_judged = |peer: &Member| peer.state == MemberState::Up && !is_finishing && !peer.is_finishing();
+    let peers = members.peers().into_iter().filter(is_judged);
     peers.filter_map(|peer| cluster_of(&peer).map(|id| (peer, id))).collect()
 }
 

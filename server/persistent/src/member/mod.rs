@@ -245,7 +245,8 @@ fn listed(members: &Members) -> Vec<PeerId> {
     members.all().iter().filter_map(peer_of_member).collect()
 }
 
-pub(super) fn is_tandem(members: &Members, peer: &PeerId) -> bool {
+/// Whether a voter is known to be a Tandem node.
+pub fn is_tandem(members: &Members, peer: &PeerId) -> bool {
     members.all().iter().any(|member| peer_of_member(member).as_ref() == Some(peer) && member.is_tandem())
 }
 

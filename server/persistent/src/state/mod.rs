@@ -8,11 +8,12 @@
 //! # Layout
 //! - `archive`: the zip file of a snapshot
 //! - [`command`]: parses entries of the log
-//! - [`project`]: derives services, instances and switches from records; `overrides`: an operator's changes
+//! - [`project`]: derives services, instances and switches from records; `overrides`: an operator's changes; `locks`: those of clients
 //! - `table`: the keys and values
 
 pub mod archive;
 pub mod command;
+pub(crate) mod locks;
 mod overrides;
 pub mod project;
 pub(crate) mod table;
@@ -21,7 +22,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tandem_database::Database;
 use tandem_database::transaction::Transaction;
 use tandem_naming::datum::health;
@@ -38,6 +39,7 @@ use self::command::{Command, InstanceChange, Skipped, Understood};
 use self::project::Projection;
 use self::table::Table;
 use super::disk::snapshots::{self, DATABASE_FILE};
+use super::locks::LockTable;
 use super::persisted::Persisted;
 use super::writer::CHANGED_MEANWHILE;
 
@@ -50,6 +52,8 @@ pub struct NamingData {
     /// Only the thread that applies entries writes here, together with the derived services.
     table: RwLock<Table>,
     projection: Projection,
+    /// Locked after `table`.
+    locks: Mutex<LockTable>,
 }
 
 /// The state that a write to a service is planned from.
@@ -73,7 +77,11 @@ impl Base {
 impl NamingData {
     /// Creates an empty table. Derived services and switches go to `registry` and `switches`.
     pub fn new(registry: Arc<Registry>, switches: Arc<Switches>) -> Self {
-        NamingData { table: RwLock::default(), projection: Projection::new(registry, switches) }
+        NamingData {
+            table: RwLock::default(),
+            projection: Projection::new(registry, switches),
+            locks: Mutex::default(),
+        }
     }
 
     /// The values of these keys. Missing keys are left out.
@@ -92,6 +100,12 @@ impl NamingData {
         let table = self.table.read();
         let found = table.held.range(Bytes::copy_from_slice(beginning)..).take_while(|it| it.0.starts_with(beginning));
         found.map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
+    /// Looks at the locks of clients. No entry is applied meanwhile.
+    pub(crate) fn locks<T>(&self, look: impl FnOnce(&LockTable) -> T) -> T {
+        let _still = self.table.read();
+        look(&self.locks.lock())
     }
 
     /// Whether a key has a value.
@@ -149,6 +163,7 @@ impl NamingData {
             }
             table.set(&key, Some(value));
             self.projection.written(&table.held, &key);
+            locks::changed(&mut self.locks.lock(), &table.held, &key);
         }
     }
 
@@ -158,6 +173,7 @@ impl NamingData {
             // Also for a missing key: official members notify their listeners anyway.
             table.set(&key, None);
             self.projection.deleted(&table.held, &key);
+            locks::changed(&mut self.locks.lock(), &table.held, &key);
         }
     }
 
@@ -178,6 +194,8 @@ impl NamingData {
         let mut table = self.table.write();
         let before = std::mem::replace(&mut *table, with.into());
         self.projection.replaced(&before.held, &table.held);
+        let mut lock_table = self.locks.lock();
+        before.held.keys().chain(table.held.keys()).for_each(|key| locks::changed(&mut lock_table, &table.held, key));
     }
 }
 

@@ -67,7 +67,7 @@ impl Consensus for GroupConsensus {
 
     fn forward(&self, to: &PeerId, request: WriteRequest) -> BoxFuture<'_, Forwarded> {
         let to = to.clone();
-        Box::pin(async move { forward(&self.client, &to, request, self.forward_timeout).await })
+        Box::pin(async move { forward(&self.client, &self.group, &to, request, self.forward_timeout).await })
     }
 
     fn is_tandem(&self, peer: &PeerId) -> bool {

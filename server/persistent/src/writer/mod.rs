@@ -17,7 +17,7 @@
 //! - `transactions`: changes of the embedded database
 
 pub(crate) mod consensus;
-pub(crate) mod locks;
+mod locks;
 pub(crate) mod notes;
 mod overrides;
 mod remote_writes;

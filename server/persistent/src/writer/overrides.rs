@@ -31,14 +31,16 @@ impl Writer {
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],
-        change: &(dyn Fn(&mut OverrideRecord) + Sync),
+        change: &(dyn Fn(&InstanceKey, &mut OverrideRecord) + Sync),
     ) -> Result<(), NamingError> {
         // A record of an address hides the shared one.
         if !self.consensus.takes(SMALL_CHANGES)
             && self.data.starting_with(overrides::address_keys(id).as_bytes()).is_empty()
         {
             let change = |all: &mut Overrides| {
-                addresses.iter().for_each(|address| all.entry(address.clone()).or_default().edit(change))
+                addresses
+                    .iter()
+                    .for_each(|address| all.entry(address.clone()).or_default().edit(|record| change(address, record)))
             };
             return self.change_overrides(id, &change).await;
         }
@@ -52,7 +54,7 @@ impl Writer {
             }
             let value = |address| {
                 let mut changes = all.get(address).cloned().unwrap_or_default();
-                changes.edit(change);
+                changes.edit(|record| change(address, record));
                 Some(serde_json::json!(changes).to_string())
             };
             Ok(addresses.iter().map(value).collect())
@@ -158,7 +160,7 @@ impl Overriding for Writer {
         &'a self,
         id: &'a ServiceId,
         addresses: &'a [InstanceKey],
-        change: &'a (dyn Fn(&mut OverrideRecord) + Sync),
+        change: &'a (dyn Fn(&InstanceKey, &mut OverrideRecord) + Sync),
     ) -> Answer<'a> {
         Box::pin(self.edit_overrides(id, addresses, change))
     }

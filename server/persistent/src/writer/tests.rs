@@ -469,7 +469,7 @@ async fn changes_to_one_address_through_all_nodes_are_all_kept() {
     let (world, address) = (world(), [instance("a").key()]);
     let add = async |at: usize| {
         let added = Metadata::from([(at.to_string(), String::new())]);
-        let add = |changes: &mut OverrideRecord| changes.metadata.add(&added);
+        let add = |_: &InstanceKey, changes: &mut OverrideRecord| changes.metadata.add(&added);
         world.node(at % 3).writer.get().unwrap().edit_overrides(&id(), &address, &add).await.unwrap();
     };
     futures::future::join_all((0..9).map(add)).await;
@@ -482,7 +482,7 @@ async fn overrides_from_before_and_after_an_upgrade_end_together() {
     let (node, addresses) = (world.node(1), ["a", "b", "c"].map(|ip| instance(ip).key()));
     let writer = node.writer.get().unwrap();
     let shown = || addresses.each_ref().map(|it| Some(node.registry.overrides(&id())?.get(it)?.record().weight));
-    let double = |changes: &mut OverrideRecord| changes.weight *= 2.0;
+    let double = |_: &InstanceKey, changes: &mut OverrideRecord| changes.weight *= 2.0;
     world.has_older_member.store(true, Ordering::SeqCst);
     writer.edit_overrides(&id(), &addresses[..2], &double).await.unwrap();
     writer.keep_health(&id(), &addresses[0], false).await.unwrap();

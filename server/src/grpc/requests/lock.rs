@@ -1,17 +1,22 @@
 //! The distributed locks of Nacos 3 clients (compat/spec/grpc.md §9).
 
+use std::time::Duration;
+
 use serde::Serialize;
-use tandem_common::clock::now_ms;
 use tandem_common::java::jackson::bean;
 use tandem_naming::error::NamingError;
-use tandem_persistent::locks::{KEY_BYTES_MAX, LOCK_TYPE, LockOperation};
+use tandem_persistent::locks::{Holder, KEY_BYTES_MAX, LOCK_TYPE, Lease, LockOperation};
+use tokio::time::Instant;
 
 use super::{Answer, INVALID_PARAM, NOT_IMPLEMENTED, Refusal, Request, SERVER_ERROR, success_with};
+use crate::node::Node;
 
 pub(super) const OPERATION: &str = "LockOperationRequest";
 
 /// Official nodes give no code when they refuse an operation.
 const NO_CODE: u16 = 0;
+/// A grant that has taken longer is renewed before the client hears of it.
+const PROMPT: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub(super) struct LockOperationRequest {
@@ -42,15 +47,17 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
         return Err(Refusal::answer(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
     }
     // Nacos has no permission for locks, so a login is enough.
-    request.user().await?;
+    let user = request.user().await?.map(|user| user.name.clone()).unwrap_or_default();
+    let holder = Holder { user, address: request.about.address.clone(), connection: request.client.id.to_string() };
     let LockOperationRequest { action, lock } = request.fields()?;
     let LockInstance { key, lock_type, expired_time } =
         lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
     let operation = match action.as_str() {
         "ACQUIRE" => {
-            LockOperation::Acquire(now_ms() + node.settings.lock_expiry.granted_ms(expired_time.unwrap_or(-1)))
+            LockOperation::Acquire(Lease { holder, ms: node.settings.locks.granted_ms(expired_time.unwrap_or(-1)) })
         }
-        "RELEASE" => LockOperation::Release,
+        "RELEASE" if node.settings.locks.anybody_releases => LockOperation::ReleaseAny,
+        "RELEASE" => LockOperation::Release(holder, request.client.connected.elapsed()),
         _ => return Err(Refusal::answer(NO_CODE, "There is no Handler of such operations!")),
     };
     let (key, lock_type) =
@@ -62,10 +69,22 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
     if lock_type != LOCK_TYPE {
         return Err(Refusal::answer(NO_CODE, format!("lockType: {lock_type} is not exist.")));
     }
-    match node.replication.lock(node, &key, operation).await {
+    match carry_out(node, &key, operation).await {
         Ok(result) => Ok(success_with(&LockOperationResponse { result })),
         // After an `ErrorResponse` the Java client would repeat the operation, whose outcome may be unknown.
         Err(NamingError::Nacos(_, why)) => Err(Refusal::answer(SERVER_ERROR, why)),
         Err(error) => Err(error.into()),
+    }
+}
+
+/// Other nodes count the time of a lock from their entry. If this one was slow, that time may be over.
+async fn carry_out(node: &Node, key: &str, operation: LockOperation) -> Result<bool, NamingError> {
+    let began = Instant::now();
+    let is_done = node.replication.lock(node, key, &operation).await?;
+    match operation {
+        LockOperation::Acquire(lease) if is_done && began.elapsed() > PROMPT => {
+            node.replication.lock(node, key, &LockOperation::Renew(lease)).await
+        }
+        _ => Ok(is_done),
     }
 }
