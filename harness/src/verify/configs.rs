@@ -68,16 +68,31 @@ impl Reader {
 
     /// Lists the configurations of a namespace, and notes their hashes.
     pub(super) async fn config_keys(&self, namespace: &str) -> Result<Vec<Key>> {
-        let pick = |entry: &Value| {
+        let key_of = |entry: &Value| {
             let (group, name) = (text(entry, &["group", "groupName"]), text(entry, &["dataId"]));
-            let key = Key { namespace: namespace.to_owned(), group, name };
+            Key { namespace: namespace.to_owned(), group, name }
+        };
+        let pick = |entry: &Value| {
+            let key = key_of(entry);
             let hash = entry["content"].as_str().map_or_else(|| text(entry, &["md5"]), |it| md5(it.as_bytes()));
             self.listed.lock().insert(key.clone(), hash);
             key
         };
         // Tandem pages an accurate search by walking all rows before the page, and a blur search in the index of names.
         // Official nodes would take the namespace of a blur search for a pattern.
-        self.config_list(namespace, if self.is_tandem { "blur" } else { "accurate" }, pick).await
+        let mut keys = self.config_list(namespace, if self.is_tandem { "blur" } else { "accurate" }, pick).await?;
+        if namespace.is_empty() && !self.is_tandem && self.dialect != Dialect::V3 && self.dialect != Dialect::Basic {
+            let apart = self.config_list("public", "accurate", key_of).await?;
+            let apart: Vec<_> = apart.into_iter().filter(|key| keys.binary_search(key).is_err()).collect();
+            self.under_public.lock().extend(apart.iter().cloned());
+            keys.extend(apart);
+        }
+        Ok(keys)
+    }
+
+    /// The tenant of the row of a configuration.
+    fn tenant<'a>(&self, key: &'a Key) -> &'a str {
+        if self.under_public.lock().contains(key) { "public" } else { &key.namespace }
     }
 
     /// The request of an HTTP client, or of an operator with a further parameter.
@@ -93,19 +108,20 @@ impl Reader {
         }
         self.find(
             "/v1/cs/configs",
-            &[("tenant", &key.namespace), ("group", &key.group), ("dataId", &key.name), selector],
+            &[("tenant", self.tenant(key)), ("group", &key.group), ("dataId", &key.name), selector],
         )
         .await
     }
 
     async fn by_grpc(&self, key: &Key) -> Result<Reply> {
-        let query = json!({"tenant": key.namespace, "group": key.group, "dataId": key.name});
+        let query = json!({"tenant": self.tenant(key), "group": key.group, "dataId": key.name});
         self.send(Call::grpc(Message::new("ConfigQueryRequest", query.to_string()))).await
     }
 
     /// The content that a client gets, if any.
     async fn served(&self, key: &Key) -> Result<Option<bytes::Bytes>> {
-        let is_grpc = self.node.access.api().protocol == Protocol::Grpc;
+        // Only gRPC clients get a row under `public`.
+        let is_grpc = self.node.access.api().protocol == Protocol::Grpc || self.tenant(key) != key.namespace;
         let reply = if is_grpc { self.by_grpc(key).await? } else { self.send(self.v1_call(key, &[])?).await? };
         match reply.status {
             200 if is_grpc => Ok(Some(text(&reply.json().unwrap_or_default(), &["content"]).into())),

@@ -44,6 +44,8 @@ pub(super) struct Reader {
     pub(super) is_tandem: bool,
     /// The hash of each content, as the node's list has it.
     pub(super) listed: Mutex<BTreeMap<Key, String>>,
+    /// The configurations of the default namespace that Nacos before 3.0 has only under the tenant `public`.
+    pub(super) under_public: Mutex<BTreeSet<Key>>,
     client: NacosClient,
     shows_contents: bool,
     failures: AtomicUsize,
@@ -77,7 +79,18 @@ impl Reader {
         };
         let (client, is_tandem) = (node.client(), state.get(TANDEM).is_some());
         let (listed, failures, lost) = (Mutex::default(), AtomicUsize::new(0), Mutex::new(lost));
-        let mut reader = Reader { cluster, node, dialect, is_tandem, listed, client, shows_contents, failures, lost };
+        let mut reader = Reader {
+            cluster,
+            node,
+            dialect,
+            is_tandem,
+            listed,
+            under_public: Mutex::default(),
+            client,
+            shows_contents,
+            failures,
+            lost,
+        };
         // As Nacos 1.4, Tandem does not tell its name. But official nodes of that version have no `/v3`.
         if reader.node.version.starts_with("1.") {
             reader.is_tandem = !reader.find(GRAY, &[]).await.is_ok_and(|it| it.is_null());

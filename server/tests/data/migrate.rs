@@ -51,11 +51,43 @@ fn a_migration_can_be_rehearsed_and_repeated() {
 
     target.publish("app0", "changed");
     target.publish("own", "stays");
-    let again = migrate(&["--user", "nacos"], "of-the-source");
-    for part in [r#"replaced: configuration "public/G/app0": type, desc, content"#, "1 further", r#""zoe0""#] {
-        says(again.clone(), 0, part);
+    let kept = migrate(&["--user", "nacos"], "of-the-source");
+    says(kept, 1, r#"not copied: configuration "public/G/app0": content: that of the target may be newer"#);
+    assert_eq!(target.read("app0").1, "changed");
+    let again = migrate(&["--user", "nacos", "--overwrite"], "of-the-source");
+    for part in [
+        r#"replaced: configuration "public/G/app0": content"#,
+        r#"only at the target: configuration "public/G/own""#,
+        r#""zoe0""#,
+    ] {
+        says(again.clone(), 1, part);
     }
     assert_eq!([target.read("app0").1, target.read("own").1], ["password=密0", "stays"]);
+}
+
+#[test]
+fn a_second_run_follows_the_source_and_names_what_is_gone_there() {
+    let (source, target) = (standalone(), standalone());
+    let migrate = || tool(&["migrate", "--from", &url(&source), "--to", &url(&target)], &[]);
+    let instance = "serviceName=db&ip=127.0.0.9&port=1&ephemeral=false";
+    source.write("POST /v1/ns/instance", instance);
+    source.write("POST /v1/cs/configs", "dataId=app&group=G&content=1&desc=first");
+    source.write(
+        "POST /v3/admin/cs/config/gray",
+        "dataId=app&groupName=G&content=2&grayName=east&grayPriority=3&grayMatchRuleExp=zone=east",
+    );
+    let (code, said) = migrate();
+    assert_eq!(code, 0, "{said}");
+    assert!(target.get("/v3/admin/cs/config/gray?dataId=app&groupName=G").1.contains("zone=east"));
+
+    source.write("POST /v1/cs/configs", "dataId=app&group=G&content=3&desc=");
+    source.write("DELETE /v1/ns/instance", instance);
+    let (code, said) = migrate();
+    assert!(
+        code == 1 && said.contains("1 different") && said.contains("only at the target: persistent instance"),
+        "{said}"
+    );
+    assert_eq!(target.read("app").1, "3");
 }
 
 #[test]

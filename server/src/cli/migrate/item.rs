@@ -6,12 +6,17 @@ use std::fmt;
 use http::Method;
 use serde_json::Value;
 
+/// The path of releases by labels.
+pub(super) const GRAY: &str = "/v3/admin/cs/config/gray";
+
 /// The kinds of items, in the order in which they are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Namespace,
     Config,
     Beta,
+    /// A release by labels.
+    Gray,
     Service,
     Cluster,
     Instance,
@@ -25,11 +30,17 @@ impl Kind {
             Kind::Namespace => "namespace",
             Kind::Config => "configuration",
             Kind::Beta => "beta release",
+            Kind::Gray => "gray release",
             Kind::Service => "service",
             Kind::Cluster => "cluster",
             Kind::Instance => "persistent instance",
             Kind::Offline => "offline instance",
         }
+    }
+
+    /// Whether clients get something of a target that has one too many.
+    pub(super) fn is_served(self) -> bool {
+        matches!(self, Kind::Config | Kind::Beta | Kind::Gray | Kind::Instance)
     }
 
     /// The method that writes an item, by whether the target has one of this name.
@@ -46,6 +57,7 @@ impl Kind {
         match self {
             Kind::Namespace => &["/v1/console/namespaces"],
             Kind::Config | Kind::Beta => &["/v1/cs/configs"],
+            Kind::Gray => &[GRAY],
             Kind::Service => &["/v1/ns/service", "/v2/ns/service"],
             Kind::Cluster => &["/v1/ns/cluster"],
             Kind::Instance => &["/v1/ns/instance", "/v2/ns/instance"],
@@ -69,11 +81,13 @@ pub(super) struct Item {
     pub(super) unchecked: Params,
     /// Why it cannot be copied.
     pub(super) obstacle: Option<&'static str>,
+    /// When it was last written, ms since the epoch, if the server tells.
+    pub(super) modified_ms: Option<i64>,
 }
 
 impl Item {
     pub(super) fn new(kind: Kind, key: Params, fields: Params) -> Self {
-        Item { kind, key, fields, unchecked: Vec::new(), obstacle: None }
+        Item { kind, key, fields, unchecked: Vec::new(), obstacle: None, modified_ms: None }
     }
 
     /// The item of the same name among these.
@@ -84,6 +98,23 @@ impl Item {
     /// The names of the fields that differ.
     pub(super) fn differences(&self, other: &Item) -> Vec<&'static str> {
         self.fields.iter().filter(|field| !other.fields.contains(field)).map(|(name, _)| *name).collect()
+    }
+
+    /// Whether somebody has set anything in it. Clients create services and clusters without that.
+    pub(super) fn has_settings(&self) -> bool {
+        match self.kind {
+            Kind::Service => self.fields.iter().any(|(_, value)| !matches!(&**value, "" | "0" | "{}")),
+            Kind::Cluster => self.field("metadata") != Some("{}"),
+            _ => true,
+        }
+    }
+
+    /// Whether it can replace this item of the target without the loss of a later write.
+    pub(super) fn supersedes(&self, present: &Item) -> bool {
+        let has_usual_check = present.field("healthChecker").is_none_or(|it| it == r#"{"type":"TCP"}"#)
+            && present.field("useInstancePort4Check") != Some("false");
+        let is_later = self.modified_ms.zip(present.modified_ms).is_some_and(|(own, other)| own > other);
+        is_later || !present.has_settings() && has_usual_check
     }
 
     pub(super) fn field(&self, name: &str) -> Option<&str> {

@@ -1,5 +1,5 @@
 //! `tandem-server migrate` (docs/move-from-nacos.md). It keeps no state: each run writes what the target lacks or has
-//! otherwise, and deletes nothing, so an interrupted run can simply be repeated.
+//! in an older state, and deletes nothing, so an interrupted run can simply be repeated.
 //!
 //! # Layout
 //! - `item`: what is copied
@@ -58,6 +58,9 @@ pub struct Migrate {
     /// PEM file with the issuers to trust at https URLs [default: the public authorities]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
+    /// Also replace what may have been written later at the target
+    #[arg(long)]
+    overwrite: bool,
     /// Say what would be written, and write nothing
     #[arg(long)]
     dry_run: bool,
@@ -80,6 +83,8 @@ enum State {
     Changed,
     Equal,
     Failed,
+    /// Only the target has it.
+    Further,
 }
 
 /// The result for one item, with its name and what more there is to say.
@@ -88,6 +93,7 @@ type Finding = (Kind, State, String);
 struct Migration {
     source: Server,
     target: Server,
+    overwrites: bool,
     /// Writes share this; a second attempt has it alone.
     turn: RwLock<()>,
 }
@@ -117,6 +123,7 @@ impl Migrate {
             let migration = Migration {
                 source: Server::connect(source, false).await?,
                 target: Server::connect(target, true).await?,
+                overwrites: self.overwrite,
                 turn: RwLock::default(),
             };
             let is_whole = migration.run(&self.namespace, self.dry_run).await;
@@ -138,9 +145,9 @@ impl Migration {
             [] => self.source.namespaces().await?.into_iter().collect(),
             _ => chosen.collect(),
         };
-        let units = units_of(&self.source, &namespaces).await?;
-        let findings = self.pass(if is_dry { Pass::Reading } else { Pass::Copying }, &units).await?;
-        let findings: Vec<_> = findings.into_iter().flat_map(|(_, findings)| findings).collect();
+        let (units, mut findings) = units_of(&self.source, &namespaces).await?;
+        let visited = self.pass(if is_dry { Pass::Reading } else { Pass::Copying }, &units).await?;
+        findings.extend(visited.into_iter().flat_map(|(_, findings)| findings).filter(|it| it.1 != State::Further));
         report(&findings, is_dry);
         let mut is_whole = findings.iter().all(|(_, state, _)| *state != State::Failed);
         if !is_dry {
@@ -183,10 +190,12 @@ impl Migration {
         format!("tandem verify {} {}", url(&self.source), url(&self.target))
     }
 
-    /// Reads both sides again, and says whether the target has everything that the source has.
+    /// Reads both sides again, and says whether clients get the same from both.
     async fn compare(&self, namespaces: &BTreeSet<String>) -> anyhow::Result<bool> {
-        let all = units_of(&self.source, namespaces).await?;
-        let (mut units, mut equal, mut differing) = (all.clone(), 0, Vec::new());
+        let (mut units, mut equal, mut differing) = (BTreeSet::new(), 0, Vec::new());
+        for server in [&self.source, &self.target] {
+            units.extend(units_of(server, namespaces).await?.0);
+        }
         for look in 0..LOOKS {
             tokio::time::sleep(if look == 0 || units.is_empty() { Duration::ZERO } else { LOOK_PAUSE }).await;
             let is_equal = |(_, findings): &(Unit, Vec<Finding>)| findings.iter().all(|it| it.1 == State::Equal);
@@ -198,13 +207,12 @@ impl Migration {
         let (same, differing): (Vec<_>, Vec<_>) = differing.into_iter().flatten().partition(|it| it.1 == State::Equal);
         println!("\nComparison: {} equal, {} different", equal + same.len(), differing.len());
         for (_, state, what) in &differing {
-            let what = printable(what);
-            println!("  {}: {what}", if *state == State::New { "missing" } else { "different" });
-        }
-        let of_target = units_of(&self.target, namespaces).await?;
-        let further = of_target.difference(&all).filter(|unit| matches!(unit, Unit::Config(_))).count();
-        if further > 0 {
-            println!("  {further} further configurations are only at the target, and stay");
+            let how = match state {
+                State::New => "missing",
+                State::Further => "only at the target",
+                _ => "different",
+            };
+            println!("  {how}: {}", printable(what));
         }
         Ok(differing.is_empty())
     }
@@ -246,13 +254,21 @@ impl Migration {
         };
         // The target shows an offline instance only after its client has arrived.
         wanted.retain(|item| pass != Pass::Comparing || item.kind != Kind::Offline || item.among(&present).is_some());
-        let mut findings = Vec::new();
+        let further = present.iter().filter(|item| item.kind.is_served() && item.among(&wanted).is_none());
+        let mut findings: Vec<_> = further.map(|item| (item.kind, State::Further, item.to_string())).collect();
         for item in &lasting(wanted) {
+            let may_replace = self.overwrites
+                || pass == Pass::Comparing
+                || item.among(&present).is_none_or(|other| item.supersedes(other));
             let (state, what) = match (item.obstacle, item.among(&present).map(|other| item.differences(other))) {
                 (Some(why), _) => (State::Failed, format!("{item}: {why}")),
                 (_, None) => (State::New, item.to_string()),
                 (_, Some(fields)) if fields.is_empty() => (State::Equal, String::new()),
-                (_, Some(fields)) => (State::Changed, format!("{item}: {}", fields.join(", "))),
+                (_, Some(fields)) if may_replace => (State::Changed, format!("{item}: {}", fields.join(", "))),
+                (_, Some(fields)) => (
+                    State::Failed,
+                    format!("{item}: {}: that of the target may be newer; --overwrite replaces it", fields.join(", ")),
+                ),
             };
             let is_due = pass == Pass::Copying && matches!(state, State::New | State::Changed);
             findings.push(match if is_due { self.write(item, state == State::Changed).await } else { Ok(()) } {
@@ -276,12 +292,21 @@ impl Migration {
     }
 }
 
-async fn units_of(server: &Server, namespaces: &BTreeSet<String>) -> anyhow::Result<BTreeSet<Unit>> {
+/// The units of a server, and a finding for each namespace that it refuses to list.
+async fn units_of(server: &Server, namespaces: &BTreeSet<String>) -> anyhow::Result<(BTreeSet<Unit>, Vec<Finding>)> {
     let mut units: BTreeSet<_> = namespaces.iter().filter(|id| !id.is_empty()).cloned().map(Unit::Namespace).collect();
+    let mut refusals = Vec::new();
     for namespace in namespaces {
-        units.extend(server.units(namespace).await?);
+        match server.units(namespace).await {
+            Ok(listed) => units.extend(listed),
+            Err(error) => refusals.push((
+                Kind::Namespace,
+                State::Failed,
+                format!("all of the namespace {namespace:?}: {}", error.downcast::<Refused>()?),
+            )),
+        }
     }
-    Ok(units)
+    Ok((units, refusals))
 }
 
 fn report(findings: &[Finding], is_dry: bool) {
@@ -295,7 +320,7 @@ fn report(findings: &[Finding], is_dry: bool) {
             State::New if *kind == Kind::Offline => {
                 println!("  {} out of service: {what}", if is_dry { "would keep" } else { "kept" });
             }
-            State::New | State::Equal => {}
+            State::New | State::Equal | State::Further => {}
         }
     }
     let title = if is_dry { "Dry run, nothing written" } else { "Copied" };

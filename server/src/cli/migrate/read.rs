@@ -1,23 +1,28 @@
 //! Reads the items of a server, through the API of 1.x and 2.x or through that of 3.x.
 
+use anyhow::Context as _;
 use serde_json::Value;
 use tandem_cluster::member::TANDEM;
 use tandem_common::compat::Version;
 use tandem_config::file_type;
+use tandem_config::labels::LabelRule;
 use tandem_config::releases::md5;
-use tandem_database::layout::GrayRule;
+use tandem_database::layout::{GrayRule, PUBLIC};
 
-use super::item::{Item, Kind, Params, sorted, text};
+use super::item::{GRAY, Item, Kind, Params, sorted, text};
 use super::server::Server;
 use crate::http::api::namespaces::IN_USE;
 
 const DECRYPTED: &str = "the source decrypts it for every reader: publish it again with its client";
 
+const TWICE: &str = "the source has it under the empty tenant and, otherwise, under `public`, which are one namespace here: \
+                     make both equal";
+
 /// Items that are read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Unit {
     Namespace(String),
-    /// Namespace, group and data id: a configuration with its beta release.
+    /// Namespace, group and data id: a configuration with its beta and gray releases.
     Config([String; 3]),
     /// Namespace, group and name: a service with its clusters, and its persistent and offline instances.
     Service([String; 3]),
@@ -59,17 +64,25 @@ impl Server {
         Ok([String::new()].into_iter().chain(ids.into_iter().filter(|id| named(id) != "public")).collect())
     }
 
+    /// Before 3.0, Nacos keeps what gRPC clients publish in the namespace `public` apart from the empty one.
+    fn tenants<'a>(&self, namespace: &'a str) -> Vec<&'a str> {
+        if namespace.is_empty() && !self.is_v3 && !self.is_tandem { vec!["", PUBLIC] } else { vec![namespace] }
+    }
+
     /// The configurations and services of a namespace.
     pub(super) async fn units(&self, namespace: &str) -> anyhow::Result<Vec<Unit>> {
         let names =
             |entry: &Value, name| [namespace.to_owned(), text(entry, &["group", "groupName"]), text(entry, &[name])];
-        let of_namespace = match self.is_v3 {
-            true => [("namespaceId", named(namespace)), ("groupName", "")],
-            false => [("tenant", namespace), ("group", "")],
-        };
-        let params = [&of_namespace[..], &[("search", "accurate"), ("dataId", "")]].concat();
-        let path = self.path("/v1/cs/configs", "/v3/admin/cs/config/list");
-        let configs = self.list(path, &params, |entry| Unit::Config(names(entry, "dataId"))).await?;
+        let mut configs = Vec::new();
+        for tenant in self.tenants(namespace) {
+            let of_namespace = match self.is_v3 {
+                true => [("namespaceId", named(tenant)), ("groupName", "")],
+                false => [("tenant", tenant), ("group", "")],
+            };
+            let params = [&of_namespace[..], &[("search", "accurate"), ("dataId", "")]].concat();
+            let path = self.path("/v1/cs/configs", "/v3/admin/cs/config/list");
+            configs.extend(self.list(path, &params, |entry| Unit::Config(names(entry, "dataId"))).await?);
+        }
         let path = self.path("/v1/ns/catalog/services", "/v3/admin/ns/service/list");
         let params = [("namespaceId", named(namespace)), ("withInstances", "false")];
         let services = self.list(path, &params, |entry| Unit::Service(names(entry, "name"))).await?;
@@ -113,15 +126,28 @@ impl Server {
         Ok(Some(Item::new(Kind::Namespace, vec![("namespace", id.to_owned())], fields.into())))
     }
 
-    async fn config(&self, [namespace, group, data_id]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
-        let key: Params = vec![("tenant", namespace.clone()), ("group", group.clone()), ("dataId", data_id.clone())];
-        let read = async |v3_path, selector| match self.is_v3 {
-            true => {
-                self.get(v3_path, &[("namespaceId", named(namespace)), ("groupName", group), ("dataId", data_id)]).await
+    async fn config(&self, names: &[String; 3]) -> anyhow::Result<Vec<Item>> {
+        let mut items: Vec<Item> = Vec::new();
+        for tenant in self.tenants(&names[0]) {
+            for item in self.releases(tenant, names).await? {
+                match items.iter_mut().find(|known| (known.kind, &known.key) == (item.kind, &item.key)) {
+                    Some(known) if known.field("content") != item.field("content") => known.obstacle = Some(TWICE),
+                    Some(_) => {}
+                    None => items.push(item),
+                }
             }
+        }
+        Ok(items)
+    }
+
+    /// The releases of a configuration that are stored under one tenant.
+    async fn releases(&self, tenant: &str, [namespace, group, data_id]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
+        let key: Params = vec![("tenant", namespace.clone()), ("group", group.clone()), ("dataId", data_id.clone())];
+        let v3_names = [("namespaceId", named(namespace)), ("groupName", group), ("dataId", data_id)];
+        let read = async |v3_path, selector| match self.is_v3 {
+            true => self.get(v3_path, &v3_names).await,
             false => {
-                self.get("/v1/cs/configs", &[("tenant", namespace), ("group", group), ("dataId", data_id), selector])
-                    .await
+                self.get("/v1/cs/configs", &[("tenant", tenant), ("group", group), ("dataId", data_id), selector]).await
             }
         };
         let formal = read("/v3/admin/cs/config", ("show", "all")).await?;
@@ -133,8 +159,23 @@ impl Server {
         notes.extend(["desc", "use", "effect", "schema"].map(|name| (name, text(&formal, &[name]))));
         let addresses =
             GrayRule::parse(&text(&beta, &["grayRule"])).map_or(text(&beta, &["betaIps"]), |rule| rule.clients);
-        let releases = [(Kind::Config, formal, notes), (Kind::Beta, beta, vec![("betaIps", addresses)])];
-        let item = |(kind, found, mut fields): (Kind, Value, Params)| {
+        let mut releases =
+            vec![(Kind::Config, key.clone(), formal, notes), (Kind::Beta, key, beta, vec![("betaIps", addresses)])];
+        // Only Tandem lists them.
+        let grays = if self.is_tandem { self.get(GRAY, &v3_names).await? } else { Value::Null };
+        for gray in grays.as_array().into_iter().flatten() {
+            let rule = GrayRule::of_row(&text(gray, &["grayName"]), &text(gray, &["grayRule"]));
+            let rule = rule.and_then(|rule| LabelRule::of_tag(&rule.clients));
+            let rule = rule.with_context(|| format!("{} lists a gray release without a rule", self.remote.base))?;
+            let key = v3_names
+                .iter()
+                .map(|(name, value)| (*name, value.to_string()))
+                .chain([("grayName", rule.name.clone())]);
+            let fields =
+                vec![("grayPriority", rule.priority.to_string()), ("grayMatchRuleExp", rule.expression.clone())];
+            releases.push((Kind::Gray, key.collect(), gray.clone(), fields));
+        }
+        let item = |(kind, key, found, mut fields): (Kind, Params, Value, Params)| {
             let [content, data_key, sum] = ["content", "encryptedDataKey", "md5"].map(|name| text(&found, &[name]));
             // A plugin at the server has replaced the stored content, of which the sum is.
             let is_decrypted = !data_key.is_empty() && !sum.is_empty() && md5(content.as_bytes()) != sum;
@@ -143,9 +184,11 @@ impl Server {
                 ("encryptedDataKey", data_key),
                 ("appName", text(&found, &["appName"])),
             ]);
-            Item { obstacle: is_decrypted.then_some(DECRYPTED), ..Item::new(kind, key.clone(), fields) }
+            let modified_ms =
+                ["modifyTime", "lastModified"].iter().find_map(|name| found[name].as_i64()).filter(|ms| *ms > 0);
+            Item { obstacle: is_decrypted.then_some(DECRYPTED), modified_ms, ..Item::new(kind, key, fields) }
         };
-        Ok(releases.into_iter().filter(|(_, found, _)| !found.is_null()).map(item).collect())
+        Ok(releases.into_iter().filter(|(_, _, found, _)| !found.is_null()).map(item).collect())
     }
 
     async fn service(&self, [namespace, group, name]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
@@ -228,17 +271,12 @@ fn of_instance(instance: &Value, of_cluster: &Params) -> Option<Item> {
 /// Drops the services and clusters that clients create again when they register: those without persistent instances
 /// and without settings.
 pub(super) fn lasting(mut items: Vec<Item>) -> Vec<Item> {
-    let has_settings = |item: &Item| match item.kind {
-        Kind::Service => item.fields.iter().any(|(_, value)| !matches!(&**value, "" | "0" | "{}")),
-        Kind::Cluster => item.field("metadata") != Some("{}"),
-        _ => true,
-    };
-    let kept: Vec<_> = items.iter().filter(|item| has_settings(item)).map(|it| (it.kind, it.key.clone())).collect();
+    let kept: Vec<_> = items.iter().filter(|item| item.has_settings()).map(|it| (it.kind, it.key.clone())).collect();
     // An offline instance needs its service, and no cluster.
     let is_needed = |item: &Item| {
         let mut below = kept.iter().filter(|(_, key)| key.starts_with(&item.key));
         below.any(|(kind, _)| *kind != Kind::Offline || item.kind == Kind::Service)
     };
-    items.retain(|item| has_settings(item) || is_needed(item));
+    items.retain(|item| item.has_settings() || is_needed(item));
     items
 }

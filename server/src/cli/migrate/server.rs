@@ -27,17 +27,19 @@ pub(super) struct Server {
     pub(super) remote: Remote,
     /// Whether it has the API for administrators of Nacos 3.
     pub(super) is_v3: bool,
+    pub(super) is_tandem: bool,
 }
 
 impl Server {
     /// Finds out which API a server has. Only that of 1.x and 2.x is written to.
     pub(super) async fn connect(remote: Remote, is_target: bool) -> anyhow::Result<Self> {
-        let (mut server, mut statuses) = (Server { remote, is_v3: false }, Vec::new());
+        let (mut server, mut statuses) = (Server { remote, is_v3: false, is_tandem: false }, Vec::new());
         let paths = [("/v3/admin/core/namespace/list", true), ("/v1/console/namespaces", false)];
         for (path, is_v3) in paths.into_iter().skip(usize::from(is_target)) {
             let (status, body) = server.remote.ask(&Call { path, ..Call::default() }).await?;
             if serde_json::from_str::<Value>(&body).is_ok_and(|answer| answer["data"].is_array()) {
                 server.is_v3 = is_v3;
+                server.is_tandem = server.version().await.is_some_and(|(_, is_tandem)| is_tandem);
                 return Ok(server);
             }
             statuses.push((status, body));
@@ -124,9 +126,10 @@ impl Server {
     pub(super) async fn write(&self, item: &Item, exists: bool) -> anyhow::Result<()> {
         let all = [&item.key, &item.fields, &item.unchecked].into_iter().flatten();
         let mut params: Vec<_> = all.map(|(name, value)| (*name, value.as_str())).collect();
-        // An empty parameter of these clears the value, and a missing one keeps it.
-        params
-            .retain(|(name, value)| !value.is_empty() || matches!(*name, "appName" | "config_tags" | "namespaceDesc"));
+        // An empty parameter clears its value, and a missing one keeps it.
+        params.retain(|(name, value)| {
+            !value.is_empty() || exists || matches!(*name, "appName" | "config_tags" | "namespaceDesc")
+        });
         if item.kind == Kind::Namespace && !exists {
             params[0].0 = "customNamespaceId";
             params[1].0 = "namespaceName";
