@@ -107,7 +107,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     if settings.prometheus {
         metrics::start();
     }
-    raise_open_files();
+    raise_open_files(settings.limits.connections.all);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
     runtime.block_on(run(settings, watch))
 }
@@ -129,10 +129,18 @@ fn execute_again(variables: Vec<(&str, &str)>) -> std::io::Error {
     }
 }
 
+/// Below this limit of open files, a node says how many connections it takes.
+const FEW_FILES: u64 = 8 * 1024;
+
 /// Raises the limit of open files as far as the system allows, as a JVM does. The usual limit of 1024 is too small for
 /// the connections of clients and health checks.
-fn raise_open_files() {
+fn raise_open_files(connections: usize) {
     let limit = getrlimit(Resource::Nofile);
+    if let Some(files) = limit.maximum.filter(|files| *files < FEW_FILES) {
+        tracing::warn!(
+            "this process may have only {files} open files, so it takes at most {connections} connections: raise `ulimit -n`"
+        );
+    }
     if limit.current != limit.maximum {
         let raised = Rlimit { current: limit.maximum, ..limit };
         if let Err(error) = setrlimit(Resource::Nofile, raised) {
@@ -241,6 +249,13 @@ fn say_where(settings: &Settings) {
 fn console_listener(settings: &Settings) -> Option<(TcpListener, String)> {
     let open = || {
         let Some(console) = settings.console_port.clone()? else { return Ok(None) };
+        // The ports for Raft and for members are opened later.
+        let is_for_members = [-1000, 1001].contains(&(i32::from(console.port) - i32::from(settings.port)));
+        anyhow::ensure!(
+            settings.standalone || !is_for_members,
+            "members need the port {} (nacos.console.port)",
+            console.port
+        );
         let listener = listen(settings.listen, console.port, "nacos.console.port")?;
         tracing::info!(port = console.port, context_path = console.context_path, "the console has its own port");
         anyhow::Ok(Some((listener, console.context_path)))

@@ -162,6 +162,7 @@ impl Node {
             members.say(COMPAT, version.to_string().into());
         }
         formats::announce(&members);
+        tandem_nacos2::finish::announce(&settings.home, &members);
         identity::announce(&Folder::of_home(&settings.home), &members);
         let peer_client = Arc::new(peer_client(&settings, &members));
         let before_jraft = Arc::new(BeforeJraft::new(Arc::clone(&members), Arc::clone(&peer_client)));

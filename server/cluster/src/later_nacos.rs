@@ -46,11 +46,11 @@ pub(crate) fn is_later(version: &str) -> bool {
 impl Members {
     /// A sentence about a member that runs Nacos 2.x or later, with the way out.
     pub fn later_nacos(&self) -> Option<String> {
-        let own = self.own()?;
-        let peer = self.peers().into_iter().find(|peer| peer.speaks_nacos_2() && !own.speaks_nacos_2())?;
+        self.own().filter(|own| !own.speaks_nacos_2())?;
+        let peer = self.peers().into_iter().find(|peer| peer.speaks_nacos_2() && !peer.is_finishing())?;
         Some(format!(
             "the member {} is of a cluster of Nacos {}, and this node is not: instances would not be replicated. To \
-             join that cluster, start this node with an empty data folder and {MEMBER_KEY} set to that version \
+             join that cluster, start a node in a new home with {MEMBER_KEY} set to that version \
              (docs/operate-a-cluster.md). Otherwise give it a member list of its own",
             peer.address,
             tandem_common::limits::truncated(peer.version()?, 32).escape_debug()

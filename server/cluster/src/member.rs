@@ -34,6 +34,9 @@ pub const DIGEST: &str = "tandemDigest";
 pub const ALARMS: &str = "tandemAlarms";
 /// `extendInfo` key with the version of Nacos that a Tandem node stands in for, if its settings state one.
 pub const COMPAT: &str = "tandemCompat";
+/// `extendInfo` key of a member of a Nacos 2.x cluster that takes no more writes because of `finish`. Members that have finished
+/// are no strangers to it, nor is it to them.
+pub const FINISHING: &str = "tandemFinishing";
 /// The version of the peer stream that this program speaks.
 const STREAM_VERSION: u32 = 6;
 /// The value of [`TANDEM`] that every release before 0.2.0 reports.
@@ -171,6 +174,11 @@ impl Member {
     /// Whether the member speaks the protocol of Nacos 2.x or 3.x with official members.
     pub fn speaks_nacos_2(&self) -> bool {
         self.version().is_some_and(crate::later_nacos::is_later)
+    }
+
+    /// Whether it says [`FINISHING`].
+    pub fn is_finishing(&self) -> bool {
+        self.extend_info.contains_key(FINISHING)
     }
 
     /// Whether the member has reported its properties yet. The member list contains only its address.

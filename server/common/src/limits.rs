@@ -136,15 +136,13 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The limits for a process with this much memory and this many open files. Connections may take a quarter of the
-    /// memory, and subscribers and listeners an eighth each. None is below its default.
-    pub(crate) fn fitting(memory_bytes: u64, files: u64) -> Self {
+    /// The limits for a process with this much memory. Connections may take a quarter of it, and subscribers and listeners an
+    /// eighth each. None is below its default.
+    pub(crate) fn fitting(memory_bytes: u64) -> Self {
         /// An idle gRPC connection takes about 26 KiB.
         const CONNECTION_BYTES: u64 = 32 * 1024;
-        /// Files, health checks and connections to members and databases need descriptors, too.
-        const OTHER_FILES: u64 = 8 * 1024;
         let mut limits = Limits::default();
-        let connections = (memory_bytes / 4 / CONNECTION_BYTES).min(files.saturating_sub(OTHER_FILES));
+        let connections = memory_bytes / 4 / CONNECTION_BYTES;
         for (shares, fitting) in [
             (&mut limits.connections, connections.min(CONNECTIONS_MAX)),
             (&mut limits.subscriber_bytes, memory_bytes / 8),
@@ -153,6 +151,14 @@ impl Limits {
             shares.all = shares.all.max(usize::try_from(fitting).unwrap_or(usize::MAX));
         }
         limits
+    }
+
+    /// Lowers the connections to what a process with this many open files can have. A third of the files, and at most 8,192, stay
+    /// for storage, members, databases and health checks.
+    pub(crate) fn keep_within(&mut self, files: u64) {
+        let room = usize::try_from(files - (files / 3).min(8 * 1024)).unwrap_or(usize::MAX);
+        let all = self.connections.all.min(room);
+        self.connections = Shares { all, reserved: self.connections.reserved.min(all / 4) };
     }
 }
 
@@ -207,10 +213,12 @@ mod tests {
     fn limits_grow_with_the_memory_as_far_as_there_are_descriptors() {
         const GIB: u64 = 1 << 30;
         let of = |memory, files| {
-            let limits = Limits::fitting(memory, files);
+            let mut limits = Limits::fitting(memory);
+            limits.keep_within(files);
             (limits.connections.all, limits.subscriber_bytes.all / MIB, limits.poll_bytes.all / MIB)
         };
-        assert_eq!(Limits::fitting(0, 1024), Limits::default());
+        assert_eq!(Limits::fitting(0), Limits::default());
+        assert_eq!(of(GIB, 1024).0, 683);
         assert_eq!(of(GIB, u64::MAX), (16_384, 128, 128));
         assert_eq!(of(8 * GIB, u64::MAX), (65_536, 1024, 1024));
         assert_eq!(of(8 * GIB, 40_000).0, 31_808);

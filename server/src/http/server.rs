@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tandem_common::budget::Asker;
+use tandem_common::budget::{Asker, Budget, Shares};
 use tandem_common::limits::Limits;
 use tandem_common::listener;
 use tandem_config::validate;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
@@ -32,14 +32,24 @@ use crate::tls::{self, Stream};
 /// How long open requests may take to finish when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
 
+/// Connections beyond the limit, and the time in which each may ask for the node's health. Without them, an orchestrator would
+/// kill a node that is merely full.
+const PROBES: Shares = Shares { all: 32, reserved: 0 };
+const PROBE_MAX: Duration = Duration::from_secs(1);
+
 /// State that all connections share.
 struct Server {
     node: Arc<Node>,
     router: Router,
     https: Option<Https>,
+    probes: Arc<Budget>,
 }
 
 impl Server {
+    fn new(node: Arc<Node>, router: Router, https: Option<Https>) -> Self {
+        Server { node, router, https, probes: Budget::new(PROBES) }
+    }
+
     fn limits(&self) -> &Limits {
         &self.node.settings.limits
     }
@@ -57,7 +67,8 @@ pub fn serve(
 ) -> BoxFuture<'static, std::io::Result<()>> {
     Box::pin(async move {
         super::console::start(&node);
-        serve_routes(listener, Server { router: Router::of_main_port(&node), node, https }, Box::pin(shutdown)).await
+        let router = Router::of_main_port(&node);
+        serve_routes(listener, Server::new(node, router, https), Box::pin(shutdown)).await
     })
 }
 
@@ -68,7 +79,7 @@ pub fn serve_console(
     node: Arc<Node>,
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, std::io::Result<()>> {
-    serve_routes(listener, Server { router: Router::of_console_port(context_path), node, https }, shutdown)
+    serve_routes(listener, Server::new(node, Router::of_console_port(context_path), https), shutdown)
 }
 
 fn serve_routes(
@@ -89,12 +100,32 @@ fn serve_routes(
 }
 
 async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, stop: CancellationToken) {
-    let limits = server.limits();
-    listener::tune(&stream, limits.pace.grace);
     let asker = server.node.asker(peer.ip());
-    let Some(_place) = server.node.budgets.connections.take(asker, 1) else {
-        return;
-    };
+    let place = server.node.budgets.connections.take(asker, 1);
+    let is_probe = place.is_none();
+    let Some(_place) = place.or_else(|| server.probes.take(asker, 1)) else { return };
+    tokio::select! {
+        () = converse(stream, Peer { address: peer, asker, is_probe }, &server, stop) => {}
+        () = sleep(PROBE_MAX), if is_probe => {}
+    }
+}
+
+/// The other end of a connection.
+#[derive(Clone, Copy)]
+struct Peer {
+    address: SocketAddr,
+    asker: Asker,
+    /// Whether it came beyond the limit, and may only ask for the node's health.
+    is_probe: bool,
+}
+
+fn asks_for_health(head: &Head) -> bool {
+    ["/liveness", "/readiness", "/actuator/health"].iter().any(|end| head.path.ends_with(end))
+}
+
+async fn converse(stream: TcpStream, from: Peer, server: &Server, stop: CancellationToken) {
+    let (limits, peer) = (server.limits(), from.address);
+    listener::tune(&stream, limits.pace.grace);
     let stream = match (server.https.as_ref().map(|https| &https.0), server.node.members.tls().map(|it| &**it)) {
         (None, None) => Stream::Left(stream),
         (https, of_members) => {
@@ -110,7 +141,7 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     let _certified = tls::is_of_member(&stream).then(|| server.node.callers.certify(peer));
     let lacks_tls = server.https.is_some() && matches!(stream, Stream::Left(_));
     let mut connection = Connection::new(stream, limits, stop);
-    match serve_requests(&mut connection, &server, asker, peer, lacks_tls).await {
+    match serve_requests(&mut connection, server, from, lacks_tls).await {
         Ok(()) => connection.close().await,
         Err(error) => debug!(%peer, %error, "connection ended"),
     }
@@ -120,8 +151,7 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
 async fn serve_requests(
     connection: &mut Connection<'_, Stream>,
     server: &Server,
-    asker: Asker,
-    peer: SocketAddr,
+    Peer { address: peer, asker, is_probe }: Peer,
     lacks_tls: bool,
 ) -> io::Result<()> {
     let (node, limits) = (&server.node, server.limits());
@@ -132,7 +162,11 @@ async fn serve_requests(
             Ok(None) => return Ok(()),
             Err(refusal) => return connection.refuse(refusal).await,
         };
+        if is_probe && !asks_for_health(&head) {
+            return Ok(());
+        }
         let mut form = AnswerForm::by(&head);
+        form.keep_alive &= !is_probe;
         if lacks_tls && !https::is_of_member(node, &server.router, &head, peer.ip()) {
             form.keep_alive = false;
             return connection.answer(&https::required(), form).await.map(drop);

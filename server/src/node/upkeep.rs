@@ -57,6 +57,15 @@ impl Node {
                 }
             }
         });
+        let this = self.this.clone();
+        self.tasks.keep("expired locks", async move {
+            loop {
+                clock::next_tick(PERIOD).await;
+                if let Some(node) = this.upgrade() {
+                    node.replication.remove_expired_locks(&node).await;
+                }
+            }
+        });
         self.start_upkeep();
     }
 

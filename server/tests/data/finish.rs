@@ -259,3 +259,36 @@ fn any_member_may_die_at_any_stage() {
     };
     std::thread::scope(|scope| cases.for_each(|(victim, stage)| drop(scope.spawn(move || run(victim, stage)))));
 }
+
+#[test]
+fn all_members_may_die_at_any_stage_and_start_unseen_by_each_other() {
+    let _cores = sweep::size(false, true).then(|| LOAD.write());
+    let Some(server) = MariaDb::start() else { return };
+    let stages = ["asked", "frozen", "decided", "finished"];
+    // The member whose stage decides the moment, and the one that starts first.
+    let cases = (0..stages.len()).flat_map(|stage| [(0, stage, 0), (0, stage, 2), (2, stage, 0), (2, stage, 2)]);
+    let worst = (0, 2, 0);
+    let others = sweep::sample(cases.filter(|case| *case != worst), 1, &mut SmallRng::seed_from_u64(1));
+    for (watched, fatal, first) in others.into_iter().chain([worst]) {
+        let flags = [on_mysql(&server, &format!("all{watched}{fatal}{first}")), vec![STATED.to_owned()]].concat();
+        let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
+        nodes.sort_by_key(|node| node.port.to_string());
+        start_cluster(&mut nodes);
+        [1, 2].into_iter().for_each(|port| fill(&nodes[1], port));
+        nodes.iter().for_each(|node| drop(node.run(&["finish"])));
+        let file = nodes[watched].data().join("protocol/finish.json");
+        let has_reached = |text: String| stages[fatal..].iter().any(|stage| text.contains(stage));
+        nodes[watched].until(stages[fatal], |_| has_reached(std::fs::read_to_string(&file).unwrap()));
+        nodes.iter_mut().for_each(Node::kill);
+
+        let has_looked = |node: &Node| stage(node).is_some() || node.log().contains("waits until the first member");
+        nodes[first].start().until("it has looked for the others", has_looked);
+        rustix::process::kill_process(nodes[first].pid(), rustix::process::Signal::STOP).unwrap();
+        for at in (0..3).filter(|at| *at != first) {
+            nodes[at].start().until("it has looked for the others", has_looked);
+        }
+        rustix::process::kill_process(nodes[first].pid(), rustix::process::Signal::CONT).unwrap();
+        until_finished(&nodes);
+        until_filled(&nodes);
+    }
+}

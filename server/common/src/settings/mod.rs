@@ -67,7 +67,7 @@ use https::HttpsSettings;
 use istio::IstioSettings;
 use layers::{Origin, SettingsError};
 use ldap::LdapSettings;
-use locks::LockExpiry;
+use locks::LockSettings;
 use push::LongestPause;
 use sources::Sources;
 use storage::{Choice, StorageSettings};
@@ -131,7 +131,7 @@ pub struct Settings {
     /// `nacos.extension.ai.enabled`: whether there are registries of MCP servers and agents.
     pub has_ai_registries: bool,
     /// The times after which the locks of clients expire.
-    pub lock_expiry: LockExpiry,
+    pub locks: LockSettings,
     /// The port for Istio. `None` if it is off.
     pub istio: Option<IstioSettings>,
     /// Consensus on persistent data.
@@ -384,7 +384,7 @@ impl Settings {
             history_retention: HISTORY_RETENTION,
             history_versions: None,
             has_ai_registries: true,
-            lock_expiry: LockExpiry::default(),
+            locks: LockSettings::default(),
             istio: None,
             raft: RaftSettings::default(),
             identity: None,

@@ -10,7 +10,7 @@ use rustix::process::{Resource, getrlimit};
 use super::browsers::Browsers;
 use super::discovery::{self, Discovery};
 use super::layers::{Found, Layers, SettingsError};
-use super::locks::LockExpiry;
+use super::locks::LockSettings;
 use super::push::LongestPause;
 use super::trusted::Trusted;
 use super::{
@@ -63,7 +63,7 @@ pub(super) fn settings(home: PathBuf, layers: &Layers) -> Result<Settings, Setti
         history_retention: history_retention(layers)?,
         history_versions: NonZeroU32::new(count(layers, "tandem.history.max-versions", 0, 0, 1_000_000)?),
         has_ai_registries: layers.switch("nacos.extension.ai.enabled", true)?,
-        lock_expiry: LockExpiry::read(layers)?,
+        locks: LockSettings::read(layers)?,
         istio: istio::read(layers)?,
         raft: raft(layers)?,
         identity: auth::identity(layers)?,
@@ -338,9 +338,10 @@ pub(super) fn number(layers: &Layers, key: &str, default: u64, min: u64, max: u6
 fn limits(layers: &Layers) -> Result<Limits, SettingsError> {
     // The node raises its limit of open files to this maximum.
     let files = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
-    let mut limits = Limits { head_bytes: head_bytes(layers)?, ..Limits::fitting(memory::available(), files) };
+    let mut limits = Limits { head_bytes: head_bytes(layers)?, ..Limits::fitting(memory::available()) };
     limits.connections.all =
         number(layers, CONNECTIONS_KEY, limits.connections.all as u64, 1024, CONNECTIONS_MAX)? as usize;
+    limits.keep_within(files);
     let size = |text: &str| data_size(text).filter(|bytes| (1 << 20..=1 << 40).contains(&(*bytes as u64)));
     let bytes = layers.parsed(SUBSCRIPTIONS_KEY, limits.subscriber_bytes.all, "a size from 1MB to 1024GB", size)?;
     (limits.subscriber_bytes.all, limits.poll_bytes.all) = (bytes, bytes);

@@ -168,8 +168,10 @@ fn a_wrong_value_stops_the_start_with_one_sentence() {
 fn the_number_of_connections_can_be_raised() {
     let home = Home::with(&[]);
     let load = |count| home.load(&[], &[ALONE, &[format!("-Dtandem.max-connections={count}").as_str()]].concat());
-    assert!(load("").unwrap().limits.connections.all >= 16_384);
-    assert_eq!(load("60000").unwrap().limits.connections.all, 60_000);
+    let mut most = crate::limits::Limits::fitting(u64::MAX);
+    most.keep_within(rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum.unwrap_or(u64::MAX));
+    assert!(load("").unwrap().limits.connections.all >= most.connections.all.min(16_384));
+    assert_eq!(load("60000").unwrap().limits.connections.all, most.connections.all.min(60_000));
     assert!(load("256").unwrap_err().to_string().contains("from 1024 to 1000000"));
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Each member keeps its stage in a file, and shows it in its state, where the others read it. A stage is entered only on
 //! the responses of members, and never after a timeout, so any member may stop at any moment. Only the restart of the first member
-//! takes a missing response for a stopped peer.
+//! takes a missing response for a stopped peer. A frozen member that starts beside it follows as soon as it responds.
 //!
 //! | stage | a member enters it when | then |
 //! |---|---|---|
@@ -22,6 +22,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use futures::future::join_all;
+use tandem_cluster::member::FINISHING;
+use tandem_cluster::members::Members;
 use tandem_common::clock;
 use tandem_common::settings::Settings;
 use tandem_common::tasks::{self, Tasks};
@@ -131,6 +133,7 @@ impl Membership {
         progress.stage = if progress.stage == Asked { Frozen } else { Decided };
         progress.zone_s = watch::remembered_zone(&settings.home);
         tasks::wait(|| progress.write(&settings.home))?;
+        announce(&settings.home, &self.protocol.parts.members);
         info!(stage = progress.stage.as_str(), "`tandem-server finish` goes on");
         Ok(None)
     }
@@ -187,6 +190,13 @@ fn seed(groups: &Folder, ordinary: &Folder) -> anyhow::Result<()> {
     }
     let (registry, switches) = stored.shown();
     seed_from_registry(ordinary, REASON, registry, &switches, &stored.locks()).map(drop)
+}
+
+/// Tells the members if this one is frozen or has decided. Call it before the port is served.
+pub fn announce(home: &Path, members: &Members) {
+    if Progress::read(home).ok().flatten().is_some_and(|progress| [Frozen, Decided].contains(&progress.stage)) {
+        members.say(FINISHING, "true".into());
+    }
 }
 
 /// Whether the member in this home takes no persistent write.

@@ -292,6 +292,14 @@ impl RaftGroup {
         }
     }
 
+    /// Returns when this member knows another leader than that one. Never returns if the member failed.
+    pub async fn wait_replaced(&self, leader: &PeerId) {
+        let mut status = self.status.clone();
+        if status.wait_for(|status| status.leader.as_ref().is_some_and(|known| known != leader)).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Transfers the leadership to that peer, or to the best one. Returns when the transfer has begun.
     ///
     /// # Errors

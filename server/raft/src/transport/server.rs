@@ -231,6 +231,9 @@ async fn connection(server: Arc<RaftServer>, handshake: Handshake, peer: SocketA
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .max_concurrent_streams(STREAMS_MAX)
+        // All calls of a member time out while this one pauses.
+        .max_pending_accept_reset_streams(STREAMS_MAX as usize)
+        .max_local_error_reset_streams(None)
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES * 4)
         .keep_alive_interval(KEEP_ALIVE)

@@ -68,8 +68,11 @@ pub(crate) trait Replication: Debug + Send + Sync {
     /// Whether the cluster keeps locks for clients.
     fn has_locks(&self) -> bool;
 
-    /// Acquires or releases the lock of a client. Returns false if it is held, or was not.
-    fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: LockOperation) -> LockOutcome<'a>;
+    /// As the leader, removes the locks that have expired.
+    fn remove_expired_locks<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, ()>;
+
+    /// Carries out an operation on the lock of a client. Returns false if its state does not admit that.
+    fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: &'a LockOperation) -> LockOutcome<'a>;
 
     /// Fields of the server's state, by which other nodes know the cluster before they join it.
     fn state_fields(&self) -> Vec<(&'static str, String)>;

@@ -143,7 +143,15 @@ impl Replication for Nacos2Replication {
         self.version.has(Behaviour::Locks)
     }
 
-    fn lock<'a>(&'a self, _: &'a Node, key: &'a str, operation: LockOperation) -> LockOutcome<'a> {
+    fn remove_expired_locks<'a>(&'a self, _: &'a Node) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            if let Some(membership) = self.membership.get() {
+                membership.groups().remove_expired_locks().await;
+            }
+        })
+    }
+
+    fn lock<'a>(&'a self, _: &'a Node, key: &'a str, operation: &'a LockOperation) -> LockOutcome<'a> {
         Box::pin(async move { self.membership.get().ok_or_else(still_starting)?.groups().lock(key, operation).await })
     }
 

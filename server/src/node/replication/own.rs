@@ -116,7 +116,15 @@ impl Replication for OwnReplication {
         true
     }
 
-    fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: LockOperation) -> LockOutcome<'a> {
+    fn remove_expired_locks<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            if let Some(group) = node.persistent.get() {
+                group.writer.remove_expired_locks().await;
+            }
+        })
+    }
+
+    fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: &'a LockOperation) -> LockOutcome<'a> {
         Box::pin(async move { node.persistent.get().ok_or_else(still_starting)?.writer.lock(key, operation).await })
     }
 

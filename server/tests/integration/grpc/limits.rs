@@ -60,10 +60,18 @@ async fn connections_share_the_limit_of_the_http_port() {
         stream.read_u8().await.unwrap();
         open.push(stream);
     }
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
-    let refused = socket.connect(([127, 0, 0, 1], server.port).into()).await.unwrap();
-    assert!(is_closed(refused).await);
+    let beyond_the_limit = async || {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+        socket.connect(([127, 0, 0, 1], server.port).into()).await.unwrap()
+    };
+    assert!(is_closed(beyond_the_limit().await).await);
+    for (path, is_served) in [("console/health/liveness", true), ("console/namespaces", false)] {
+        let (mut stream, mut response) = (beyond_the_limit().await, String::new());
+        stream.write_all(format!("GET /nacos/v1/{path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await.unwrap();
+        stream.read_to_string(&mut response).await.unwrap();
+        assert_eq!(response.starts_with("HTTP/1.1 200"), is_served, "{response}");
+    }
     Client::start(port(&server)).await;
 }
 
