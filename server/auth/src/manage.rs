@@ -248,7 +248,7 @@ impl Auth {
         audit::changed("role.grant", format_args!("{role} to {user}"), added)
     }
 
-    /// Takes a role from a user, or from everybody.
+    /// Takes a role from a user, or from everybody. A role that nobody has any more takes its permissions with it.
     ///
     /// # Errors
     /// When no administrator would be left, or it was not written.
@@ -262,7 +262,9 @@ impl Auth {
             let others = format!(" OR EXISTS (SELECT 1 FROM ({ADMINS} AND u.username <> ?) admins)");
             let is_allowed = format!("(role <> '{ADMIN}'{})", if user.is_some() { &*others } else { "" });
             let subject = user.map_or_else(|| Subject::Holders(role.into()), |user| Subject::User(user.into()));
-            self.change(subject, vec![matched("DELETE", &is_allowed).bind_all(user)]).await?;
+            let orphans = "DELETE FROM permissions WHERE role = ? AND NOT EXISTS (SELECT 1 FROM roles WHERE roles.role = permissions.role)";
+            let statements = vec![matched("DELETE", &is_allowed).bind_all(user), sql(orphans).bind(role)];
+            self.accounts.write(vec![subject, Subject::Permissions(role.into())], statements).await?;
             match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
                 true => Err(ManageError::Illegal(format!(
                     "role '{ADMIN}' is not permitted to delete: one administrator must stay"

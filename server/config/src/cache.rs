@@ -2,6 +2,7 @@
 //!
 //! Contents are kept as far as there is room. One that a client reads takes the room of others, which give it up in turn.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,6 +20,22 @@ const STEERING_PREFIX: &str = "com.alibaba.nacos.meta";
 /// Maximum length of the part that is read of them, bytes. Every publication and every poll reads one.
 const STEERING_BYTES_MAX: usize = 16 * 1024;
 
+/// Maximum number of changed names that are kept for [`Cache::changed_in`].
+const FOLLOWED_MAX: usize = 100_000;
+
+/// The answer of [`Cache::changed_in`].
+#[derive(Debug)]
+pub struct Followed {
+    /// The configurations that were created, changed or removed.
+    pub keys: HashSet<ConfigKey>,
+    /// Whether these are all that exist, in place of the changes.
+    pub is_all: bool,
+}
+
+fn is_in(groups: &[&str], key: &ConfigKey) -> bool {
+    key.as_str().split('+').nth(1).is_some_and(|group| groups.contains(&group))
+}
+
 /// The configurations.
 #[derive(Debug)]
 pub struct Cache {
@@ -34,6 +51,8 @@ struct State {
     content_bytes: usize,
     /// The position of the item that last gave up its contents.
     evicted: usize,
+    /// The groups that are followed, and their changes.
+    followed: Option<(&'static [&'static str], HashSet<ConfigKey>)>,
 }
 
 impl State {
@@ -122,13 +141,28 @@ impl Cache {
         self.names.subscribe()
     }
 
+    /// What has changed in some groups since the last call. There can be only one caller.
+    pub fn changed_in(&self, groups: &'static [&'static str]) -> Followed {
+        let mut state = self.state.write();
+        match state.followed.replace((groups, HashSet::new())) {
+            Some((_, keys)) => Followed { keys, is_all: false },
+            None => {
+                Followed { keys: state.items.keys().filter(|key| is_in(groups, key)).cloned().collect(), is_all: true }
+            }
+        }
+    }
+
     /// Replaces the versions in memory by those of the database. Returns the clients that the difference concerns.
     pub fn put(&self, key: &ConfigKey, mut next: Item) -> Option<Concerned> {
         let mut state = self.state.write();
         if key.as_str().starts_with(STEERING_PREFIX) {
             state.shrink_to(self.content_bytes_max.saturating_sub(next.content_bytes()));
         }
-        let State { items, content_bytes, .. } = &mut *state;
+        let State { items, content_bytes, followed, .. } = &mut *state;
+        if let Some((_, keys)) = followed.as_mut().filter(|(groups, _)| is_in(groups, key)) {
+            keys.insert(key.clone());
+        }
+        followed.take_if(|(_, keys)| keys.len() > FOLLOWED_MAX);
         let before = items.get(key).cloned().unwrap_or_default();
         let mut total = *content_bytes - before.content_bytes();
         for release in next.releases_mut() {

@@ -1,4 +1,4 @@
-//! Changes of one configuration: the write, its record in the audit log, and the notices that follow it.
+//! Changes of configurations: the write, its record in the audit log, and the notices that follow it.
 //!
 //! A client that cancels its call may leave a commit under way. That change still needs its record, and official members hear
 //! of it only by a notice. So a write runs to its end in a task of its own.
@@ -43,19 +43,23 @@ pub(super) struct Change {
 }
 
 impl Configs {
-    /// Runs a write.
+    /// Runs a write that makes these changes.
     pub(super) async fn change(
         self: &Arc<Self>,
-        Change { action, key, kind, bytes }: Change,
+        changes: Vec<Change>,
         write: BoxFuture<'static, Result<(), ConfigError>>,
     ) -> Result<(), ConfigError> {
-        let configs = Arc::clone(self);
+        let (configs, bytes) = (Arc::clone(self), changes.iter().map(|change| change.bytes).sum::<usize>());
         let room =
             Arc::clone(&self.under_way).acquire_many_owned(bytes.clamp(LEAST_BYTES, UNDER_WAY_BYTES) as u32).await;
         let task = tasks::spawn(audit::carried(async move {
             let _room = room;
-            audit::change(action, subject(&key, &kind), write).await?;
-            configs.changed(&key, &kind).await;
+            let Some((first, others)) = changes.split_first() else { return Ok(()) };
+            audit::change(first.action, subject(&first.key, &first.kind), write).await?;
+            others.iter().for_each(|change| audit::done(change.action, subject(&change.key, &change.kind)));
+            for Change { key, kind, .. } in &changes {
+                configs.changed(key, kind).await;
+            }
             Ok(())
         }));
         task.await.unwrap_or_else(|_| Err(DatabaseError::failed("this node stops").into()))
@@ -65,11 +69,15 @@ impl Configs {
     /// does.
     pub(super) async fn changed(self: &Arc<Self>, key: &ConfigKey, kind: &Kind) {
         let key = &self.store.normal(key);
+        self.tell_members(key, kind);
+        self.look(key).await;
+    }
+
+    pub(super) fn tell_members(&self, key: &ConfigKey, kind: &Kind) {
         if let Some(notices) = &self.notices {
             // Before 2.3, members compare the times of notices, so that of a later commit must be the later one.
             let committed_ms = clock::now_ms();
             self.store.changed_names(key).iter().for_each(|name| notices.tell(name, kind, committed_ms));
         }
-        self.look(key).await;
     }
 }

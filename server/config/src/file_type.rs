@@ -4,9 +4,9 @@
 pub const DEFAULT: &str = "text";
 
 /// The type that is stored for what a client names: the default for anything but an exact name.
-pub fn published(named: Option<&str>) -> &str {
+pub fn published(named: &str) -> String {
     const KNOWN: [&str; 8] = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
-    named.filter(|name| KNOWN.contains(name)).unwrap_or(DEFAULT)
+    if KNOWN.contains(&named) { named } else { DEFAULT }.to_owned()
 }
 
 /// The type by the ending of a data id; `None` without an ending.

@@ -55,7 +55,6 @@ use tandem_common::limits::SUBSCRIPTIONS_KEY;
 use tandem_common::peers::client::PeerClient;
 use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
-use tandem_common::telemetry::audit;
 use tandem_database::{Database, DatabaseError};
 use tokio::sync::Semaphore;
 use tracing::{debug, info};
@@ -208,29 +207,36 @@ impl Configs {
         (self.calls[0].load(Ordering::Relaxed), self.calls[1].load(Ordering::Relaxed))
     }
 
-    /// Removes the formal version, if there is one.
+    /// Removes a configuration with all its releases, if there is one.
     ///
     /// # Errors
     /// Those of the database.
     pub async fn remove(self: &Arc<Self>, key: &ConfigKey, source: &Source) -> Result<(), ConfigError> {
-        let change = Change { action: DELETE, key: key.clone(), kind: Kind::Formal, bytes: 0 };
-        let (store, key, source) = (self.store.clone(), key.clone(), source.clone());
-        self.change(change, Box::pin(async move { Ok(store.remove(&key, &source).await?) })).await
+        self.remove_all(vec![key.clone()], source).await
     }
 
-    /// Removes the formal versions with these ids, as far as there are any.
+    /// The same for the configurations with these ids.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Those of the database. Some may be removed then.
     pub async fn remove_ids(self: &Arc<Self>, ids: &[i64], source: &Source) -> Result<(), ConfigError> {
-        // In parts, so that a failure leaves no removal without its record and its notices.
-        for ids in ids.chunks(store::write::IDS_MAX) {
-            for key in self.store.remove_ids(ids, source).await? {
-                audit::done(DELETE, key.resource());
-                self.changed(&key, &Kind::Formal).await;
-            }
+        for ids in ids.chunks(store::remove::IDS_MAX) {
+            self.remove_all(self.store.names_of(ids).await?, source).await?;
         }
         Ok(())
+    }
+
+    async fn remove_all(self: &Arc<Self>, keys: Vec<ConfigKey>, source: &Source) -> Result<(), ConfigError> {
+        let changes =
+            keys.iter().map(|key| Change { action: DELETE, key: key.clone(), kind: Kind::Formal, bytes: 0 }).collect();
+        let (configs, source) = (Arc::clone(self), source.clone());
+        let write = async move {
+            for (key, specials) in configs.store.remove(&keys, &source).await? {
+                specials.iter().for_each(|special| configs.tell_members(&key, &special.kind()));
+            }
+            Ok(())
+        };
+        self.change(changes, Box::pin(write)).await
     }
 
     /// Removes a version for some clients, if there is one.
@@ -246,7 +252,8 @@ impl Configs {
     ) -> Result<(), ConfigError> {
         let change = Change { action: DELETE, key: key.clone(), kind: special.kind(), bytes: 0 };
         let (store, key, special) = (self.store.clone(), key.clone(), special.clone());
-        self.change(change, Box::pin(async move { Ok(store.remove_special(&key, &special, &source).await?) })).await
+        self.change(vec![change], Box::pin(async move { Ok(store.remove_special(&key, &special, &source).await?) }))
+            .await
     }
 
     /// The configurations of which a client has another version than it should.

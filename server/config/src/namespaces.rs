@@ -184,7 +184,7 @@ pub async fn rename(database: &Database, id: &str, name: &str, description: Opti
     check_texts(name, description)?;
     let time = database.layout().namespace_time();
     let update = sql(format!(
-        "UPDATE tenant_info SET tenant_name = ?, tenant_desc = ?, gmt_modified = {time} WHERE kp = ? AND tenant_id = ?"
+        "UPDATE tenant_info SET tenant_name = ?, tenant_desc = COALESCE(?, tenant_desc), gmt_modified = {time} WHERE kp = ? AND tenant_id = ?"
     ));
     let update = update.bind(name).bind(description).bind(now_ms()).bind(PRODUCT).bind(id);
     audit::changed("namespace.rename", id, database.write(vec![update]).await.map(drop))

@@ -7,11 +7,12 @@ use tandem_common::compat::{Behaviour, Parameter};
 use tandem_common::java;
 use tandem_common::telemetry::audit;
 
-use super::change::{self, Change, PUBLISH};
+use super::change::{self, Change, DELETE, PUBLISH};
 use super::error::ConfigError;
 use super::key::ConfigKey;
 use super::labels::{self, LabelRule};
 use super::notices::Kind;
+use super::store::together::Edit;
 use super::store::write::{Formal, Source, Special};
 use super::{Configs, aggregates, validate};
 
@@ -82,7 +83,30 @@ impl Configs {
         self.publish_to(publication.special(), Ok(()), publication, source).await
     }
 
-    /// The same for the clients that a rule matches, in place of the release with its name.
+    /// Makes all edits in one transaction, or none if one of their conditions does not hold. Returns which.
+    ///
+    /// # Errors
+    /// As [`Configs::publish`].
+    pub async fn edit_together(self: &Arc<Self>, edits: Vec<Edit>, source: &Source) -> Result<bool, ConfigError> {
+        let mut changes = Vec::new();
+        for Edit { key, next, .. } in &edits {
+            let [data_id, group, tenant] = key.parts();
+            if let Some(formal) = next.clone() {
+                self.check_publication(&Publication { data_id, group, tenant, formal, ..Publication::default() })?;
+            }
+            let (action, bytes) = next.as_ref().map_or((DELETE, 0), |formal| (PUBLISH, formal.content.len()));
+            changes.push(Change { action, key: key.clone(), kind: Kind::Formal, bytes });
+        }
+        let (store, source) = (self.store.clone(), source.clone());
+        let stale = || ConfigError::Refused(STALE_MD5.to_owned());
+        let write = async move { store.write_together(&edits, &source).await?.then_some(()).ok_or_else(stale) };
+        match self.change(changes, Box::pin(write)).await {
+            Err(error) if error == stale() => Ok(false),
+            written => written.map(|()| true),
+        }
+    }
+
+    /// As [`Configs::publish`], for the clients that a rule matches, in place of the release with its name.
     pub(crate) async fn publish_by_labels(
         self: &Arc<Self>,
         rule: LabelRule,
@@ -141,7 +165,7 @@ impl Configs {
             };
             if is_written { Ok(()) } else { Err(ConfigError::Refused(STALE_MD5.to_owned())) }
         };
-        self.change(change, Box::pin(write)).await?;
+        self.change(vec![change], Box::pin(write)).await?;
         self.calls[1].fetch_add(1, Ordering::Relaxed);
         Ok(())
     }

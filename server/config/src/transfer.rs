@@ -75,12 +75,12 @@ impl Configs {
             Left { data_id, group }
         };
         let mut outcome = Outcome::default();
-        while let Some((key, mut formal)) = configs.next().transpose()? {
+        while let Some((key, formal)) = configs.next().transpose()? {
             let [data_id, group, _] = key.parts();
             validate::names(&data_id, &group)?;
             validate::content(&formal.content)?;
-            formal.file_type = formal.file_type.or_else(|| file_type::of_data_id(&data_id).map(str::to_owned));
-            match self.store.create(&key, &formal, source).await {
+            let file_type = formal.file_type.clone().or_else(|| file_type::of_data_id(&data_id).map(str::to_owned));
+            match self.store.create(&key, &Formal { file_type, ..formal.clone() }, source).await {
                 Ok(()) => outcome.written += 1,
                 Err(DatabaseError::Duplicate(_)) => match policy {
                     Policy::Abort => {

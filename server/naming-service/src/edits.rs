@@ -23,7 +23,7 @@ use crate::{NamingService, Parts};
 /// How long a change waits for the registration that it is meant for.
 const REPLICATION_MAX: Duration = Duration::from_millis(300);
 
-/// The fields of an instance that a request replaces. The layer has no application and no health.
+/// The fields of an instance that a request names. The layer has no application and no health.
 #[derive(Debug, Clone, Default)]
 #[allow(missing_docs, reason = "the fields of `Instance`")]
 pub struct Edit {
@@ -55,7 +55,12 @@ impl From<Edit> for Patch {
 impl NamingService {
     /// Whether the service has an instance at this address.
     pub fn is_registered(&self, id: &ServiceId, key: &InstanceKey) -> bool {
-        self.parts.registry.get(id).is_some_and(|service| service.read().record(key).is_some())
+        self.is_ephemeral(id, key).is_some()
+    }
+
+    /// The kind of the instance at this address, if there is one.
+    pub fn is_ephemeral(&self, id: &ServiceId, key: &InstanceKey) -> Option<bool> {
+        self.parts.registry.get(id)?.read().record(key).map(|record| record.ephemeral)
     }
 
     /// Whether the service exists, with an instance at `key` if that is given. Waits a moment for a registration that the
@@ -96,7 +101,7 @@ impl NamingService {
     pub async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
         self.started().await?;
         if self.is_layered(id, key) && self.is_registered(id, key) {
-            return self.patch_named(id, key, edit.into()).await;
+            return self.patch_registered(id, key, edit.into()).await;
         }
         let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
         let send = |owner| self.send_patch(owner, id, key, &edit);
@@ -130,14 +135,23 @@ impl NamingService {
         Ok(())
     }
 
-    /// Replaces all fields of an instance. Unless it `must_exist`, an unknown one is registered.
+    /// Changes the fields that an edit names. Unless it `must_exist`, an unknown instance is registered.
     ///
     /// # Errors
     /// As [`Self::patch`] and `Self::update_here`.
-    pub async fn replace_here(&self, id: &ServiceId, instance: Instance, must_exist: bool) -> Result<(), Rejection> {
+    pub async fn edit_or_register_here(
+        &self,
+        id: &ServiceId,
+        edit: Edit,
+        instance: Instance,
+        must_exist: bool,
+    ) -> Result<(), Rejection> {
         let key = instance.key();
         if self.is_layered(id, &key) {
-            return self.patch(id, &key, instance.into()).await;
+            return self.patch(id, &key, edit.into()).await;
+        }
+        if self.is_ephemeral(id, &key) == Some(instance.ephemeral) {
+            return self.edit_here(id, &key, edit).await;
         }
         let write = async {
             if must_exist { self.update_here(id, instance).await } else { self.register_here(id, instance).await }

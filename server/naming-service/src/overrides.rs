@@ -33,13 +33,6 @@ impl Patch {
     }
 }
 
-/// An update replaces all parts.
-impl From<Instance> for Patch {
-    fn from(Instance { weight, enabled, metadata, .. }: Instance) -> Self {
-        Patch { weight: Some(weight), enabled: Some(enabled), metadata: Some(metadata.unwrap_or_default()) }
-    }
-}
-
 impl NamingService {
     /// Whether a change by HTTP v1 belongs into the layer: the instance came by a later API, or has such changes. So does
     /// a change at a free address of a service with later clients, such as that of a stop hook that comes too late.
@@ -53,7 +46,7 @@ impl NamingService {
         (is_later || registry.overrides(id).is_some_and(|all| all.contains_key(key))) && self.has_later_rules()
     }
 
-    /// Changes the layer at an address, whether or not an instance is registered there.
+    /// Changes the named parts of the layer at an address, whether or not an instance is registered there.
     ///
     /// # Errors
     /// When the weight is invalid, a member could not hold the change, or the Raft group does not commit it.
@@ -62,26 +55,31 @@ impl NamingService {
         self.change(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
     }
 
-    /// As [`Self::patch`], but weight and `enabled` stay the client's unless an operator has named them. Putting an instance
-    /// online hands `enabled` back to its client. While a member cannot tell that, they keep their present values.
-    pub(crate) async fn patch_named(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
+    /// As [`Self::patch`], for a registered instance. Putting it online hands `enabled` back to its client.
+    pub(crate) async fn patch_registered(
+        &self,
+        id: &ServiceId,
+        key: &InstanceKey,
+        patch: Patch,
+    ) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
-        let (registry, members) = (&self.parts.registry, &self.parts.members);
-        let registered = registry.get(id).and_then(|it| it.read().record(key).map(|it| (it.weight, it.enabled)));
-        let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
-        let all_follow = members.peers().iter().all(Member::is_supported_tandem);
+        let (_, enabled) = self.registered_values(id, key).ok_or_else(|| NamingError::illegal("instance not found"))?;
+        let hands_back = enabled && patch.enabled == Some(true) && self.can_leave_to_client();
         let change = |changes: &mut OverrideRecord| {
-            let is_first = !registry.overrides(id).is_some_and(|all| all.contains_key(key));
-            if is_first {
-                (changes.weight, changes.enabled) = (weight, enabled);
-                changes.leave_to_client(if all_follow { &[Field::Weight, Field::Enabled] } else { &[] });
-            }
             patch.apply(changes);
-            if all_follow && enabled && patch.enabled == Some(true) {
-                changes.leave_to_client(&[Field::Enabled]);
-            }
+            changes.leave_to_client(if hands_back { &[Field::Enabled] } else { &[] });
         };
         self.change(id, std::slice::from_ref(key), &change).await
+    }
+
+    /// The weight and `enabled` that a client has registered.
+    fn registered_values(&self, id: &ServiceId, key: &InstanceKey) -> Option<(f64, bool)> {
+        self.parts.registry.get(id)?.read().record(key).map(|it| (it.weight, it.enabled))
+    }
+
+    /// Whether all members can tell that a field is left to the client.
+    fn can_leave_to_client(&self) -> bool {
+        self.parts.members.peers().iter().all(Member::is_supported_tandem)
     }
 
     fn check_weight(&self, weight: Option<f64>) -> Result<(), NamingError> {
@@ -134,13 +132,24 @@ impl NamingService {
         Ok(addresses.iter().map(|(key, is_ephemeral)| format!("{}:{}", key.datum_key(), kind(*is_ephemeral))).collect())
     }
 
+    /// Weight and `enabled` stay the client's until an operator names them. While a member cannot tell that, they keep their
+    /// present values.
     async fn change(
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],
         change: &(dyn Fn(&mut OverrideRecord) + Sync),
     ) -> Result<(), Rejection> {
-        let edit = self.writer()?.edit(id, addresses, change);
+        let left: &[Field] = if self.can_leave_to_client() { &[Field::Weight, Field::Enabled] } else { &[] };
+        let change = |key: &InstanceKey, changes: &mut OverrideRecord| {
+            if !self.parts.registry.overrides(id).is_some_and(|all| all.contains_key(key)) {
+                (changes.weight, changes.enabled) =
+                    self.registered_values(id, key).unwrap_or((changes.weight, changes.enabled));
+                changes.leave_to_client(left);
+            }
+            change(changes);
+        };
+        let edit = self.writer()?.edit(id, addresses, &change);
         Ok(audit::change(audited::INSTANCE_UPDATE, audited::instances(id, addresses), edit).await?)
     }
 

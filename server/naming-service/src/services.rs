@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Cluster, HealthChecker, ServiceId, validate};
+use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, ServiceId, validate};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::clusters;
 use tandem_naming::write::consistency::{Consistency, Subject};
@@ -27,6 +27,21 @@ pub enum Rules {
     V1,
     /// Nacos 2.x and 3.x.
     Later,
+}
+
+/// The settings of a service that an update names.
+#[derive(Debug, Clone, Default)]
+#[allow(missing_docs, reason = "the fields of `Settings`")]
+pub struct SettingsEdit {
+    pub protect_threshold: Option<f32>,
+    pub metadata: Option<Metadata>,
+    pub selector: Option<Selector>,
+}
+
+impl From<Settings> for SettingsEdit {
+    fn from(Settings { protect_threshold, metadata, selector }: Settings) -> Self {
+        SettingsEdit { protect_threshold: Some(protect_threshold), metadata: Some(metadata), selector: Some(selector) }
+    }
 }
 
 /// Why a service was not written. Each protocol renders the kinds in its own way.
@@ -103,17 +118,25 @@ impl NamingService {
         .await
     }
 
-    /// Replaces the settings of a service.
+    /// Changes the named settings of a service.
     ///
     /// # Errors
-    /// [`ServiceError::Unknown`] by the later rules, and [`ServiceError::Failed`].
-    pub async fn update_service(&self, rules: Rules, id: &ServiceId, settings: &Settings) -> Result<(), ServiceError> {
+    /// [`ServiceError::Unknown`] and [`ServiceError::Failed`].
+    pub async fn update_service(&self, rules: Rules, id: &ServiceId, edit: &SettingsEdit) -> Result<(), ServiceError> {
         self.commit_audited(SERVICE_UPDATE, resource_of(id), id, |registry, consistency| {
-            if rules == Rules::V1 {
-                return Ok(services::update(registry, consistency, id, settings.clone())?);
-            }
-            let is_ephemeral = registry.get(id).ok_or(ServiceError::Unknown)?.read().is_ephemeral();
-            Ok(services::declare(registry, consistency, id, settings.clone(), is_ephemeral)?)
+            let service = registry.get(id).ok_or(ServiceError::Unknown)?;
+            let state = service.read();
+            let settings = Settings {
+                protect_threshold: edit.protect_threshold.unwrap_or(state.protect_threshold),
+                metadata: edit.metadata.as_ref().unwrap_or(&state.metadata).clone(),
+                selector: edit.selector.as_ref().unwrap_or(&state.selector).clone(),
+            };
+            let is_ephemeral = state.is_ephemeral();
+            drop(state);
+            Ok(match rules {
+                Rules::V1 => services::update(registry, consistency, id, settings),
+                Rules::Later => services::declare(registry, consistency, id, settings, is_ephemeral),
+            }?)
         })
         .await
     }
@@ -133,13 +156,23 @@ impl NamingService {
         .await
     }
 
-    /// Creates a cluster of a service, or replaces its settings.
+    /// Creates a cluster of a service, or replaces its settings. Its metadata stays if it `keeps_metadata`.
     ///
     /// # Errors
     /// When the service is unknown, the settings are invalid, or the Raft group does not commit them.
-    pub async fn update_cluster(&self, id: &ServiceId, name: &str, cluster: &Cluster) -> Result<(), NamingError> {
+    pub async fn update_cluster(
+        &self,
+        id: &ServiceId,
+        name: &str,
+        cluster: &Cluster,
+        keeps_metadata: bool,
+    ) -> Result<(), NamingError> {
         let subject = format!("{} (cluster {name})", resource_of(id));
-        let write = |to: &Registry, by: &Consistency| Ok(clusters::update(to, by, id, name, cluster.clone())?);
+        let write = |to: &Registry, by: &Consistency| {
+            let present = to.get(id).and_then(|service| Some(service.read().clusters.get(name)?.metadata.clone()));
+            let metadata = present.filter(|_| keeps_metadata).unwrap_or_else(|| cluster.metadata.clone());
+            Ok(clusters::update(to, by, id, name, Cluster { metadata, ..cluster.clone() })?)
+        };
         Ok(self.commit_audited(SERVICE_UPDATE, subject, id, write).await?)
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use smol_str::{SmolStr, format_smolstr};
-use tandem_common::clock::next_ms;
+use tandem_common::clock::now_ms;
 use tandem_common::compat::{Behaviour, Parameter};
 use tandem_common::java;
 use tandem_naming::error::NamingError;
@@ -267,7 +267,7 @@ fn own_id(instance: &Instance) -> Result<InstanceId, Rejection> {
             /// The start of time in official ids, ms since the epoch.
             const EPOCH_MS: i64 = 1_533_429_240_000;
             // Random bits stand for the number of the node and its sequence.
-            let number = (next_ms() - EPOCH_MS) << 22 | rand::random_range(0..1 << 22);
+            let number = (now_ms() - EPOCH_MS) << 22 | rand::random_range(0..1 << 22);
             Ok(format_smolstr!("{number}#{}#{}", instance.cluster_name, instance.service_name).into())
         }
         other => Ok(other.clone()),

@@ -124,7 +124,7 @@ fn istio_gets_every_kind_and_every_change_of_the_chosen_namespaces() {
     istiod.comes_to_have(&mut last, &[db, &web(" 10.0.0.1*1a")]);
     let instance = [("serviceName", "web"), ("ip", "10.0.0.1"), ("port", "8080")];
     for (change, endpoint) in
-        [(("weight", "0.5"), " 10.0.0.1*50a"), (("metadata", "v=b"), " 10.0.0.1*1b"), (("enabled", "false"), "")]
+        [(("weight", "0.5"), " 10.0.0.1*50a"), (("metadata", "v=b"), " 10.0.0.1*50b"), (("enabled", "false"), "")]
     {
         api.done("PUT /v2/ns/instance", &[&instance[..], &[change]].concat());
         istiod.comes_to_have(&mut last, &[db, &web(endpoint)]);

@@ -10,6 +10,7 @@ mod kinds;
 
 mod access;
 mod ai;
+mod ai_races;
 mod allowances;
 mod audit;
 mod backup;
@@ -20,6 +21,7 @@ mod console;
 mod console_port;
 mod damage;
 mod databases;
+mod edits;
 mod finish;
 mod first_minute;
 mod gray;

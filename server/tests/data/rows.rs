@@ -88,13 +88,9 @@ fn the_history_has_the_attributes_that_a_rollback_publishes_again() {
     let Some(server) = MariaDb::start() else { return };
     let Some(postgres) = Postgres::start() else { return };
     let yaml = json!({"type": "yaml", "config_tags": "red,blue", "c_desc": "订单 \"1\""});
-    let present = json!({"type": "json", "config_tags": "green"});
-    for (node, has_column) in [
-        (standalone_with(database_of("3.1", &server)), true),
-        (standalone_with(database_of("2.3", &server)), false),
-        (standalone_with(postgres.flags()), false),
-        (standalone_with(Vec::new()), false),
-    ] {
+    let present = json!({"type": "json", "config_tags": "green", "c_desc": yaml["c_desc"]});
+    for flags in [database_of("3.1", &server), database_of("2.3", &server), postgres.flags(), Vec::new()] {
+        let node = standalone_with(flags);
         let data = |path: &str| {
             let body = node.get(&format!("/v3/admin/cs/{path}&dataId=app&groupName=G")).1;
             serde_json::from_str::<Value>(&body).unwrap()["data"].take()
@@ -109,10 +105,9 @@ fn the_history_has_the_attributes_that_a_rollback_publishes_again() {
             "dataId=app&group=G&content=a&type=yaml&config_tags=red,blue&desc=订单 \"1\"",
         );
         node.write("POST /v1/cs/configs", "dataId=app&group=G&content=1&type=json&config_tags=green");
-        let expected = if has_column { &yaml } else { &present };
-        assert_eq!([&attributes(0), &attributes(1)], [expected; 2]);
+        assert_eq!([&attributes(0), &attributes(1)], [&yaml; 2]);
         node.write(&format!("DELETE /v3/admin/cs/config/batch?ids={}", data("config?")["id"].as_str().unwrap()), "");
-        assert_eq!(attributes(0), if has_column { present.clone() } else { json!({}) });
+        assert_eq!(attributes(0), present);
     }
 }
 

@@ -44,15 +44,16 @@ impl Layout {
 
     /// The lines about one configuration.
     pub(super) fn lines(self, config: &Exported) -> String {
-        let [data_id, group, _] = config.key.parts();
+        let ([data_id, group, _], config) = (config.key.parts(), &config.formal);
+        let app_name = config.app_name.as_deref().unwrap_or_default();
         match self {
-            Layout::V1 if java::is_blank(&config.app_name) => String::new(),
+            Layout::V1 if java::is_blank(app_name) => String::new(),
             // The format has no way to write a line break.
-            Layout::V1 => format!("{}={}\r\n", app_key(&group, &data_id), config.app_name.replace(['\r', '\n'], " ")),
+            Layout::V1 => format!("{}={}\r\n", app_key(&group, &data_id), app_name.replace(['\r', '\n'], " ")),
             Layout::V2 => {
                 // Official nodes refuse an archive with a blank type.
                 let kind = config.file_type.as_deref().filter(|it| !java::is_blank(it)).unwrap_or(file_type::DEFAULT);
-                let [app_name, data_id, group, kind] = [&*config.app_name, &data_id, &group, kind].map(yaml::quoted);
+                let [app_name, data_id, group, kind] = [app_name, &data_id, &group, kind].map(yaml::quoted);
                 let desc = config.desc.as_deref().map_or("null".to_owned(), yaml::quoted);
                 format!(
                     "- appName: {app_name}\n  dataId: {data_id}\n  desc: {desc}\n  group: {group}\n  type: {kind}\n"

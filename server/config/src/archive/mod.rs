@@ -3,16 +3,18 @@
 //! An archive has an entry `group/dataId` for each configuration, and one with their metadata. Only one content is in
 //! memory at a time. Its limits are in [`tandem_common::limits`].
 //!
-//! No official layout has a place for the key of an encrypted content. It is the comment of the entry, which official
-//! nodes ignore.
+//! No official layout has a place for all attributes, or for the key of an encrypted content. They are in the comment of the entry,
+//! which official nodes ignore.
 //!
 //! # Layout
+//! - `comment`: what the layout has no place for
 //! - `directory`: the limits that hold before anything is unpacked
 //! - `meta`: the metadata in both official layouts
 //! - `names`: the names of entries, as people's tools write them
 //! - `unpack`: checks and reads an archive
 //! - here: writes one
 
+mod comment;
 mod directory;
 mod meta;
 mod names;
@@ -31,8 +33,6 @@ pub use self::unpack::Unpacker;
 use super::store::search::Exported;
 use super::store::write::Formal;
 
-/// The beginning of the comment of an entry with an encrypted content.
-const KEY_COMMENT: &str = "encryptedDataKey=";
 /// Maximum number of entries that a response names.
 const NAMED_MAX: usize = 1_000;
 
@@ -53,14 +53,20 @@ pub struct Imported {
     pub desc: Option<String>,
     /// Its tags, comma-separated.
     pub config_tags: Option<String>,
+    /// Its purpose.
+    pub usage: Option<String>,
+    /// Its effect.
+    pub effect: Option<String>,
+    /// The schema of its content.
+    pub schema: Option<String>,
     /// The key of an encrypted content.
     pub data_key: Option<String>,
 }
 
 impl From<Imported> for Formal {
     fn from(config: Imported) -> Self {
-        let Imported { content, app_name, file_type, desc, config_tags, data_key, .. } = config;
-        Formal { content: content.into(), app_name, file_type, desc, config_tags, data_key, ..Formal::default() }
+        let Imported { content, app_name, file_type, desc, config_tags, usage, effect, schema, data_key, .. } = config;
+        Formal { content: content.into(), app_name, file_type, desc, config_tags, usage, effect, schema, data_key }
     }
 }
 
@@ -146,10 +152,10 @@ impl<W: Write + Seek> Packer<W> {
         for config in configs {
             let [data_id, group, _] = config.key.parts();
             self.meta += &self.layout.lines(config);
-            let comment = config.data_key.as_ref().map(|key| format!("{KEY_COMMENT}{key}")).unwrap_or_default();
+            let comment = comment::write(config, self.layout)?;
             self.archive
                 .start_file(format!("{group}/{data_id}"), FullFileOptions::default().with_file_comment(comment))?;
-            self.archive.write_all(config.content.as_bytes())?;
+            self.archive.write_all(config.formal.content.as_bytes())?;
         }
         Ok(())
     }

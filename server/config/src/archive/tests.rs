@@ -37,19 +37,23 @@ fn what_is_exported_can_be_imported() {
     let (desc, data_key) = (Some("null\n描述: \"x\"".to_owned()), Some("a+b/c==".to_owned()));
     let key = ConfigKey::new("h6.full", "G1", "ns");
     let content = "\u{feff}内容\r\n".to_owned();
-    let config = Exported {
-        id: 1,
-        key,
-        content: content.clone().into(),
-        app_name: "app1".into(),
+    let [config_tags, usage, effect, schema] = ["a,b", "use", "effect", "{}"].map(|it| Some(it.to_owned()));
+    let (group, data_id, app_name) = ("G1".to_owned(), "h6.full".to_owned(), Some("app1".to_owned()));
+    let older = Imported {
+        group,
+        data_id,
+        content,
+        app_name,
         file_type: None,
         desc,
+        config_tags,
+        usage,
+        effect,
+        schema,
         data_key,
     };
-    let (group, data_id, app_name) = ("G1".to_owned(), "h6.full".to_owned(), Some("app1".to_owned()));
-    let older =
-        Imported { group, data_id, content, app_name, data_key: config.data_key.clone(), ..Imported::default() };
-    let newer = Imported { file_type: Some("text".to_owned()), desc: config.desc.clone(), ..older.clone() };
+    let config = Exported { id: 1, key, formal: older.clone().into() };
+    let newer = Imported { file_type: Some("text".to_owned()), ..older.clone() };
     for (layout, expected) in [(Layout::V1, older), (Layout::V2, newer)] {
         let mut packer = Packer::new(Cursor::new(Vec::new()), layout);
         packer.add(std::slice::from_ref(&config)).unwrap();

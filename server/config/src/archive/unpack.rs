@@ -12,7 +12,7 @@ use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX, CONTENT_BYTE
 use zip::ZipArchive;
 
 use super::meta::{Layout, Meta};
-use super::{Findings, Imported, KEY_COMMENT, Refusal, Unusable, directory, names};
+use super::{Findings, Imported, Refusal, Unusable, directory, names};
 use crate::error::ConfigError;
 use crate::validate;
 
@@ -187,7 +187,7 @@ fn with_content<R: Read + Seek>(
             error.as_bytes().iter().take(error.utf8_error().valid_up_to()).filter(|byte| **byte == b'\n').count();
         (Unusable::Name, format!("line {}: it is not UTF-8; convert the file", line + 1))
     })?;
-    Ok(Imported { content, data_key: comment.strip_prefix(KEY_COMMENT).map(str::to_owned), ..config })
+    super::comment::read(&comment, Imported { content, ..config }).map_err(|why| (Unusable::Meta, why))
 }
 
 /// The bytes of an entry, and its comment. `None` if it has more than `bytes_max`.

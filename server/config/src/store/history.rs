@@ -4,9 +4,10 @@ use serde::Serialize;
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, sql};
 
+use super::attributes::KEPT;
 use super::twin::NO_REPETITION;
 use super::write::placeholders;
-use super::{Store, number};
+use super::{KEY, Store, number};
 use crate::key::ConfigKey;
 
 /// Maximum number of rows that one transaction removes, as at official nodes.
@@ -133,8 +134,9 @@ impl Store {
 
     async fn one(&self, condition: &str, id: i64) -> Result<Option<Change>, DatabaseError> {
         let data_key = self.layout().key_of("his_config_info");
-        let text =
-            format!("SELECT {COLUMNS}, content, md5, {data_key} AS data_key FROM his_config_info WHERE {condition}");
+        let text = format!(
+            "SELECT {COLUMNS}, content, md5, {data_key} AS data_key FROM his_config_info WHERE COALESCE(op_type, '') <> 'A' AND {condition}"
+        );
         let rows = self.database.query(sql(text).bind(id)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let text = |column| row.optional(column).map(|text| text.map(|text| text.to_string()));
@@ -208,7 +210,14 @@ impl Store {
         let beyond = beyond.and(" ORDER BY nid DESC LIMIT ? OFFSET ?").bind(i64::from(i32::MAX));
         let beyond = self.database.query(beyond.bind(i64::from(kept))).await?;
         for newest in beyond.rchunks(CLEAN_MAX as usize).filter_map(<[Row]>::first) {
-            self.database.write(vec![statement("DELETE").and(" AND nid <= ?").bind(newest.integer("nid")?)]).await?;
+            let [data_id, group, namespace] = self.normal(key).parts();
+            let kept = sql(format!("DELETE FROM his_config_info WHERE {KEY} AND app_name = ?"))
+                .bind(data_id)
+                .bind(group)
+                .bind(KEPT);
+            let nid = newest.integer("nid")?;
+            let deletions = [statement("DELETE"), kept.bind(namespace)].map(|it| it.and(" AND nid <= ?").bind(nid));
+            self.database.write(deletions.into()).await?;
         }
         Ok(())
     }

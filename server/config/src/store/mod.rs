@@ -1,7 +1,7 @@
 //! Configurations in the database, in the official tables (compat/spec/config-auth-console.md §4.1).
 //!
 //! # Layout
-//! - [`mod@write`]: publishing and removing, with history
+//! - [`mod@write`]: publishing, with history; `remove`: removing; [`together`]: both for several configurations at once
 //! - `special`: the same for beta and tag releases
 //! - `room`: the limits on those releases
 //! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
@@ -17,9 +17,11 @@ mod dating;
 pub mod history;
 mod place;
 mod read;
+pub(crate) mod remove;
 mod room;
 pub mod search;
 mod special;
+pub mod together;
 mod twin;
 pub mod write;
 

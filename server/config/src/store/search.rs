@@ -1,6 +1,6 @@
 //! Lists of configurations, and all that is known of one (compat/spec/config-auth-console.md §2.3, §2.4).
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
@@ -8,7 +8,7 @@ use tandem_database::layout::{GRAY, GrayRule, Layout};
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
-use super::write::placeholders;
+use super::write::{Formal, placeholders};
 use super::{KEY, Store, of_key};
 use crate::archive;
 use crate::key::ConfigKey;
@@ -132,22 +132,14 @@ pub struct Summary {
 }
 
 /// A configuration to take elsewhere.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Exported {
     /// Its id.
     pub id: i64,
     /// Its name.
     pub key: ConfigKey,
-    /// Its content.
-    pub content: std::sync::Arc<str>,
-    /// Its application.
-    pub app_name: String,
-    /// The type of its content.
-    pub file_type: Option<String>,
-    /// Its description.
-    pub desc: Option<String>,
-    /// The key of an encrypted content.
-    pub data_key: Option<String>,
+    /// Its content, with all attributes that it has.
+    pub formal: Formal,
 }
 
 fn text(row: &Row, column: &str) -> Result<String, DatabaseError> {
@@ -412,21 +404,37 @@ impl Store {
     /// Those of the database.
     pub async fn export(&self, ids: &[i64], search: Search<'_>) -> Result<Vec<Exported>, DatabaseError> {
         let data_key = self.layout().key_of("config_info");
-        let columns =
-            format!("id, data_id, group_id, tenant_id, app_name, content, md5, type, c_desc, {data_key} AS data_key");
-        let statement = chosen(&columns, ids, search, self.layout())?;
+        let columns = format!(
+            "id, data_id, group_id, tenant_id, app_name, content, md5, type, c_desc, c_use, effect, c_schema, {data_key} AS data_key"
+        );
+        let rows = self.database.query(chosen(&columns, ids, search, self.layout())?).await?;
+        let mut tags = HashMap::<i64, Vec<String>>::new();
+        for rows in rows.chunks(IDS_MAX) {
+            let ids = rows.iter().map(|row| row.integer("id")).collect::<Result<Vec<_>, _>>()?;
+            let query = format!(
+                "SELECT id, tag_name FROM config_tags_relation WHERE id IN ({}) ORDER BY nid",
+                placeholders(ids.len())
+            );
+            for row in self.database.query(sql(query).bind_all(ids)).await? {
+                tags.entry(row.integer("id")?).or_default().push(text(&row, "tag_name")?);
+            }
+        }
         let exported = |row: &Row| {
-            Ok(Exported {
-                id: row.integer("id")?,
-                key: self.key(row)?,
+            let id = row.integer("id")?;
+            let formal = Formal {
                 content: row.text("content")?,
-                app_name: text(row, "app_name")?,
-                file_type: optional(row, "type")?,
+                app_name: Some(text(row, "app_name")?),
+                config_tags: tags.get(&id).map(|tags| tags.join(",")),
                 desc: optional(row, "c_desc")?,
+                usage: optional(row, "c_use")?,
+                effect: optional(row, "effect")?,
+                file_type: optional(row, "type")?,
+                schema: optional(row, "c_schema")?,
                 data_key: optional(row, "data_key")?.filter(|key| !key.is_empty()),
-            })
+            };
+            Ok(Exported { id, key: self.key(row)?, formal })
         };
-        self.database.query(statement).await?.iter().map(exported).collect()
+        rows.iter().map(exported).collect()
     }
 }
 

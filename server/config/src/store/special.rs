@@ -202,7 +202,7 @@ impl Store {
         statement
             .bind(Arc::clone(&formal.content))
             .bind(releases::md5(formal.content.as_bytes()))
-            .bind(formal.app_name.as_deref().unwrap_or_default())
+            .bind(formal.app_name.clone())
             .bind(self.layout().address(&row.source.address))
             .bind_all(row.clients.iter().map(|(_, value)| value.clone()))
     }
@@ -212,7 +212,7 @@ impl Store {
         let (.., forget_key) = self.key_column(table);
         let clients: String = row.clients.iter().map(|(column, _)| format!("{column} = ?, ")).collect();
         let text = format!(
-            "UPDATE {table} SET content = ?, md5 = ?, app_name = ?, src_ip = ?, {clients}gmt_modified = {modified}{forget_key} \
+            "UPDATE {table} SET content = ?, md5 = ?, app_name = COALESCE(?, app_name), src_ip = ?, {clients}gmt_modified = {modified}{forget_key} \
              WHERE {condition}"
         );
         row.at(self.with_release(sql(text), row, formal).bind_all(value), md5)
@@ -224,7 +224,7 @@ impl Store {
         let clients: String = row.clients.iter().map(|(column, _)| format!("{column}, ")).collect();
         let text = format!(
             "INSERT INTO {table} (content, md5, app_name, src_ip, {clients}data_id, group_id, tenant_id, gmt_create, \
-             gmt_modified{key_column}) VALUES (?, ?, ?, ?, {}?, ?, ?, {created}, {created}{no_key})",
+             gmt_modified{key_column}) VALUES (?, ?, COALESCE(?, ''), ?, {}?, ?, ?, {created}, {created}{no_key})",
             "?, ".repeat(row.clients.len())
         );
         let insertion = of_key(self.with_release(sql(text), row, formal), &row.key).bind_all(value).bind_all(value);
@@ -284,13 +284,24 @@ impl Store {
         special: &Special,
         source: &Source,
     ) -> Result<(), DatabaseError> {
-        let (key, mut transaction) = (self.normal(key), Vec::new());
-        for (row, present) in self.release_rows(&key, special, source).await? {
+        let key = self.normal(key);
+        let transaction = self.special_removal(&key, special, source).await?;
+        self.write(&[key], transaction).await.map(drop)
+    }
+
+    pub(super) async fn special_removal(
+        &self,
+        key: &ConfigKey,
+        special: &Special,
+        source: &Source,
+    ) -> Result<Vec<Statement>, DatabaseError> {
+        let mut transaction = Vec::new();
+        for (row, present) in self.release_rows(key, special, source).await? {
             if present.is_some() {
                 transaction.extend(self.remember_release("D", &row, special, present.as_ref(), None)?);
             }
             transaction.push(row.at(sql(format!("DELETE FROM {} WHERE {}", row.table, row.condition)), None));
         }
-        self.write(&[key], transaction).await.map(drop)
+        Ok(transaction)
     }
 }

@@ -1,8 +1,7 @@
-//! Publishing and removing. A write reads the old state in its own transaction, because other nodes write as well.
+//! Publishing. A write reads the old state in its own transaction, because other nodes write as well.
 
 use std::sync::Arc;
 
-use tandem_database::layout::PUBLIC;
 use tandem_database::{DatabaseError, Statement, Value, sql};
 
 use super::dating::Dating;
@@ -10,12 +9,10 @@ use super::place::Place;
 use super::{KEY, Store, of_key};
 use crate::key::ConfigKey;
 use crate::labels::LabelRule;
-use crate::releases;
+use crate::{file_type, releases};
 
 /// Attempts at a write while others create and remove the same configuration.
 pub(super) const ATTEMPTS: usize = 10;
-/// Maximum number of configurations that one transaction removes.
-pub(crate) const IDS_MAX: usize = 500;
 
 /// The configuration with this key and content: only then were the statements before in a transaction effective.
 pub(super) const WRITTEN: &str = "data_id = ? AND group_id = ? AND tenant_id = ? AND md5 = ?";
@@ -31,14 +28,14 @@ pub struct Source {
     pub now_ms: i64,
 }
 
-/// A formal version to publish.
+/// A formal version to publish. An attribute that is `None` keeps its present value.
 #[derive(Debug, Clone, Default)]
 pub struct Formal {
     /// Its content.
     pub content: Arc<str>,
-    /// The application it belongs to; `None` keeps the present one.
+    /// The application it belongs to.
     pub app_name: Option<String>,
-    /// Tags for searching, comma-separated; `None` keeps the present ones.
+    /// Tags for searching, comma-separated.
     pub config_tags: Option<String>,
     /// A description.
     pub desc: Option<String>,
@@ -50,7 +47,7 @@ pub struct Formal {
     pub file_type: Option<String>,
     /// A schema of the content.
     pub schema: Option<String>,
-    /// `encryptedDataKey`, if a client has encrypted the content.
+    /// `encryptedDataKey`, if a client has encrypted the content. It belongs to the content, and is never kept.
     pub data_key: Option<String>,
 }
 
@@ -76,7 +73,7 @@ impl Store {
         for _ in 0..ATTEMPTS {
             let written = match exists {
                 true => self.update_at(&place, formal, None, source).await,
-                false => self.create_at(&place, formal, source).await.map(|()| true),
+                false => self.create_at(&place, &formal.typed(), source).await.map(|()| true),
             };
             match written {
                 Ok(false) | Err(DatabaseError::Duplicate(_)) => {}
@@ -112,7 +109,7 @@ impl Store {
         source: &Source,
     ) -> Result<bool, DatabaseError> {
         let place = self.place(key).await?.own()?;
-        match self.create_at(&place, formal, source).await {
+        match self.create_at(&place, &formal.typed(), source).await {
             Err(DatabaseError::Duplicate(_)) => self.update(key, formal, Some(md5), source).await,
             created => created.map(|()| true),
         }
@@ -146,17 +143,29 @@ impl Store {
         present_md5: Option<&str>,
         source: &Source,
     ) -> Result<bool, DatabaseError> {
+        let transaction = self.change_at(place, formal, present_md5, source).await?;
+        Ok(self.write(std::slice::from_ref(&place.key), transaction).await?.first().is_some_and(|matched| *matched > 0))
+    }
+
+    /// The statements of an update. The first one tells whether there was such a row.
+    pub(super) async fn change_at(
+        &self,
+        place: &Place,
+        formal: &Formal,
+        present_md5: Option<&str>,
+        source: &Source,
+    ) -> Result<Vec<Statement>, DatabaseError> {
         let (key, dating) = (&place.stored, self.dating(source));
         let condition =
             format!("WHERE {KEY}{}{}", place.assumption, if present_md5.is_some() { " AND md5 = ?" } else { "" });
         let bind = |statement: Statement| of_key(statement, key).bind_all(present_md5);
         // The embedded database executes one transaction at a time.
         let mut transaction = Vec::from_iter(self.database.is_shared().then(|| lock(&condition, &dating, bind)));
-        transaction.push(self.remember("U", &condition, source, self.attributes_before(key).await?, bind));
+        transaction.extend(self.remember_version(key, Some(formal), &condition, source, bind).await?);
         transaction.push(bind(self.change_of_row(formal, source, &dating.modified, &condition).bind_all(dating.value)));
         transaction.extend(self.key_and_tags(key, formal)?);
         transaction.extend(self.twin_writes(place, formal, source)?);
-        Ok(self.write(std::slice::from_ref(&place.key), transaction).await?.first().is_some_and(|matched| *matched > 0))
+        Ok(transaction)
     }
 
     /// The update of a row. The placeholders of its time and its condition are left.
@@ -164,7 +173,8 @@ impl Store {
         let (.., forget_key) = self.key_column("config_info");
         let text = format!(
             "UPDATE config_info SET content = ?, md5 = ?, src_ip = ?, src_user = ?, app_name = COALESCE(?, app_name), \
-             c_desc = ?, c_use = ?, effect = ?, type = ?, c_schema = ?, gmt_modified = {time}{forget_key} {condition}"
+             c_desc = COALESCE(?, c_desc), c_use = COALESCE(?, c_use), effect = COALESCE(?, effect), type = COALESCE(?, type), \
+             c_schema = COALESCE(?, c_schema), gmt_modified = {time}{forget_key} {condition}"
         );
         sql(text)
             .bind(Arc::clone(&formal.content))
@@ -196,6 +206,15 @@ impl Store {
     }
 
     async fn create_at(&self, place: &Place, formal: &Formal, source: &Source) -> Result<(), DatabaseError> {
+        self.write(std::slice::from_ref(&place.key), self.creation(place, formal, source)?).await.map(drop)
+    }
+
+    pub(super) fn creation(
+        &self,
+        place: &Place,
+        formal: &Formal,
+        source: &Source,
+    ) -> Result<Vec<Statement>, DatabaseError> {
         let (key, (key_column, no_key, _)) = (&place.stored, self.key_column("config_info"));
         let Dating { created: now, value, .. } = self.dating(source);
         let created = of_key(
@@ -218,7 +237,7 @@ impl Store {
         transaction.extend(self.key_of_written(key, formal)?);
         transaction.push(self.remember_creation(key, source, self.first_attributes(formal, source)));
         transaction.extend(formal.tag_relations(key).chain(self.twin_writes(place, formal, source)?));
-        self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
+        Ok(transaction)
     }
 
     /// Copies a new row into the history.
@@ -230,47 +249,6 @@ impl Store {
     fn key_of_written(&self, key: &ConfigKey, formal: &Formal) -> Result<Option<Statement>, DatabaseError> {
         let statement = self.set_key("config_info", WRITTEN, formal.data_key.as_deref())?;
         Ok(statement.map(|statement| of_key(statement, key).bind(releases::md5(formal.content.as_bytes()))))
-    }
-
-    /// Removes the formal version, if there is one.
-    ///
-    /// # Errors
-    /// Those of the database.
-    pub async fn remove(&self, key: &ConfigKey, source: &Source) -> Result<(), DatabaseError> {
-        let Ok(place) = self.place(key).await?.own() else { return Ok(()) };
-        let (condition, attributes) = (format!("WHERE {KEY}"), self.attributes_before(&place.stored).await?);
-        let mut transaction = self.removal(&condition, source, attributes, |it| of_key(it, &place.stored));
-        if let Some(twin) = &place.twin {
-            transaction.extend(self.removal(&condition, &twin.source(source), None, |it| of_key(it, &twin.key)));
-        }
-        self.write(std::slice::from_ref(&place.key), transaction).await.map(drop)
-    }
-
-    /// Removes the formal versions with these ids, and returns their names.
-    ///
-    /// # Errors
-    /// Those of the database. Some may be removed then.
-    pub async fn remove_ids(&self, ids: &[i64], source: &Source) -> Result<Vec<ConfigKey>, DatabaseError> {
-        let mut removed = Vec::new();
-        let public = sql("SELECT 1 FROM config_info WHERE tenant_id = ? LIMIT 1").bind(PUBLIC);
-        // Twins and attributes are looked up for each configuration.
-        let is_one_by_one = self.layout().has_gray_entries() || !self.database.query(public).await?.is_empty();
-        for ids in ids.chunks(IDS_MAX) {
-            let condition = format!("WHERE id IN ({})", placeholders(ids.len()));
-            let bind = |statement: Statement| statement.bind_all(ids.iter().copied());
-            let text = format!("SELECT data_id, group_id, tenant_id FROM config_info {condition}");
-            let found = self.database.query(bind(sql(text))).await?;
-            let keys = found.iter().map(|row| self.key(row)).collect::<Result<Vec<_>, _>>()?;
-            if is_one_by_one {
-                for key in &keys {
-                    self.remove(key, source).await?;
-                }
-            } else {
-                self.write(&keys, self.removal(&condition, source, None, bind)).await?;
-            }
-            removed.extend(keys);
-        }
-        Ok(removed)
     }
 
     /// Copies configurations into the history: before they change, or after their creation. The entry of a creation has no id.
@@ -293,25 +271,14 @@ impl Store {
         let statement = sql(text).bind(self.layout().address(&source.address)).bind(source.user.clone());
         bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation).bind_all(attributes))
     }
-
-    fn removal(
-        &self,
-        condition: &str,
-        source: &Source,
-        attributes: Option<String>,
-        bind: impl Fn(Statement) -> Statement,
-    ) -> Vec<Statement> {
-        let tags = format!("DELETE FROM config_tags_relation WHERE id IN (SELECT id FROM config_info {condition})");
-        vec![
-            lock(condition, &self.dating(source), &bind),
-            self.remember("D", condition, source, attributes, &bind),
-            bind(sql(tags)),
-            bind(sql(format!("DELETE FROM config_info {condition}"))),
-        ]
-    }
 }
 
 impl Formal {
+    /// The same for a configuration that a client creates, which always gets a type.
+    pub(super) fn typed(&self) -> Formal {
+        Formal { file_type: self.file_type.clone().or_else(|| Some(file_type::DEFAULT.to_owned())), ..self.clone() }
+    }
+
     fn notes(&self) -> [Value; 5] {
         [&self.desc, &self.usage, &self.effect, &self.file_type, &self.schema].map(|note| note.clone().into())
     }
@@ -340,6 +307,6 @@ pub(super) fn placeholders(count: usize) -> String {
 
 /// Stamps configurations with the time. As the first statement of a transaction, it locks the rows. Two transactions
 /// that began by reading could each wait for the other.
-fn lock(condition: &str, dating: &Dating, bind: impl Fn(Statement) -> Statement) -> Statement {
+pub(super) fn lock(condition: &str, dating: &Dating, bind: impl Fn(Statement) -> Statement) -> Statement {
     bind(sql(format!("UPDATE config_info SET gmt_modified = {} {condition}", dating.modified)).bind_all(dating.value))
 }

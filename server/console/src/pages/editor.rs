@@ -40,6 +40,8 @@ const PROMOTE_GRAY: &str = "promote:";
 struct Draft {
     key: Option<ConfigKey>,
     stored: Option<Detail>,
+    /// The version from the history that is published again.
+    former: Option<Formal>,
     beta: Option<Listed>,
     releases: Item,
     content: String,
@@ -84,30 +86,35 @@ impl Draft {
         let gray_name = from.strip_prefix(EDIT_GRAY).or(from.strip_prefix(PROMOTE_GRAY));
         let gray = gray_name.and_then(|name| releases.named(name));
         // A release that has ended meanwhile leaves the stored content to start from.
+        let mut former = None;
         let (original, data_key) = match (if gray_name.is_some() { "" } else { from }, &stored, &beta) {
             _ if let Some((_, it)) = gray => (gray::content(it), it.data_key.as_deref().unwrap_or_default().to_owned()),
             ("beta" | "promote", _, Some(beta)) => (beta.content.clone(), beta.encrypted_data_key.clone()),
             ("" | "beta" | "promote", Some(stored), _) => (stored.content.clone(), stored.encrypted_data_key.clone()),
             ("" | "beta" | "promote", None, _) => Default::default(),
-            (id, ..) => config::change(visit, &key, id)
-                .await
-                .map(|it| (it.content.unwrap_or_default(), it.encrypted_data_key))?,
+            (id, ..) => {
+                let change = config::change(visit, &key, id).await?;
+                former = Some(store.former_version(&change).await?);
+                (change.content.unwrap_or_default(), change.encrypted_data_key)
+            }
         };
         let draft = match visit.request.is_post {
             true => Draft::typed(visit, &original),
             false => {
                 let addresses =
                     beta.as_ref().filter(|_| visit.text("from") == "beta").and_then(|it| it.beta_ips.clone());
-                let mut notes = notes_of(stored.as_ref());
-                if stored.is_none() {
-                    notes = Draft::typed(visit, "").notes;
-                }
+                let notes = match (&former, &stored) {
+                    (Some(it), _) => [&it.file_type, &it.desc, &it.app_name, &it.config_tags]
+                        .map(|note| note.clone().unwrap_or_default()),
+                    (None, Some(stored)) => notes_of(Some(stored)),
+                    (None, None) => Draft::typed(visit, "").notes,
+                };
                 let gray = gray.filter(|_| from.starts_with(EDIT_GRAY)).map(|(rule, _)| gray::Typed::of(rule));
                 let (beta_addresses, gray) = (addresses.unwrap_or_default(), gray.unwrap_or_default());
                 Draft { content: original, notes, beta_addresses, gray, ..Draft::default() }
             }
         };
-        Ok(Draft { key: Some(key), stored, beta, releases, data_key, ..draft })
+        Ok(Draft { key: Some(key), stored, former, beta, releases, data_key, ..draft })
     }
 
     fn stored_content(&self) -> &str {
@@ -222,12 +229,10 @@ pub(super) async fn publish(visit: &Visit<'_>) -> Outcome {
         content: draft.content.as_str().into(),
         app_name: Some(app),
         config_tags: Some(tags),
-        desc: Some(desc).filter(|desc| !desc.is_empty()),
-        file_type: Some(file_type::published(Some(&kind)).to_owned()),
-        usage: stored.and_then(|it| it.usage.clone()),
-        effect: stored.and_then(|it| it.effect.clone()),
-        schema: stored.and_then(|it| it.schema.clone()),
+        desc: Some(desc),
+        file_type: Some(file_type::published(&kind)),
         data_key: Some(draft.data_key.clone()).filter(|key| !key.is_empty()),
+        ..draft.former.clone().unwrap_or_default()
     };
     // The column counts for the CAS, and other programs may have written the content without it.
     let stored_md5 = stored.filter(|_| draft.is_for_all()).and_then(|it| it.md5.clone());

@@ -91,7 +91,7 @@ pub(super) async fn create(visit: &Visit<'_>) -> Outcome {
 pub(super) async fn save(visit: &Visit<'_>) -> Outcome {
     let (id, naming) = (service(visit, Action::Write)?, visit.host.naming_service()?);
     let selector = naming.read().get(&id).ok_or_else(|| gone(visit))?.read().selector.clone();
-    let saved = naming.update_service(naming.rules_for(&id), &id, &typed_settings(visit, selector)?).await;
+    let saved = naming.update_service(naming.rules_for(&id), &id, &typed_settings(visit, selector)?.into()).await;
     saved.map_err(|error| failure(visit, error))?;
     done(visit, "saved")
 }
@@ -118,7 +118,7 @@ pub(super) async fn save_check(visit: &Visit<'_>) -> Outcome {
         let invalid = || visit.invalid("A port is a number from 1 to 65535.", "端口必须是 1 到 65535 之间的数字。");
         cluster.check_port = port.ok_or_else(invalid)?.into();
     }
-    naming.update_cluster(&id, name, &cluster).await?;
+    naming.update_cluster(&id, name, &cluster, false).await?;
     done(visit, "saved")
 }
 

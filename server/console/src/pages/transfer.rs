@@ -7,7 +7,6 @@ use tandem_auth::resource::{self, Action};
 use tandem_config::key::ConfigKey;
 use tandem_config::namespaces;
 use tandem_config::store::search::{Exported, Search};
-use tandem_config::store::write::Formal;
 use tandem_config::transfer::{Outcome as Transferred, Policy};
 
 use super::configs::{picked, title};
@@ -72,10 +71,10 @@ pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
     if let Some(question) = question.filter(|_| policy == Policy::Overwrite) {
         return Ok(question);
     }
-    let copy = |Exported { key, content, app_name, file_type, desc, data_key, .. }| {
+    let copy = |Exported { key, formal, .. }| {
         let [data_id, old_group, _] = key.parts();
         let key = ConfigKey::new(&data_id, if group.is_empty() { &old_group } else { group }, target);
-        (key, Formal { content, app_name: Some(app_name), file_type, desc, data_key, ..Formal::default() })
+        (key, formal)
     };
     let (search, mut all) = (Search { tenant: visit.namespace(), ..Search::default() }, Transferred::default());
     let _turn = visit.host.configs()?.transfers.acquire().await;

@@ -51,7 +51,8 @@ impl Key {
     /// Parses a key.
     pub fn of(key: &[u8]) -> Self {
         let Ok(key) = std::str::from_utf8(key) else { return Key::Other };
-        if key.ends_with(SWITCHES) {
+        // Tandem's own records end with names that clients choose.
+        if key.ends_with(SWITCHES) && !key.starts_with("tandem") {
             return Key::Switches;
         }
         let named = |prefix: &str| {
@@ -98,7 +99,12 @@ mod tests {
         assert_eq!(Key::of(meta_key(&id).as_bytes()), Key::Meta(id.clone()));
         assert_eq!(Key::of(list_key(&id).as_bytes()), Key::List(id.clone()));
         assert_eq!(Key::of(SWITCH_KEY.as_bytes()), Key::Switches);
-        for other in [ephemeral_key(&id).as_str(), "x", "com.alibaba.nacos.naming.iplist.##g@@s"] {
+        for other in [
+            ephemeral_key(&id).as_str(),
+            &format!("tandem.note.lock.{SWITCHES}"),
+            "x",
+            "com.alibaba.nacos.naming.iplist.##g@@s",
+        ] {
             assert_eq!(Key::of(other.as_bytes()), Key::Other, "{other}");
         }
         let (meta, list) = (meta_key(&id), list_key(&id));

@@ -82,7 +82,7 @@ pub struct OverrideRecord {
     pub metadata: Metadata,
 }
 
-/// As in Nacos 2.x, a change of metadata alone also sets these values.
+/// The values of an instance that names none.
 impl Default for OverrideRecord {
     fn default() -> Self {
         OverrideRecord { weight: 1.0, enabled: true, metadata: Metadata::default() }

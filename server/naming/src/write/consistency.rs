@@ -60,7 +60,7 @@ pub trait Overriding: std::fmt::Debug + Send + Sync {
         &'a self,
         id: &'a ServiceId,
         addresses: &'a [InstanceKey],
-        change: &'a (dyn Fn(&mut OverrideRecord) + Sync),
+        change: &'a (dyn Fn(&InstanceKey, &mut OverrideRecord) + Sync),
     ) -> Answer<'a>;
 
     /// Removes the overrides for which a condition holds.

@@ -172,7 +172,8 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
             desc: additions.desc,
             usage: additions.usage,
             effect: additions.effect,
-            file_type: Some(file_type::published(additions.kind.as_deref()).to_owned()),
+            // Some SDKs send an empty type when the application names none.
+            file_type: additions.kind.as_deref().filter(|kind| !kind.is_empty()).map(file_type::published),
             schema: additions.schema,
             data_key: additions.data_key.filter(|key| !java::is_blank(key)),
         },

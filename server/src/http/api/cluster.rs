@@ -46,7 +46,10 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if node.compat().has(Behaviour::LaterV1) && java::parse_int(&check_port).is_ok() {
             settings = with_storable_port(settings).map_err(ApiError::illegal)?;
         }
-        node.naming.update_cluster(&id, &cluster, &settings).await.map_err(|error| as_shown(node, error))?;
+        node.naming
+            .update_cluster(&id, &cluster, &settings, params.get("metadata").is_none())
+            .await
+            .map_err(|error| as_shown(node, error))?;
         Ok(Response::text("ok"))
     })
 }

@@ -105,7 +105,7 @@ pub(in crate::http) fn publish_from<'a>(node: &'a Arc<Node>, request: &'a Reques
                 desc: given("desc"),
                 usage: given("use"),
                 effect: given("effect"),
-                file_type: Some(file_type::published(params.get("type")).to_owned()),
+                file_type: params.get("type").map(file_type::published),
                 schema: given("schema"),
                 data_key: given("encryptedDataKey").filter(|key| !java::is_blank(key)),
             },

@@ -313,16 +313,13 @@ pub(in crate::http) async fn clone_into(
         return refused(Rejection::NoData);
     }
     let chosen: HashMap<_, _> = chosen.into_iter().rev().map(|chosen| (chosen.id, chosen)).collect();
-    let keeps_descriptions = node.compat().has(Behaviour::LaterV1) || !request.path.starts_with("/v1/");
     let clones = found.into_iter().map(|config| {
-        let Exported { id, key, content, app_name, file_type, data_key, desc, .. } = config;
-        let desc = desc.filter(|_| keeps_descriptions);
+        let Exported { id, key, formal } = config;
         let [data_id, group, _] = key.parts();
         let renamed = |name: fn(&Chosen) -> &String, old: String| {
             chosen.get(&id).map(name).filter(|name| !java::is_blank(name)).cloned().unwrap_or(old)
         };
         let (data_id, group) = (renamed(|it| &it.data_id, data_id), renamed(|it| &it.group, group));
-        let formal = Formal { content, app_name: Some(app_name), file_type, data_key, desc, ..Formal::default() };
         (ConfigKey::new(&data_id, &group, tenant), formal)
     });
     let outcome = configs.transfer(clones.collect(), policy, &source(request)).await?;

@@ -128,11 +128,14 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
 
 /// `PUT instance`. Java clients can only update an existing instance. For other clients this is a registration.
 pub(in crate::http) async fn update_by(node: &Node, params: &Params, agent: &str) -> Result<Response, ApiError> {
-    let (id, instance) = parse(node, params)?;
+    let (id, mut instance) = parse(node, params)?;
+    if params.get("ephemeral").is_none() {
+        instance.ephemeral = node.naming.is_ephemeral(&id, &instance.key()).unwrap_or(instance.ephemeral);
+    }
     let agent = Agent::parse(agent);
     let strict = agent.client == ClientType::Java
         && agent.version.ok_or_else(|| ApiError::internal(instance_list::NO_VERSION))? >= [1, 0, 0];
-    node.naming.replace_here(&id, instance, strict).await?;
+    node.naming.edit_or_register_here(&id, edit(params)?, instance, strict).await?;
     Ok(Response::text("ok"))
 }
 
@@ -158,14 +161,15 @@ fn patch<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     })
 }
 
+/// The fields that the parameters name. Empty metadata clears it.
 pub(in crate::http) fn edit(params: &Params) -> Result<Edit, NamingError> {
     let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
     Ok(Edit {
-        metadata: given("metadata").map(|text| metadata::parse(&text)).transpose()?,
+        metadata: params.get("metadata").map(|_| metadata::parse(&params.optional("metadata", ""))).transpose()?,
         app: given("app").map(Into::into),
         weight: given("weight").map(|text| double(&text)).transpose()?,
         healthy: given("healthy").map(|text| java::lang_bool(&text)),
-        enabled: given("enabled").map(|text| java::lang_bool(&text)),
+        enabled: given("enabled").or_else(|| given("enable")).map(|text| java::lang_bool(&text)),
     })
 }
 

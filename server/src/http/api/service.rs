@@ -9,12 +9,12 @@ use tandem_naming::model::{Selector, ServiceId, metadata, selector};
 use tandem_naming::read::catalog;
 use tandem_naming::write::services;
 use tandem_naming_service::permitted::checked;
-use tandem_naming_service::services::{Rules, ServiceError};
+use tandem_naming_service::services::{Rules, ServiceError, SettingsEdit};
 
 use super::instance::namespace;
 use super::service_list;
 use crate::http::guard::Resource;
-use crate::http::request::Request;
+use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
 use crate::http::routes::{Answer, Caller, Route};
 use crate::node::Node;
@@ -49,6 +49,15 @@ pub(in crate::http) fn parse_selector(text: &str) -> Result<Selector, NamingErro
         return Ok(Selector::None);
     }
     selector::parse(&java::url_decode(text, Charset::Utf8).map_err(NamingError::Illegal)?)
+}
+
+/// Those of the settings for which an update has a parameter.
+pub(in crate::http) fn named(params: &Params, settings: services::Settings) -> SettingsEdit {
+    SettingsEdit {
+        protect_threshold: params.get("protectThreshold").map(|_| settings.protect_threshold),
+        metadata: params.get("metadata").map(|_| settings.metadata),
+        selector: params.get("selector").map(|_| settings.selector),
+    }
 }
 
 /// The official error for a write to a service.
@@ -116,7 +125,10 @@ fn update<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
             metadata: metadata::parse(&params.optional("metadata", ""))?.unwrap_or_default(),
             selector: parse_selector(&params.optional("selector", ""))?,
         };
-        node.naming.update_service(Rules::V1, &id, &settings).await.map_err(|error| failed(&id, error))?;
+        node.naming
+            .update_service(Rules::V1, &id, &named(params, settings))
+            .await
+            .map_err(|error| failed(&id, error))?;
         Ok(Response::text("ok"))
     })
 }

@@ -145,6 +145,12 @@ impl<'a> Call<'a> {
         }
     }
 
+    /// The metadata of an update: `None` keeps the present one, and an empty parameter clears it.
+    pub(super) fn named_metadata(self) -> Result<Option<Metadata>, Failure> {
+        let metadata = self.metadata()?;
+        Ok(self.request.params.get("metadata").map(|_| metadata.unwrap_or_default()))
+    }
+
     pub(super) fn metadata(self) -> Result<Option<Metadata>, Failure> {
         Ok(self.given("metadata").map(metadata::parse).transpose()?.flatten())
     }

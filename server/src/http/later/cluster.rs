@@ -76,7 +76,7 @@ async fn update(call: Call<'_>) -> Outcome {
         metadata: call.metadata()?.unwrap_or_default(),
     };
     let settings = with_storable_port(settings).map_err(|why| PARAMETER_INVALID.because(why))?;
-    call.node.naming.update_cluster(&id, name, &settings).await?;
+    call.node.naming.update_cluster(&id, name, &settings, call.named_metadata()?.is_none()).await?;
     ok("ok")
 }
 

@@ -223,7 +223,7 @@ pub(super) fn publication(call: Call<'_>) -> Result<Publication, Failure> {
             desc: given("desc"),
             usage: given("use"),
             effect: given("effect"),
-            file_type: Some(file_type::published(call.given("type")).to_owned()),
+            file_type: call.request.params.get("type").map(file_type::published),
             schema: given("schema"),
             data_key: call.given("encryptedDataKey").map(str::to_owned),
         },
@@ -241,17 +241,13 @@ async fn describe(call: Call<'_>) -> Outcome {
     if given("desc").or(given("configTags")).is_none() {
         return Err(PARAMETER_MISSING.because("Required parameter 'desc' or 'configTags' is not present"));
     }
-    let Detail { content, md5, usage, effect, file_type, schema, create_user, encrypted_data_key, .. } = known;
+    let Detail { content, md5, create_user, encrypted_data_key, .. } = known;
     let formal = Formal {
         content: content.into(),
-        app_name: None,
         config_tags: given("configTags"),
-        desc: given("desc").or(known.desc),
-        usage,
-        effect,
-        file_type,
-        schema,
+        desc: given("desc"),
         data_key: Some(encrypted_data_key).filter(|key| !key.is_empty()),
+        ..Formal::default()
     };
     let source = call.source()?;
     let source = Source { user: source.user.or(create_user), ..source };

@@ -3,7 +3,6 @@
 use serde::Serialize;
 use serde_json::json;
 use smol_str::SmolStr;
-use tandem_common::clock::next_ms;
 use tandem_common::compat::Behaviour;
 use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, Metadata, ServiceId, validate};
 use tandem_naming::read::service_info::InfoQuery;
@@ -53,7 +52,8 @@ struct ServiceInfo<'a> {
 }
 
 async fn list(call: Call<'_>) -> Outcome {
-    let (id, clusters, last_ref_time) = (call.asked_service()?, call.text("clusterName"), next_ms());
+    let (id, clusters, last_ref_time) =
+        (call.asked_service()?, call.text("clusterName"), call.node.naming.read().stamps().now());
     let (hosts, protected) = served(call, &id, clusters, call.flag("healthyOnly")? == Some(true));
     ok(ServiceInfo {
         name: &id.name,

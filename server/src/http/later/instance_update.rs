@@ -7,7 +7,7 @@ use tandem_naming::write::metadata_batch::Action;
 use tandem_naming_service::overrides::Patch;
 
 use super::call::Call;
-use super::envelope::{INSTANCE_ERROR, Outcome, PARAMETER_INVALID, ok};
+use super::envelope::{Failure, INSTANCE_ERROR, Outcome, PARAMETER_INVALID, ok};
 use super::instance_list::find;
 use crate::http::api::instance_metadata;
 use crate::http::guard::Resource;
@@ -38,13 +38,17 @@ pub(super) fn no_service(id: &ServiceId, is_ephemeral: bool) -> String {
     )
 }
 
-/// Replaces all earlier changes. The instance need not be registered.
+fn named(call: Call<'_>) -> Result<Patch, Failure> {
+    Ok(Patch { weight: call.weight()?, enabled: call.flag("enabled")?, metadata: call.named_metadata()? })
+}
+
+/// The instance need not be registered.
 async fn update(call: Call<'_>) -> Outcome {
     let (id, instance) = (call.service()?, call.instance()?);
     if !call.node.naming.comes_to_know(&id, None).await {
         return Err(INSTANCE_ERROR.because(no_service(&id, instance.ephemeral)));
     }
-    call.node.naming.patch(&id, &instance.key(), instance.into()).await?;
+    call.node.naming.patch(&id, &instance.key(), named(call)?).await?;
     ok("ok")
 }
 
@@ -57,17 +61,15 @@ async fn patch(call: Call<'_>) -> Outcome {
     // This route alone calls the parameter `cluster`.
     key.cluster = call.given("cluster").map_or(key.cluster, Into::into);
     find(call, &id, &key).await?;
-    let patch = Patch { weight: call.weight()?, enabled: call.flag("enabled")?, metadata: call.metadata()? };
-    call.node.naming.patch(&id, &key, patch).await?;
+    call.node.naming.patch(&id, &key, named(call)?).await?;
     Ok(Response::text("ok"))
 }
 
-/// As at Nacos 3.1, only omitted metadata stays: weight and `enabled` return to their defaults.
 async fn partial(call: Call<'_>) -> Outcome {
     let (id, instance) = (call.service()?, call.instance()?);
     let key = instance.key();
     find(call, &id, &key).await?;
-    call.node.naming.patch(&id, &key, Patch { metadata: call.metadata()?, ..instance.into() }).await?;
+    call.node.naming.patch(&id, &key, named(call)?).await?;
     ok("ok")
 }
 

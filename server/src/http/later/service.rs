@@ -12,7 +12,7 @@ use tandem_naming_service::services::{Rules, ServiceError};
 use super::call::Call;
 use super::cluster::ClusterInfo;
 use super::envelope::{Code, Failure, Outcome, ok};
-use crate::http::api::service::parse_selector;
+use crate::http::api::service::{named, parse_selector};
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
@@ -75,10 +75,10 @@ async fn create(call: Call<'_>) -> Outcome {
     outcome(&id, call.node.naming.create_service(Rules::Later, &id, &settings, Some(is_ephemeral)).await)
 }
 
-/// Replaces all settings but the kind of the service.
+/// The kind of the service stays.
 async fn update(call: Call<'_>) -> Outcome {
     let (id, settings) = (call.service()?, settings(call)?);
-    outcome(&id, call.node.naming.update_service(Rules::Later, &id, &settings).await)
+    outcome(&id, call.node.naming.update_service(Rules::Later, &id, &named(&call.request.params, settings)).await)
 }
 
 async fn remove(call: Call<'_>) -> Outcome {

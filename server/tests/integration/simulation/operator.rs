@@ -83,7 +83,7 @@ impl Operator {
                     let Some(port) = port else {
                         let metadata = [("set".to_owned(), value.to_string())].into();
                         let settings = Settings { protect_threshold: 0.0, metadata, selector: Selector::None };
-                        return drop(node.naming.update_service(Rules::Later, &id, &settings).await);
+                        return drop(node.naming.update_service(Rules::Later, &id, &settings.into()).await);
                     };
                     let enabled = Some(port >= FIRST_CLIENT || value % 2 == 0);
                     let _ = node

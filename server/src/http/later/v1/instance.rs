@@ -89,7 +89,7 @@ pub(super) async fn update(node: &Node, request: &Request) -> Result<Response, A
     if !node.naming.comes_to_know(&id, None).await {
         return Err(ApiError::internal(no_service(&id, given.ephemeral)));
     }
-    node.naming.patch(&id, &given.key(), given.into()).await?;
+    node.naming.patch(&id, &given.key(), edit(&request.params)?.into()).await?;
     Ok(Response::text("ok"))
 }
 

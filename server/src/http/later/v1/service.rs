@@ -12,7 +12,7 @@ use tandem_naming_service::services::{Rules, ServiceError};
 
 use super::{check_parameters, metadata_of, service_of};
 use crate::http::api::instance::namespace;
-use crate::http::api::service::parse_selector;
+use crate::http::api::service::{named, parse_selector};
 use crate::http::api::service_list::int_or_zero;
 use crate::http::later::service::{unknown, unmet};
 use crate::http::request::Request;
@@ -47,7 +47,8 @@ pub(super) async fn update(node: &Node, request: &Request) -> Result<Response, A
     let id = service_of(node, request, Write)?;
     // An invalid number counts as 0.
     let threshold = java::parse_float(&request.params.required("protectThreshold")?).unwrap_or(0.0);
-    response(&id, node.naming.update_service(Rules::Later, &id, &settings(node, request, threshold)?).await)
+    let edit = named(&request.params, settings(node, request, threshold)?);
+    response(&id, node.naming.update_service(Rules::Later, &id, &edit).await)
 }
 
 pub(super) async fn remove(node: &Node, request: &Request) -> Result<Response, ApiError> {
