@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"sort"
@@ -82,10 +83,37 @@ func main() {
 	for i := 1; i+1 < len(os.Args); i += 2 {
 		args[os.Args[i]] = os.Args[i+1]
 	}
-	run()
+	if args["--follow"] != "" {
+		follow()
+	} else {
+		run()
+	}
 	if failed {
 		os.Exit(1)
 	}
+}
+
+// follow subscribes, and shows the list that the SDK holds when standard input ends.
+func follow() {
+	service, group := args["--service"], args["--group"]
+	var subscriber naming_client.INamingClient
+	if !step("subscribe", func(it *line) (err error) {
+		if subscriber, err = connect("subscriber", args["--follow"]); err != nil {
+			return err
+		}
+		return subscriber.Subscribe(&vo.SubscribeParam{ServiceName: service, GroupName: group, SubscribeCallback: changed})
+	}) {
+		return
+	}
+	change("appear", 0, func(hosts []host) bool { return len(hosts) > 0 })
+	step("held", func(it *line) error {
+		if _, err := io.ReadAll(os.Stdin); err != nil {
+			return err
+		}
+		found, err := subscriber.SelectAllInstances(vo.SelectAllInstancesParam{ServiceName: service, GroupName: group})
+		it.Saw = plain(found)
+		return err
+	})
 }
 
 func run() {
@@ -339,14 +367,18 @@ func connect(name, address string) (naming_client.INamingClient, error) {
 	return clients.NewNamingClient(param)
 }
 
-func parameters(name, address string) (param vo.NacosClientParam, err error) {
-	ip, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return param, err
-	}
-	number, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return param, err
+func parameters(name, addresses string) (param vo.NacosClientParam, err error) {
+	var servers []constant.ServerConfig
+	for _, address := range strings.Split(addresses, ",") {
+		ip, port, err := net.SplitHostPort(address)
+		if err != nil {
+			return param, err
+		}
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err != nil {
+			return param, err
+		}
+		servers = append(servers, constant.ServerConfig{IpAddr: ip, Port: number, ContextPath: "/nacos"})
 	}
 	return vo.NacosClientParam{
 		ClientConfig: &constant.ClientConfig{
@@ -360,7 +392,7 @@ func parameters(name, address string) (param vo.NacosClientParam, err error) {
 			UpdateCacheWhenEmpty: true,
 			CustomLogger:         log{},
 		},
-		ServerConfigs: []constant.ServerConfig{{IpAddr: ip, Port: number, ContextPath: "/nacos"}},
+		ServerConfigs: servers,
 	}, nil
 }
 

@@ -108,6 +108,8 @@ public final class Client {
                 client.meet();
             } else if (client.args.containsKey("--stay")) {
                 client.stay();
+            } else if (client.args.containsKey("--follow")) {
+                client.follow();
             } else {
                 client.run();
             }
@@ -229,6 +231,21 @@ public final class Client {
             URL url = new URL("http://" + host.getIp() + ":" + host.getPort() + "/");
             boolean answers = ((HttpURLConnection) url.openConnection()).getResponseCode() == 200;
             return new Seen(answers, System.currentTimeMillis());
+        });
+    }
+
+    /** Subscribes, and shows the list that the SDK holds when standard input ends. */
+    private void follow() throws Stopped {
+        long began = now();
+        step("subscribe", () -> {
+            subscriber = connect(args.get("--follow"));
+            subscriber.subscribe(service, group, listener);
+            return new Seen(true, null);
+        });
+        change("appear", began, hosts -> !hosts.isEmpty());
+        step("held", () -> {
+            System.in.readAllBytes();
+            return new Seen(true, plain(subscriber.getAllInstances(service, group)));
         });
     }
 

@@ -106,6 +106,21 @@ class Client:
         await self.step("config-listen", self.listen)
         await self.step("config-remove", self.remove_config)
 
+    async def follow(self) -> None:
+        """Subscribes, and shows the list that the SDK holds when standard input ends."""
+
+        async def subscribe() -> None:
+            self.subscriber = await self.client("subscriber", self.args["--follow"])
+            await self.listen_to_service()
+
+        async def held() -> list[dict]:
+            await asyncio.to_thread(sys.stdin.read)
+            return plain(await self.subscriber.list_instances(ListInstanceParam(**self.names, healthy_only=None)))
+
+        if await self.step("subscribe", subscribe):
+            await self.change("appear", 0, bool)
+            await self.step("held", held)
+
     # === the parts of the script ===
 
     def settings(self, name, address):
@@ -124,12 +139,15 @@ class Client:
         self.subscriber = await self.client("subscriber", self.args["--subscribe"])
 
     async def subscribe(self):
+        await self.listen_to_service()
+        return await self.listed(self.subscriber, 0)
+
+    async def listen_to_service(self) -> None:
         async def told(instances):
             self.states.append((now(), plain(instances)))
 
         self.subscription = SubscribeServiceParam(**self.names, subscribe_callback=told)
         await self.subscriber.subscribe(self.subscription)
-        return await self.listed(self.subscriber, 0)
 
     async def register(self):
         await self.put(self.writer, FIRST, 2, metadata("1", **NOTE))
@@ -283,7 +301,7 @@ if __name__ == "__main__":
     sys.stdout.reconfigure(encoding="utf-8")
     given = sys.argv[1:]
     client = Client(dict(zip(given[::2], given[1::2])))
-    asyncio.run(client.run())
+    asyncio.run(client.follow() if "--follow" in client.args else client.run())
     # The SDK leaves tasks and threads behind that would keep the process.
     sys.stdout.flush()
     os._exit(1 if client.failed else 0)

@@ -3,7 +3,7 @@
 //! A client certainly holds a lock from the response that grants it until the first of these moments:
 //! - its lease ends, counted from its request;
 //! - a release is sent after the grant;
-//! - a *late* release may take effect. A lock has no owner, so a release can free the next holder if its response did not come
+//! - a *late* release may take effect. At official nodes a lock has no owner, so a release can free the next holder if its response did not come
 //!   within the lease of the holder before.
 //!
 //! The check fails if two such times overlap. It also fails if a lock is refused [`LEASES_MAX`] leases after the last request that may have

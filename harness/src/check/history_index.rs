@@ -277,6 +277,7 @@ pub(super) fn latest(event: &Event) -> Us {
         | Event::SnapshotLoaded { at, .. }
         | Event::ClientDropped { at, .. }
         | Event::CheckFailed { at, .. }
+        | Event::SdkList { at, .. }
         | Event::GaveUp { at, .. } => *at,
         Event::Fault(it) => it.at,
         Event::Op(it) => it.done,
@@ -303,6 +304,7 @@ fn describe(event: &Event) -> String {
         Event::SnapshotLoaded { node, .. } => format!("node {node} has loaded the clients of another member"),
         Event::ClientDropped { node, .. } => format!("node {node} has dropped a live client of another one"),
         Event::CheckFailed { what, .. } => format!("a check failed: {what}"),
+        Event::SdkList { sdk, held, .. } => format!("the official client {sdk} holds the ports {held:?}"),
         Event::Op(op) => {
             let what = match op.kind {
                 OpKind::Register => "register",

@@ -31,6 +31,7 @@ mod registers;
 mod replacement;
 mod replicas;
 mod resurrection;
+mod stale_list;
 mod sync;
 mod visibility;
 mod write_order;
@@ -39,6 +40,7 @@ mod zombie;
 
 pub use finding::{Check, Evidence, Figure, Finding, Verdict, Violation};
 pub(crate) use replacement::RENEWAL;
+pub(crate) use stale_list::STALE_MAX;
 
 use history_index::HistoryIndex;
 
@@ -46,9 +48,14 @@ use history_index::HistoryIndex;
 pub(crate) const NO_LOST_SETTING: &str = "no-lost-setting";
 /// The name by which a scenario demands locks. Their verdict is part of [`Check::LinearizableWrites`].
 pub(crate) const MUTUAL_EXCLUSION: &str = "mutual-exclusion";
+/// The name by which a scenario demands the lists of gRPC subscribers. Their verdict is part of [`Check::Agreement`].
+pub(crate) const NO_STALE_LIST: &str = "no-stale-list";
 /// The names that scenarios have for a further load and its check.
-pub(crate) const FURTHER_NAMES: [(&str, Check); 2] =
-    [(NO_LOST_SETTING, Check::NoLostWrite), (MUTUAL_EXCLUSION, Check::LinearizableWrites)];
+pub(crate) const FURTHER_NAMES: [(&str, Check); 3] = [
+    (NO_LOST_SETTING, Check::NoLostWrite),
+    (MUTUAL_EXCLUSION, Check::LinearizableWrites),
+    (NO_STALE_LIST, Check::Agreement),
+];
 
 /// The judgement of a history.
 #[derive(Debug, Clone)]
@@ -106,6 +113,9 @@ fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
     let is_named = checks.iter().any(|it| it == check.name() || FURTHER_NAMES.contains(&(it, check)));
     let is_demanded = is_named || (checks.is_empty() && check.is_default());
     let found = match check {
+        Check::Agreement if checks.iter().any(|it| it == NO_STALE_LIST) => {
+            agreement::check(history).map(|found| stale_list::check(history, found))
+        }
         Check::Agreement => agreement::check(history),
         Check::NoLostInstance => lost::check(history),
         Check::NoResurrection => resurrection::check(history),

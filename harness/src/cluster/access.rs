@@ -100,12 +100,12 @@ impl LaunchOptions {
         self.access.authenticates = true;
         self.add_defaults(&AUTHENTICATION);
         self.share_identity();
-        self.keep_first_user();
+        self.add_defaults(&AS_AT_NACOS);
     }
 
-    /// Has Tandem nodes keep the administrator with the password of a new Nacos.
+    /// Has Tandem nodes keep the password of a new Nacos, as in the tables of one. It counts only for this host.
     pub(crate) fn keep_first_user(&mut self) {
-        self.add_defaults(&AS_AT_NACOS);
+        self.add_defaults(&[("tandem.auth.allow", "first-password"), ("tandem.peer.trust-loopback", "true")]);
     }
 
     /// Prepares for an operator's users, whose passwords are unknown, and for the parameters of the operator's JDBC URL.

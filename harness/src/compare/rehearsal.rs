@@ -9,7 +9,7 @@ use http::Method;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-use super::scenarios::applications;
+use super::scenarios::{REHEARSING, installed};
 use crate::client::call::Expect;
 use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
@@ -42,7 +42,8 @@ pub(crate) async fn play(cluster: &mut Cluster, scenario: &Scenario, context: Co
         bail!("the official nodes are not in order before any is replaced: {error:#}");
     }
     let (inspections, mut asked) = mpsc::channel(1);
-    let attendants = Attendants { programs: applications(context.options).await?, inspections: Some(inspections) };
+    let attendants =
+        Attendants { programs: installed(&REHEARSING, context.options).await?, inspections: Some(inspections) };
     let inspect = async {
         while let Some(Inspection { nodes, new, verdict }) = asked.recv().await {
             // A rehearsal that was interrupted waits no more.

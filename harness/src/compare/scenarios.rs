@@ -270,8 +270,12 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
     };
     let target = cluster.target.clone();
     let run = async {
-        let programs =
-            if scenario::is_rehearsal(cluster, scenario) { applications(context.options).await? } else { Vec::new() };
+        let sdks: &[Sdk] = match (scenario::is_rehearsal(cluster, scenario), scenario.load.official_subscribers) {
+            (true, _) => &REHEARSING,
+            (false, true) => &[Sdk::Java3, Sdk::Go2, Sdk::Python3],
+            (false, false) => &[],
+        };
+        let programs = installed(sdks, context.options).await?;
         scenario::run(cluster, scenario, context, Attendants { programs, inspections: None }).await
     };
     let outcome = run.await;
@@ -288,14 +292,18 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
     }
 }
 
-/// Installs the official clients of a rehearsal.
-pub(super) async fn applications(options: &LaunchOptions) -> Result<Vec<Program>> {
+/// The official clients of a rehearsal.
+pub(super) const REHEARSING: [Sdk; 2] = [Sdk::Java, Sdk::Java3];
+
+/// Installs official clients.
+pub(super) async fn installed(sdks: &'static [Sdk], options: &LaunchOptions) -> Result<Vec<Program>> {
     let of_clients = options.clone();
     let install = move || {
-        let program = |(sdk, speaks_grpc): (Sdk, bool)| {
-            Ok(Program { name: sdk.to_string(), command: clients::command(sdk, &of_clients)?, speaks_grpc })
+        let program = |sdk: &Sdk| {
+            let command = clients::command(*sdk, &of_clients)?;
+            Ok(Program { name: sdk.to_string(), command, speaks_grpc: sdk.speaks_grpc() })
         };
-        [(Sdk::Java, false), (Sdk::Java3, true)].into_iter().map(program).collect()
+        sdks.iter().map(program).collect()
     };
     options.network.outside(async { tokio::task::spawn_blocking(install).await? }).await
 }

@@ -91,6 +91,17 @@ pub enum Event {
         /// The failure in words.
         what: String,
     },
+    /// The list that an official SDK holds when it must have the last change of its service.
+    SdkList {
+        /// Time of the look.
+        at: Us,
+        /// The name of the SDK.
+        sdk: String,
+        /// The ports of the instances in its list.
+        held: Vec<u16>,
+        /// Those of the instances that are registered.
+        registered: Vec<u16>,
+    },
     /// An operation of a simulated client on ephemeral data, failover included.
     Op(Op),
     /// A look at a service of a node, answered from that node's own registry.

@@ -3,6 +3,7 @@
 //! - `file`: a scenario as written in its file: steps, load and requirements
 //! - [`run()`]: runs a scenario at a cluster; `timeline`: its steps; `inject`: beginning and end of a fault
 //! - `rehearsal`: what an operator does and checks while the nodes of Nacos 2.x or 3.x are replaced
+//! - `official_subscribers`: the lists in real SDKs; `program`: the process of such an SDK
 //! - `choose`, `leader`: selection of nodes; `costs`: their CPU time and memory; `snapshot_watch`: when an official one loads its clients
 //! - [`JudgedRun`]: the judgement of the history ([`check`](crate::check)), and the requirements for the target;
 //!   `beside`: comparison with the official cluster
@@ -13,6 +14,8 @@ mod costs;
 pub(crate) mod file;
 mod inject;
 mod leader;
+mod official_subscribers;
+mod program;
 mod rehearsal;
 mod run;
 mod snapshot_watch;
@@ -22,7 +25,8 @@ mod verdict;
 pub(crate) use beside::compare_with_official;
 pub(crate) use beside::share_violations;
 pub(crate) use file::{Action, Scenario, Setting, Shape};
-pub(crate) use rehearsal::{Attendants, Inspection, Program, Settings};
+pub(crate) use program::Program;
+pub(crate) use rehearsal::{Attendants, Inspection, Settings};
 pub(crate) use run::{Context, shape_of};
 pub(crate) use run::{is_rehearsal, missing_locks, run};
 pub(crate) use verdict::JudgedRun;

@@ -18,6 +18,7 @@ use super::costs::Meter;
 use super::file::{Scenario, Shape};
 use super::inject;
 use super::leader;
+use super::official_subscribers::OfficialSubscribers;
 use super::rehearsal::{Attendants, Rehearsal};
 use super::timeline::Timeline;
 use crate::check::Figure;
@@ -77,7 +78,7 @@ pub(crate) fn is_rehearsal(cluster: &Cluster, scenario: &Scenario) -> bool {
 }
 
 /// Runs `scenario` at `cluster` and returns the history and the costs of each node, even if the run ended early. All
-/// faults are healed before the return. Only a rehearsal has `attendants`.
+/// faults are healed before the return. Only a rehearsal, or a scenario with official subscribers, has `attendants`.
 ///
 /// # Errors
 /// When the run cannot begin, because the target is unsuitable or lacks a capability. The message is the reason for
@@ -97,6 +98,14 @@ pub(crate) async fn run(
     }
     if scenario.load.grpc_at.is_some() && cluster.nodes.iter().filter(|it| it.serves_grpc()).count() < 2 {
         bail!("fewer than two of its nodes serve clients that speak gRPC");
+    }
+    if scenario.load.official_subscribers && !scenario.hold.has_lists() {
+        bail!("`official-subscribers` needs the check no-stale-list");
+    }
+    if scenario.hold.has_lists()
+        && (cluster.access().api().protocol != Protocol::Grpc || context.options.access.has_http_clients)
+    {
+        bail!("it judges the lists of gRPC clients, and needs --protocol grpc without --with-http");
     }
     if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
         bail!("only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration");
@@ -121,11 +130,15 @@ pub(crate) async fn run(
     }
     let clients = Clients::of(cluster, scenario, &context).await?;
     let recorder = clients.recorder.clone();
-    let mut rehearsal = None;
+    let (mut rehearsal, mut official_subscribers) = (None, None);
     if is_rehearsal(cluster, scenario) {
         let shared = (recorder.clone(), clients.configs.clone());
         let prepared = context.stop.run_until_cancelled(Rehearsal::prepare(cluster, attendants, &context.tag, shared));
         rehearsal = Some(Arc::new(prepared.await.context("the run was interrupted")??));
+    } else if scenario.load.official_subscribers {
+        let started = OfficialSubscribers::start(cluster, attendants.programs, &context.tag);
+        official_subscribers =
+            Some(context.stop.run_until_cancelled(started).await.context("the run was interrupted")??);
     }
     recorder.add(Event::Run(header(cluster, scenario, shape, &clients, &context)));
     let over = CancellationToken::new();
@@ -147,7 +160,7 @@ pub(crate) async fn run(
     );
     timeline.rehearsal = rehearsal;
     let phases = Phases { scenario, shape, clients: &clients, working, context: &context };
-    let outcome = phases.all(&mut timeline).await;
+    let outcome = phases.all(&mut timeline, official_subscribers).await;
     timeline.heal_all().await;
     if let Err(error) = &outcome {
         context.progress.line(&format!("{} at {}: {error:#}", scenario.name, timeline.target()));
@@ -396,7 +409,7 @@ struct Phases<'a> {
 
 impl Phases<'_> {
     /// Returns the costs of each node.
-    async fn all(&self, timeline: &mut Timeline<'_>) -> Result<Vec<Figure>> {
+    async fn all(&self, timeline: &mut Timeline<'_>, sdks: Option<OfficialSubscribers>) -> Result<Vec<Figure>> {
         let times = &self.scenario.times;
         self.begin(Phase::Fill, timeline.target());
         timeline.pass(self.clients.load.fill() + Duration::from_secs(1)).await?;
@@ -409,6 +422,9 @@ impl Phases<'_> {
         timeline.run(&self.scenario.steps).await?;
         self.begin(Phase::After, timeline.target());
         let meter = Meter::start(timeline.cluster());
+        if let Some(sdks) = sdks {
+            sdks.end(&self.clients.recorder).await?;
+        }
         timeline.pass(times.after.get()).await?;
         self.clients.load.calm.store(true, Ordering::Relaxed);
         self.working.cancel();

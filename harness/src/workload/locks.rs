@@ -1,6 +1,6 @@
 //! Clients that contend for locks: at every node, one for each of [`HOLDS`]. They record registers on [`LOCK`].
 //!
-//! A lock has no owner, so a release without a response may free any later holder. The clients then change to a new lock.
+//! At official nodes a lock has no owner, so a release without a response may free any later holder. The clients then change to a new lock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -50,7 +50,7 @@ impl Application {
         Self { port, subscriptions: plan.subscribed_by(port).map(subscription).collect(), has_change: Mutex::default() }
     }
 
-    /// Takes the list in a message, and counts the changes that it brings. Like the SDKs, it ignores an older one.
+    /// Takes the list in a message, and counts the changes that it brings. Like most SDKs, it ignores one that is not later.
     pub(super) fn take_list(&self, fleet: &Fleet, json: &[u8]) {
         let Ok(WithList { service_info: list }) = serde_json::from_slice(json) else { return };
         let Some(subscription) = self.subscriptions.iter().find(|it| list.name.ends_with(&it.name)) else { return };
@@ -59,7 +59,7 @@ impl Application {
         ports.dedup();
         let mut known = subscription.list.lock();
         if let Some((time, before)) = &*known {
-            if *time > list.last_ref_time {
+            if *time >= list.last_ref_time {
                 return;
             }
             let added = ports.iter().filter(|it| before.binary_search(it).is_err());

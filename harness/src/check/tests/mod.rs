@@ -340,6 +340,32 @@ fn an_empty_push_and_an_older_one() {
 }
 
 #[test]
+fn a_subscriber_that_drops_the_lists_of_its_next_node() {
+    let verdict = |(stamps, port_in_sdk): ([u64; 3], u16)| {
+        let mut tale = Tale::default();
+        let (sdk, held) = ("go2".to_owned(), vec![port_in_sdk]);
+        tale.others.push(Event::SdkList { at: 35 * S, sdk, held, registered: vec![2] });
+        tale.header.checks = vec![NO_STALE_LIST.to_owned()];
+        let events = tale.events();
+        let history = HistoryIndex::new(&events).unwrap();
+        let served = history.nodes[2].services[0].last().unwrap().present;
+        let lists = [(30, 1, &served[1..]), (31, 2, served), (33, 2, served)].into_iter().zip(stamps);
+        let push = |((at, node, present), last_ref_time): ((u64, usize, &[u32]), u64)| Push {
+            at: at * S,
+            node: Some(node),
+            subscriber: 0,
+            service: 0,
+            last_ref_time,
+            present: present.to_vec(),
+        };
+        tale.pushes = lists.map(push).collect();
+        judged(&tale).verdict
+    };
+    assert_eq!([([7, 8, 9], 2), ([7, 5, 8], 2)].map(verdict), [Verdict::Pass; 2]);
+    assert_eq!([([7, 5, 7], 2), ([7, 8, 9], 1)].map(verdict), [Verdict::Fail; 2]);
+}
+
+#[test]
 fn disagreement() {
     // The registration of instance 15 has an unknown outcome: nodes may show the instance or not, but must agree.
     let mut tale = Tale::default();

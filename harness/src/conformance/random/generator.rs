@@ -87,6 +87,11 @@ impl Call {
         self.with(values::maybe(share, name, value))
     }
 
+    /// As [`Self::maybe`]. An update always names the field, because real Nacos resets it otherwise (B52).
+    fn field(self, share: u32, name: &'static str, value: BoxedStrategy<String>) -> Self {
+        if self.method == "PUT" { self.with(values::always(name, value)) } else { self.maybe(share, name, value) }
+    }
+
     fn required(self, name: &'static str, value: BoxedStrategy<String>) -> Self {
         self.with(values::required(name, value))
     }
@@ -107,7 +112,7 @@ impl Call {
         let more = prop_oneof![
             45 => Just(None),
             3 => select(values::ACCEPT.to_vec()).prop_map(|it| Some(("Accept", it))),
-            1 => select(vec!["http://example.com", "https://{self}", "http://{self}", "null"]).prop_map(|it| Some(("Origin", it))),
+            1 => Just(Some(("Origin", "http://{self}"))),
             1 => Just(Some(("Accept-Encoding", "gzip"))),
         ];
         // Instance calls have a second name (`compat/spec/naming-api.md` §15).
@@ -133,13 +138,13 @@ fn instance(method: &'static str) -> BoxedStrategy<Operation> {
     call(method, "instance")
         .with(values::service(ANY))
         .with(values::address("clusterName"))
-        .maybe(40, "weight", values::weight())
-        .maybe(10, "enabled", values::boolean())
+        .field(40, "weight", values::weight())
+        .field(10, "enabled", values::boolean())
         .maybe(3, "enable", values::boolean())
-        .maybe(15, "healthy", values::boolean())
-        .maybe(25, "ephemeral", values::of(&["false", "true"], &["1", "abc", " FALSE "]))
-        .maybe(40, "metadata", values::metadata())
-        .maybe(5, "app", values::of(&["app1"], &["", "é"]))
+        .field(15, "healthy", values::boolean())
+        .field(25, "ephemeral", values::of(&["true", "false"], &["1", "abc", " FALSE "]))
+        .field(40, "metadata", values::metadata())
+        .field(5, "app", values::of(&["app1"], &["", "é"]))
         .maybe(3, "encoding", values::of(&["UTF-8", "GBK"], &["ISO-8859-1", "nope", ""]))
         .by_agent()
         .strategy()
@@ -220,8 +225,8 @@ fn services() -> Vec<(u32, BoxedStrategy<Operation>)> {
     let update = call("PUT", "service")
         .with(values::service(BOUND))
         .required("protectThreshold", values::threshold(&["abc", "-1", "2"]))
-        .maybe(40, "metadata", values::of(&[r#"{"k":"v"}"#, "{}", "a=1"], &[""]))
-        .maybe(20, "selector", values::good_selector());
+        .field(40, "metadata", values::of(&[r#"{"k":"v"}"#, "{}", "a=1"], &[""]))
+        .field(20, "selector", values::good_selector());
     let list = call("GET", "service/list")
         .required("pageNo", values::page())
         .required("pageSize", values::page())
@@ -269,7 +274,7 @@ fn settings() -> Vec<(u32, BoxedStrategy<Operation>)> {
         .required("checkPort", values::of(&["80", "8080", "{open_port}"], &["65536", ""]))
         .with(values::always("useInstancePort4Check", values::lang_boolean()))
         .with(values::always("healthChecker", values::checker()))
-        .maybe(40, "metadata", values::of(&[r#"{"k":"v"}"#, "{}", "a=1"], &[""]));
+        .field(40, "metadata", values::of(&[r#"{"k":"v"}"#, "{}", "a=1"], &[""]));
     // An update of a missing service. At an existing service, real Nacos applies a part of a refused update (D4).
     let refused = call("PUT", "cluster")
         .maybe(90, "serviceName", values::of(&["nope"], &[]))

@@ -5,7 +5,7 @@
 //! The sets contain no values that damage real Nacos for later sequences, and none with an accepted difference
 //! (`compat/DIFFERENCES.md`): a new service named `x@@` (D7), a `checkPort` that is zero or not a number (D5),
 //! `healthChecker=null` (D6), a heartbeat without `ip` (D1), a `clientIP` that cannot be resolved (D9), the same
-//! address in two clusters of a service (B21), port 0 (N8), null values in metadata (N9).
+//! address in two clusters of a service (B21), port 0 (N8), null values in metadata (N9), the origin of another site (A14).
 
 use proptest::prelude::*;
 use proptest::sample::select;

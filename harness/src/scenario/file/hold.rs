@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::Seconds;
-use crate::check::{Check, FURTHER_NAMES, MUTUAL_EXCLUSION, NO_LOST_SETTING};
+use crate::check::{Check, FURTHER_NAMES, MUTUAL_EXCLUSION, NO_LOST_SETTING, NO_STALE_LIST};
 use crate::spelling;
 
 /// Names of the checks.
@@ -106,6 +106,11 @@ impl Hold {
     /// Whether an operator makes settings, which must stay.
     pub(in crate::scenario) fn has_settings(&self) -> bool {
         self.checks.iter().any(|it| it == NO_LOST_SETTING)
+    }
+
+    /// Whether the lists of gRPC subscribers are judged.
+    pub(in crate::scenario) fn has_lists(&self) -> bool {
+        self.checks.iter().any(|it| it == NO_STALE_LIST)
     }
 
     /// Whether clients contend for locks.

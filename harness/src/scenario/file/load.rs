@@ -28,6 +28,8 @@ pub(crate) struct LoadSpec {
     /// Number of push subscribers; subscriber `i` subscribes to service `i % services`. Over gRPC every client subscribes,
     /// unless this is 0.
     pub subscribers: u32,
+    /// Whether the official gRPC SDKs for Java, Go and Python subscribe too.
+    pub official_subscribers: bool,
     /// How often per second all services of each node are read. A large population needs less than one, or the harness is
     /// busy with reading.
     pub sweeps: f64,
@@ -75,6 +77,7 @@ impl Default for LoadSpec {
             fill_rate: 60,
             beat: None,
             subscribers: 3,
+            official_subscribers: false,
             sweeps: 5.0,
             registers: 0,
             processes: 1,

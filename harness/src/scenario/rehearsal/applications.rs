@@ -6,20 +6,16 @@
 //! - It withdraws the instances of a connection that it ends, and the client registers them again at its next regular check.
 //! - It owns the address of an HTTP client while it starts, and lets the instance expire.
 
-use std::io::{BufRead as _, BufReader};
 use std::ops::Range;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use parking_lot::Mutex;
 use serde::Deserialize;
-use tempfile::TempDir;
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::cluster::process::Running;
+use crate::scenario::program::{Program, RunningProgram};
 
 /// The name by which servers know the connections of these clients.
 pub(super) const APPLICATION: &str = "tandem-rehearsal";
@@ -28,29 +24,9 @@ pub(super) const APPLICATION: &str = "tandem-rehearsal";
 /// subscribers.
 pub(super) const RETURN: Duration = Duration::from_secs(6);
 
-/// Time limit for a step of a client. Its first one includes the start of Java.
-const STEP_LIMIT: Duration = Duration::from_secs(90);
-
 /// Steps before and after the stay.
 const FIRST_STEPS: usize = 2;
 const LAST_STEPS: usize = 3;
-
-/// The program of an installed client.
-#[derive(Debug)]
-pub(crate) struct Program {
-    pub(crate) name: String,
-    pub(crate) command: Command,
-    pub(crate) speaks_grpc: bool,
-}
-
-/// A line of a program's output.
-#[derive(Debug, Deserialize)]
-struct Step {
-    step: String,
-    ok: bool,
-    #[serde(default)]
-    saw: serde_json::Value,
-}
 
 /// A notification without the healthy first instance.
 #[derive(Debug, Deserialize)]
@@ -60,13 +36,10 @@ struct Gap {
     lacks: bool,
 }
 
-/// A running client. It also ends with its standard input, if the harness is killed.
+/// A running client.
 struct Application {
-    name: String,
     speaks_grpc: bool,
-    process: Running,
-    steps: UnboundedReceiver<String>,
-    _home: TempDir,
+    program: RunningProgram,
 }
 
 /// The periods in which an official node does something.
@@ -107,7 +80,7 @@ impl Applications {
         let started = programs.into_iter().zip(&services).map(|(it, service)| Application::start(it, service, cluster));
         let mut running: Vec<_> = started.collect::<Result<_>>()?;
         for application in &mut running {
-            application.passes(FIRST_STEPS).await?;
+            application.program.passes(FIRST_STEPS).await?;
         }
         Ok(Self { services, running: running.into(), withdrawals: Periods::default(), starts: Periods::default() })
     }
@@ -141,48 +114,25 @@ impl Applications {
 }
 
 impl Application {
-    fn start(Program { name, mut command, speaks_grpc }: Program, service: &str, cluster: &Cluster) -> Result<Self> {
-        let (home, guard) = (tempfile::tempdir().context("cannot create a directory")?, cluster.guard()?);
-        guard.dir(home.path());
-        let nodes: Vec<_> = cluster.nodes.iter().map(|node| node.address.as_str()).collect();
-        command.args(["--stay", &nodes.join(","), "--service", service, "--group", "DEFAULT_GROUP", "--namespace", ""]);
-        command.args(cluster.access().user().into_iter().flat_map(|user| ["--user", user, "--password", user]));
-        command.env("JAVA_TOOL_OPTIONS", format!("-Dproject.name={APPLICATION}")).current_dir(home.path());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut process = Running::spawn(command, guard)?;
-        let output = process.child_mut().stdout.take().context("the client has no output")?;
-        let (sender, steps) = unbounded_channel();
-        std::thread::spawn(move || {
-            BufReader::new(output).lines().map_while(Result::ok).try_for_each(|it| sender.send(it))
-        });
-        Ok(Self { name, speaks_grpc, process, steps, _home: home })
-    }
-
-    async fn next(&mut self) -> Result<Step> {
-        let line = timeout(STEP_LIMIT, self.steps.recv()).await.ok().flatten();
-        let line = line.with_context(|| format!("the official client {} does not go on", self.name))?;
-        serde_json::from_str(&line).with_context(|| format!("the official client {} says {line:?}", self.name))
-    }
-
-    async fn passes(&mut self, count: usize) -> Result<()> {
-        for _ in 0..count {
-            if let Step { step, ok: false, saw } = self.next().await? {
-                bail!("the official client {} fails in its step {step}: {saw}", self.name);
-            }
-        }
-        Ok(())
+    fn start(mut program: Program, service: &str, cluster: &Cluster) -> Result<Self> {
+        program.command.env("JAVA_TOOL_OPTIONS", format!("-Dproject.name={APPLICATION}"));
+        Ok(Self { speaks_grpc: program.speaks_grpc, program: program.start("--stay", service, cluster)? })
     }
 
     async fn end(&mut self, all: &Applications) -> Result<()> {
-        self.process.child_mut().stdin.take();
+        self.program.close_input();
         let now = Instant::now();
         let gaps: Vec<Gap> =
-            serde_json::from_value(self.next().await?.saw).context("a client does not list its gaps")?;
+            serde_json::from_value(self.program.next().await?.saw).context("a client does not list its gaps")?;
         if let Some(Gap { ago_ms, lacks }) = gaps.iter().find(|it| !all.excuse(it, self.speaks_grpc, now)) {
             let how = if *lacks { "is missing" } else { "is unhealthy" };
-            bail!("the official client {} was told that its instance {how}, {} s before", self.name, ago_ms / 1000);
+            bail!(
+                "the official client {} was told that its instance {how}, {} s before",
+                self.program.name,
+                ago_ms / 1000
+            );
         }
-        self.passes(LAST_STEPS).await
+        self.program.passes(LAST_STEPS).await
     }
 }
 

@@ -23,10 +23,10 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use self::applications::Applications;
-pub(crate) use self::applications::Program;
 use self::drops::{DropWatch, Dropped};
 use self::estate::{Estate, SERVING};
 pub(crate) use self::settings::Settings;
+use super::Program;
 use crate::check::RENEWAL;
 use crate::cluster::ring::responsible;
 use crate::cluster::{Cluster, Node, NodeKind};

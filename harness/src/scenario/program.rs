@@ -1,0 +1,85 @@
+//! The process of an official client that goes with a scenario (`compat/clients/README.md`).
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use serde::Deserialize;
+use tempfile::TempDir;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::time::timeout;
+
+use crate::cluster::Cluster;
+use crate::cluster::process::Running;
+
+/// Time limit for a step of a client. Its first one includes the start of Java.
+const STEP_LIMIT: Duration = Duration::from_secs(90);
+
+/// The program of an installed client.
+#[derive(Debug)]
+pub(crate) struct Program {
+    pub(crate) name: String,
+    pub(crate) command: Command,
+    pub(crate) speaks_grpc: bool,
+}
+
+/// A line of a program's output.
+#[derive(Debug, Deserialize)]
+pub(super) struct Step {
+    step: String,
+    ok: bool,
+    #[serde(default)]
+    pub(super) saw: serde_json::Value,
+}
+
+/// A running client. It also ends with its standard input, if the harness is killed.
+pub(super) struct RunningProgram {
+    pub(super) name: String,
+    process: Running,
+    steps: UnboundedReceiver<String>,
+    _home: TempDir,
+}
+
+impl Program {
+    /// Starts it in a mode, such as `--stay`, whose value is the list of all nodes.
+    pub(super) fn start(self, mode: &str, service: &str, cluster: &Cluster) -> Result<RunningProgram> {
+        let Program { name, mut command, .. } = self;
+        let (home, guard) = (tempfile::tempdir().context("cannot create a directory")?, cluster.guard()?);
+        guard.dir(home.path());
+        let nodes: Vec<_> = cluster.nodes.iter().map(|node| node.address.as_str()).collect();
+        command.args([mode, &nodes.join(","), "--service", service, "--group", "DEFAULT_GROUP", "--namespace", ""]);
+        command.args(cluster.access().user().into_iter().flat_map(|user| ["--user", user, "--password", user]));
+        command.current_dir(home.path());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut process = Running::spawn(command, guard)?;
+        let output = process.child_mut().stdout.take().context("the client has no output")?;
+        let (sender, steps) = unbounded_channel();
+        std::thread::spawn(move || {
+            BufReader::new(output).lines().map_while(Result::ok).try_for_each(|it| sender.send(it))
+        });
+        Ok(RunningProgram { name, process, steps, _home: home })
+    }
+}
+
+impl RunningProgram {
+    pub(super) async fn next(&mut self) -> Result<Step> {
+        let line = timeout(STEP_LIMIT, self.steps.recv()).await.ok().flatten();
+        let line = line.with_context(|| format!("the official client {} does not go on", self.name))?;
+        serde_json::from_str(&line).with_context(|| format!("the official client {} says {line:?}", self.name))
+    }
+
+    pub(super) async fn passes(&mut self, count: usize) -> Result<()> {
+        for _ in 0..count {
+            if let Step { step, ok: false, saw } = self.next().await? {
+                bail!("the official client {} fails in its step {step}: {saw}", self.name);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes it go on with its last steps.
+    pub(super) fn close_input(&mut self) {
+        self.process.child_mut().stdin.take();
+    }
+}
