@@ -81,6 +81,17 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
+    /// As [`Self::read`], before a removal. This node may not have the document yet, so a write that changes nothing confirms its absence.
+    pub(crate) async fn read_to_remove<T: Document>(&mut self, data_id: &str) -> Result<Option<T>> {
+        let key = self.registries.key::<T>(data_id);
+        if self.content(&key).await?.is_none() {
+            self.read.remove(&key);
+            let nothing = Edit { key, present_md5: None, next: None, unique_tag: None };
+            self.registries.configs.edit_together(vec![nothing], self.source).await?;
+        }
+        self.read(data_id).await
+    }
+
     /// Stores the change. Returns false if the caller has to plan it again.
     pub(crate) async fn commit(&mut self) -> Result<bool> {
         let is_stored = self.registries.configs.edit_together(std::mem::take(&mut self.edits), self.source).await?;

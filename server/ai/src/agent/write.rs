@@ -159,7 +159,7 @@ impl Registries<'_> {
         self.permit_agent(name, Action::Write)?;
         let mut change = Change::new(self, source);
         loop {
-            let known = change.read::<Summary>(&encoded(name)).await?;
+            let known = change.read_to_remove::<Summary>(&encoded(name)).await?;
             let Some(mut summary) = known.filter(|it| it.profile.name == name) else { return Ok(()) };
             let deleted: Vec<_> =
                 summary.version_details.extract_if(.., |it| version.is_empty() || it.version == version).collect();
