@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use serde_json::json;
+use tandem_cluster::member::TANDEM;
+use tandem_common::compat::Behaviour;
 
 use crate::http::request::Request;
 use crate::http::response::Response;
@@ -50,6 +52,11 @@ fn state<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let mode = if node.settings.standalone { "standalone" } else { "cluster" };
         let (version, function) = (node.compat().version().to_string(), &node.settings.function_mode);
-        Response::json(&json!({"version": version, "standalone_mode": mode, "function_mode": function}))
+        let mut state = json!({"version": version, "standalone_mode": mode, "function_mode": function});
+        // A member that asks must not take this node for one of Nacos 2.x.
+        if node.compat().has(Behaviour::LaterV1) {
+            state[TANDEM] = env!("CARGO_PKG_VERSION").into();
+        }
+        Response::json(&state)
     })
 }

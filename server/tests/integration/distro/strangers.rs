@@ -203,6 +203,17 @@ async fn a_stranger_changes_no_list() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn claims_of_strangers_about_a_member_are_checked_with_the_member() {
     let own = r#"{"code":200,"data":{"ip":"127.0.0.1","port":PORT,"address":"127.0.0.1:PORT","extendInfo":{"version":"1.4.1"}}}"#;
+    a_member_is_asked(own).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tandem_member_that_responds_as_2_3_is_not_taken_for_nacos_2() {
+    let own = r#"{"code":200,"data":{"ip":"127.0.0.1","port":PORT,"address":"127.0.0.1:PORT",
+        "extendInfo":{"version":"2.3.2","tandem":"0.3.0","tandemCompat":"2.3.2"}}}"#;
+    a_member_is_asked(own).await;
+}
+
+async fn a_member_is_asked(own: &'static str) {
     let (official, mut heads) = headers::answering("200", own).await;
     let (cluster, id) = headers::beside(&official).await;
     let node = cluster.node(0);
