@@ -49,6 +49,15 @@ enum Intent {
     Release,
 }
 
+fn check_type(registration_type: &str) -> Result<()> {
+    if [BY_URL, BY_SERVICE].contains(&registration_type) {
+        return Ok(());
+    }
+    Err(INVALID.because(format!(
+        "Required parameter 'registrationType' value should be `{BY_URL}` or `{BY_SERVICE}` but was `{registration_type}`"
+    )))
+}
+
 impl Registries<'_> {
     /// Validates a card, and checks the permission for it.
     fn admit(self, card: &Card) -> Result<()> {
@@ -76,6 +85,9 @@ impl Registries<'_> {
         source: &Source,
     ) -> Result<()> {
         self.admit(&card)?;
+        if !registration_type.is_empty() {
+            check_type(registration_type)?;
+        }
         let (name, version, mut change) = (card.profile.name.as_str(), card.version(), Change::new(self, source));
         loop {
             let known = change.read::<Summary>(&encoded(name)).await?;
@@ -99,11 +111,7 @@ impl Registries<'_> {
                 stored.map(|it| it.registration_type).or(known.as_ref().map(|it| it.registration_type.clone()));
             let registration_type =
                 kept_type.filter(|_| registration_type.is_empty()).unwrap_or(registration_type.to_owned());
-            if ![BY_URL, BY_SERVICE].contains(&registration_type.as_str()) {
-                return Err(INVALID.because(format!(
-                    "Required parameter 'registrationType' value should be `{BY_URL}` or `{BY_SERVICE}` but was `{registration_type}`"
-                )));
-            }
+            check_type(&registration_type)?;
             let detail = Detail { card: card.clone(), registration_type, latest_version: None };
             let is_latest = is_latest || known.is_none();
             let summary = known.unwrap_or_default().with(&detail, is_latest, &date_of(source));
