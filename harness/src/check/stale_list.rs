@@ -3,7 +3,7 @@
 //! Like the SDKs for Go, Python and Rust, a subscriber drops a list whose `lastRefTime` is not later than that of the list it
 //! holds, whichever node has sent it. The check fails if a subscriber still has another list [`STALE_MAX`] after it has dropped one,
 //! or at the end, when its node has served one list for that long. So does an official SDK with a wrong list.
-//! It is unknown unless a subscriber has moved to another node.
+//! The verdict is unknown unless a subscriber has moved to another node.
 
 use std::collections::BTreeMap;
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use crate::cluster::Cluster;
 use crate::cluster::process::Running;
 
-/// Time limit for a step of a client. Its first one includes the start of Java.
+/// Time limit for a step of a client. The first step includes the start of Java.
 const STEP_LIMIT: Duration = Duration::from_secs(90);
 
 /// The program of an installed client.
@@ -33,7 +33,7 @@ pub(super) struct Step {
     pub(super) saw: serde_json::Value,
 }
 
-/// A running client. It also ends with its standard input, if the harness is killed.
+/// A running client. If the harness is killed, the client ends with its standard input.
 pub(super) struct RunningProgram {
     pub(super) name: String,
     process: Running,
@@ -42,7 +42,7 @@ pub(super) struct RunningProgram {
 }
 
 impl Program {
-    /// Starts it in a mode, such as `--stay`, whose value is the list of all nodes.
+    /// Starts the program. `mode` is a flag such as `--stay`, and gets the list of all nodes.
     pub(super) fn start(self, mode: &str, service: &str, cluster: &Cluster) -> Result<RunningProgram> {
         let Program { name, mut command, .. } = self;
         let (home, guard) = (tempfile::tempdir().context("cannot create a directory")?, cluster.guard()?);
@@ -78,7 +78,7 @@ impl RunningProgram {
         Ok(())
     }
 
-    /// Makes it go on with its last steps.
+    /// Lets the program go on with its last steps.
     pub(super) fn close_input(&mut self) {
         self.process.child_mut().stdin.take();
     }

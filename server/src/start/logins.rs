@@ -1,4 +1,4 @@
-//! Who is let in where no setting says so. The first row that fits counts:
+//! Decides on access when no setting mentions authentication. The first row that fits counts:
 //!
 //! | the node | |
 //! |---|---|

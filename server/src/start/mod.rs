@@ -6,7 +6,7 @@
 //! # Layout
 //! - `members`: asks the listed members
 //! - `version`: the version of Nacos that the node responds as
-//! - `logins`: who is let in where no setting says so
+//! - `logins`: access when no setting mentions authentication
 
 mod logins;
 mod members;

@@ -61,7 +61,7 @@ impl Registries<'_> {
         Ok(false)
     }
 
-    /// The name for the own service of a version that has none: one without the addresses of anybody else.
+    /// The name for the own service of a version that has none: one that holds no other server's addresses.
     async fn unused_service(self, id: &str, name: &str, version: &str) -> Result<String> {
         let (mut service_name, mut number) = (endpoint_service(name, version)?, 1);
         loop {

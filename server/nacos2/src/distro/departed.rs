@@ -26,7 +26,7 @@ impl Distro {
         given.iter().any(|(service, instances)| instances.iter().any(|instance| is_stale(service, instance)))
     }
 
-    /// Has the peers told what this node knows of the client, if it turns out to own it. Nobody else would end their copies.
+    /// Sends the state of the client to the peers, if this node turns out to own it. Only the owner can end their copies.
     pub(super) fn correct_peers(&self, table: &mut Table, id: &SmolStr) {
         let change = self.due_now(true);
         table.due.values_mut().for_each(|due| _ = due.entry(id.clone()).or_insert(change));

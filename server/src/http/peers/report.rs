@@ -68,7 +68,7 @@ fn ask_member(node: &Arc<Node>, address: String) {
         if let Some(SelfAnswer { data: Some(mut member) }) = answer
             && member.address == address
         {
-            // There a Tandem node shows the version that it responds as. Taken for that of its protocol, it would end this node.
+            // A Tandem node shows its `tandem.compat` here. Read as the version of its protocol, 2.x would stop this node.
             if member.is_tandem() {
                 let own = node.members.own();
                 member.extend_info.insert("version".to_owned(), own.as_ref().and_then(Member::version).into());
