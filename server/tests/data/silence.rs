@@ -258,10 +258,10 @@ fn backups_of_a_cluster_without_data_never_displace_the_last_good_one() {
 #[test]
 fn check_names_a_folder_that_the_node_cannot_write() {
     use std::os::unix::process::CommandExt as _;
-    let home = tempfile::tempdir().unwrap();
+    // Another user may reach neither `TMPDIR` nor the folder of the build.
+    let home = tempfile::tempdir_in("/tmp").unwrap();
     let (program, groups) = (home.path().join("tandem-server"), home.path().join("data/protocol/raft"));
     fs::create_dir_all(&groups).unwrap();
-    // Another user may not reach the folder of the build.
     fs::hard_link(super::node::PROGRAM, &program)
         .or_else(|_| fs::copy(super::node::PROGRAM, &program).map(drop))
         .unwrap();
