@@ -210,6 +210,7 @@ async fn catch_up(distro: &Distro, peer: &str) -> Result<bool, PeerError> {
     loop {
         let body = serde_json::to_vec(&distro.clients.revisions()).unwrap_or_default();
         let Pulled { parts, is_loaded, stamp_ms } = distro.client.clients(peer, CLIENTS, body).await?;
+        let stamp_ms = stamp_ms.filter(|_| !is_broken(Flaw::StampsAlone));
         if stamp_ms.is_some_and(|stamp_ms| !distro.registry.stamps().follow(stamp_ms)) && FAR_AHEAD.is_due() {
             tracing::warn!(
                 peer,

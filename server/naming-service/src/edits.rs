@@ -135,7 +135,7 @@ impl NamingService {
         Ok(())
     }
 
-    /// Changes the fields that an edit names. Unless it `must_exist`, an unknown instance is registered.
+    /// Changes the fields that an edit names, except the health. Unless it `must_exist`, an unknown instance is registered.
     ///
     /// # Errors
     /// As [`Self::patch`] and `Self::update_here`.
@@ -151,7 +151,7 @@ impl NamingService {
             return self.patch(id, &key, edit.into()).await;
         }
         if self.is_ephemeral(id, &key) == Some(instance.ephemeral) {
-            return self.edit_here(id, &key, edit).await;
+            return self.edit_here(id, &key, Edit { healthy: None, ..edit }).await;
         }
         let write = async {
             if must_exist { self.update_here(id, instance).await } else { self.register_here(id, instance).await }

@@ -246,6 +246,16 @@ fn instances_services_clusters_and_namespaces_keep_what_an_edit_does_not_name() 
 }
 
 #[test]
+fn an_update_of_an_instance_leaves_its_health_to_the_node() {
+    const INSTANCE: &str = "serviceName=pay&ip=127.0.0.9&port=80";
+    let node = standalone_with(Vec::new());
+    node.write("POST /v1/ns/instance", INSTANCE);
+    node.write("PUT /v1/ns/instance", &format!("{INSTANCE}&weight=2&healthy=false"));
+    let shown = json(&node, &format!("/v1/ns/instance?{INSTANCE}"));
+    assert_eq!((&shown["weight"], &shown["healthy"]), (&json!(2.0), &json!(true)));
+}
+
+#[test]
 fn a_role_takes_its_permissions_with_it() {
     let node = closed_node(&[PASSWORD]);
     let admin = Api::admin(&node);
@@ -259,4 +269,9 @@ fn a_role_takes_its_permissions_with_it() {
     change("DELETE", "ann");
     change("POST", "bob");
     assert_eq!(bob.read("dev", "app"), None);
+
+    admin.add_user("cy", &["dev:*:*"]);
+    admin.done("DELETE /v1/auth/users", &[("username", "cy")]);
+    admin.done("POST /v1/auth/roles", &[("role", "cy"), ("username", "bob")]);
+    assert_eq!(bob.read("dev", "app"), None, "the role has ended with its last user");
 }
