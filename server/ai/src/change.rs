@@ -81,15 +81,19 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    /// As [`Self::read`], before a removal. This node may not have the document yet, so a write that changes nothing confirms its absence.
-    pub(crate) async fn read_to_remove<T: Document>(&mut self, data_id: &str) -> Result<Option<T>> {
-        let key = self.registries.key::<T>(data_id);
-        if self.content(&key).await?.is_none() {
-            self.read.remove(&key);
-            let nothing = Edit { key, present_md5: None, next: None, unique_tag: None };
-            self.registries.configs.edit_together(vec![nothing], self.source).await?;
+    /// Ends a change that finds nothing to do. This node may lag, so it reads again after a write that changes nothing.
+    /// Returns false if the caller has to plan the change again.
+    pub(crate) async fn confirm(&mut self) -> Result<bool> {
+        let seen = std::mem::take(&mut self.read);
+        let keys: Vec<_> = seen.keys().cloned().collect();
+        self.registries.configs.store.catch_up(&keys).await?;
+        for (key, content) in seen {
+            if self.content(&key).await? != content {
+                self.begin_again().await?;
+                return Ok(false);
+            }
         }
-        self.read(data_id).await
+        Ok(true)
     }
 
     /// Stores the change. Returns false if the caller has to plan it again.

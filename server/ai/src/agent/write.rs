@@ -100,7 +100,10 @@ impl Registries<'_> {
             let is_listed = known.as_ref().is_some_and(|known| known.has_version(version));
             match (intent, &known) {
                 (Intent::Update, None) => return Err(unknown_agent(name)),
-                (Intent::Release, Some(_)) if is_listed && stored.is_some() => return Ok(()),
+                (Intent::Release, Some(_)) if is_listed && stored.is_some() => match change.confirm().await? {
+                    true => return Ok(()),
+                    false => continue,
+                },
                 (Intent::Create, Some(_)) if !is_listed || stored.is_some() => {
                     return Err(CONFLICT.because(format!("AgentCard name {name} already exist")));
                 }
@@ -167,8 +170,13 @@ impl Registries<'_> {
         self.permit_agent(name, Action::Write)?;
         let mut change = Change::new(self, source);
         loop {
-            let known = change.read_to_remove::<Summary>(&encoded(name)).await?;
-            let Some(mut summary) = known.filter(|it| it.profile.name == name) else { return Ok(()) };
+            let known = change.read::<Summary>(&encoded(name)).await?;
+            let Some(mut summary) = known.filter(|it| it.profile.name == name) else {
+                match change.confirm().await? {
+                    true => return Ok(()),
+                    false => continue,
+                }
+            };
             let deleted: Vec<_> =
                 summary.version_details.extract_if(.., |it| version.is_empty() || it.version == version).collect();
             if summary.latest_published_version.take_if(|latest| latest == version).is_some() {

@@ -223,6 +223,9 @@ impl Registries<'_> {
                     let is_whole =
                         is_listed && !matches!(change.read::<StoredServer>(&server_id(id, &version)).await, Ok(None));
                     if intent != Intent::Update && is_whole {
+                        if !change.confirm().await? {
+                            continue;
+                        }
                         // This may repeat a request that has failed after its transaction.
                         self.register_pending(id, &version, source).await?;
                     }

@@ -52,6 +52,14 @@ impl Store {
         }
     }
 
+    /// Waits until this node has every acknowledged write of these configurations.
+    ///
+    /// # Errors
+    /// When nothing can be written.
+    pub async fn catch_up(&self, keys: &[ConfigKey]) -> Result<(), DatabaseError> {
+        self.write(keys, Vec::new()).await.map(drop)
+    }
+
     /// The statements that fail if another configuration has this tag. The row that comes and goes makes claims of one tag wait
     /// for each other.
     fn claim(&self, stored: &ConfigKey, tag: &str) -> [Statement; 3] {
