@@ -86,6 +86,12 @@ fn roles_of(user: &str) -> Statement {
     sql("DELETE FROM roles WHERE username = ?").bind(user)
 }
 
+/// Deletes the permissions of a role that nobody has.
+fn orphans_of(role: &str) -> Statement {
+    let is_held = "EXISTS (SELECT 1 FROM roles WHERE roles.role = permissions.role)";
+    sql(format!("DELETE FROM permissions WHERE role = ? AND NOT {is_held}")).bind(role)
+}
+
 fn password_of(user: &str, hash: &str) -> Statement {
     sql("UPDATE users SET password = ? WHERE username = ?").bind(hash).bind(user)
 }
@@ -171,7 +177,8 @@ impl Auth {
         audit::changed("user.create", name, create.await)
     }
 
-    /// Removes a user with its roles, if there is one. A user of a directory is removed in all its spellings.
+    /// Removes a user with its roles, if there is one. A role that nobody else has takes its permissions with it. A user of a
+    /// directory is removed in all its spellings.
     ///
     /// # Errors
     /// An administrator stays.
@@ -179,15 +186,21 @@ impl Auth {
         let others = self.other_spellings(name).await;
         let names = || others.iter().map(|other| &**other).chain([name]);
         let delete = async {
+            let (mut subjects, mut statements) = (Vec::new(), Vec::new());
             for name in names() {
                 // The database decides, because MySQL ignores the case of names when it deletes.
                 if self.finds(sql(format!("{ADMINS} AND u.username = ?")).bind(name)).await? {
                     return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
                 }
+                subjects.push(Subject::User(name.into()));
+                statements.extend([sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)]);
+                for row in self.database.query(sql("SELECT role FROM roles WHERE username = ?").bind(name)).await? {
+                    let role = row.text("role")?;
+                    statements.push(orphans_of(&role));
+                    subjects.push(Subject::Permissions(role));
+                }
             }
-            let removal = |name| [sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)];
-            let users = names().map(|name| Subject::User(name.into())).collect();
-            self.accounts.write(users, names().flat_map(removal).collect()).await?;
+            self.accounts.write(subjects, statements).await?;
             others.iter().for_each(|other| audit::done("user.delete", other));
             Ok(())
         };
@@ -262,8 +275,7 @@ impl Auth {
             let others = format!(" OR EXISTS (SELECT 1 FROM ({ADMINS} AND u.username <> ?) admins)");
             let is_allowed = format!("(role <> '{ADMIN}'{})", if user.is_some() { &*others } else { "" });
             let subject = user.map_or_else(|| Subject::Holders(role.into()), |user| Subject::User(user.into()));
-            let orphans = "DELETE FROM permissions WHERE role = ? AND NOT EXISTS (SELECT 1 FROM roles WHERE roles.role = permissions.role)";
-            let statements = vec![matched("DELETE", &is_allowed).bind_all(user), sql(orphans).bind(role)];
+            let statements = vec![matched("DELETE", &is_allowed).bind_all(user), orphans_of(role)];
             self.accounts.write(vec![subject, Subject::Permissions(role.into())], statements).await?;
             match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
                 true => Err(ManageError::Illegal(format!(

@@ -286,6 +286,7 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
         .iter()
         .chain(CLOSED_HERE)
         .chain(&[("GET", "/v1/core/ops/tandem/namespaces", Resource::Named("nacos/admin"), Action::Read)])
+        .chain(&[("GET", "/v1/core/ops/tandem/configs", Resource::FoundConfigs, Action::Read)])
         .chain(&[("GET", "/v1/core/ops/backup", Resource::Named("nacos/admin"), Action::Write)])
         .chain(&[("GET", "/v1/core/ops/status", Resource::Everything, Action::Read)])
         .chain(&[("GET", "/v1/core/ops/clients", Resource::Everything, Action::Read)])
