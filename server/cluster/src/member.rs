@@ -161,6 +161,14 @@ impl Member {
         self
     }
 
+    /// Undoes [`Self::for_clients`] for a Tandem member, which speaks the protocol of the `own` one.
+    pub fn for_members(mut self, own: &Member) -> Self {
+        if self.is_tandem() {
+            self.extend_info.insert(VERSION.to_owned(), own.version().into());
+        }
+        self
+    }
+
     /// The version of Nacos by whose rules the member responds. `None` before its first report.
     pub fn responds_as(&self) -> Option<Version> {
         Version::parse(self.extend_text(COMPAT).or_else(|| self.version())?)

@@ -65,15 +65,11 @@ fn ask_member(node: &Arc<Node>, address: String) {
     node.tasks.clone().spawn("reported by no member", async move {
         let answer = node.distro.client().get(&address, "/v1/core/cluster/self", SELF_TIMEOUT).await;
         let answer = answer.ok().and_then(|body| jackson::read_bytes::<SelfAnswer>(&body).ok());
-        if let Some(SelfAnswer { data: Some(mut member) }) = answer
+        if let Some(SelfAnswer { data: Some(member) }) = answer
             && member.address == address
+            && let Some(own) = node.members.own()
         {
-            // A Tandem node shows its `tandem.compat` here. Read as the version of its protocol, 2.x would stop this node.
-            if member.is_tandem() {
-                let own = node.members.own();
-                member.extend_info.insert("version".to_owned(), own.as_ref().and_then(Member::version).into());
-            }
-            node.members.accept_report(member, now_ms());
+            node.members.accept_report(member.for_members(&own), now_ms());
         }
         drop(permit);
     });
