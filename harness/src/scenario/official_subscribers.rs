@@ -1,7 +1,7 @@
 //! Official SDKs that subscribe to a service through all faults (`--follow` in `compat/clients/README.md`).
 //!
 //! Right after the last fault, another instance replaces the only one of that service. The list that each SDK holds
-//! [`STALE_MAX`] later goes into the history; that of Python [`PYTHON_REDO`] after that.
+//! [`STALE_MAX`] later goes into the history; that of an SDK which subscribes anew at a timer, one period after that.
 
 use std::time::Duration;
 
@@ -15,9 +15,6 @@ use crate::client::{Call, Instance, NacosClient};
 use crate::cluster::Cluster;
 use crate::history::{Event, Recorder};
 use crate::workload::KEEP;
-
-/// The Python SDK subscribes anew only at a timer of this period, whichever server it has reconnected to.
-const PYTHON_REDO: Duration = Duration::from_secs(30);
 
 pub(super) struct OfficialSubscribers {
     writer: NacosClient,
@@ -51,9 +48,9 @@ impl OfficialSubscribers {
         self.writer.send(&Call::register(self.writer.context(), &next, 1)?).await?;
         self.writer.send(&Call::deregister(self.writer.context(), &self.former)?).await?;
         let due = Instant::now() + Duration::from_micros(STALE_MAX);
-        self.programs.sort_by_key(delay_of);
+        self.programs.sort_by_key(|it| it.redo_period);
         for mut program in self.programs {
-            sleep_until(due + delay_of(&program)).await;
+            sleep_until(due + program.redo_period).await;
             program.close_input();
             let hosts: Vec<Host> =
                 serde_json::from_value(program.next().await?.saw).context("a client does not show its list")?;
@@ -63,8 +60,4 @@ impl OfficialSubscribers {
         self.writer.send(&Call::deregister(self.writer.context(), &next)?).await?;
         Ok(())
     }
-}
-
-fn delay_of(program: &RunningProgram) -> Duration {
-    if program.name.starts_with("python") { PYTHON_REDO } else { Duration::ZERO }
 }

@@ -28,6 +28,8 @@ pub enum Flaw {
     KeepsDeadHolders,
     /// A node believes that instances have gone, whichever members it reaches.
     CleansAlone,
+    /// A node stamps lists by its own clock, whichever member is ahead.
+    StampsAlone,
 }
 
 #[cfg(feature = "simulation")]

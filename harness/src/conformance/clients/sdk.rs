@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::time::Duration;
 
 use clap::ValueEnum;
 
@@ -52,6 +53,11 @@ impl Sdk {
     /// Whether the client speaks gRPC, which nodes before 2.0 do not understand.
     pub(crate) fn speaks_grpc(self) -> bool {
         matches!(self, Self::Java2 | Self::Java3 | Self::Go2 | Self::Python3)
+    }
+
+    /// The period of the timer at which the client subscribes anew, if it does not do so as soon as it has reconnected.
+    pub(crate) fn redo_period(self) -> Duration {
+        if self == Self::Python3 { Duration::from_secs(30) } else { Duration::ZERO }
     }
 
     /// Why the client listens for no UDP pushes. `None` if it does.

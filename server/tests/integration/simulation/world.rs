@@ -161,7 +161,17 @@ impl World {
         self.hiccup().await?;
         self.pass(EXPIRE).await?;
         self.final_state(true).await?;
+        self.moves_of_subscribers().await?;
         self.succession().await
+    }
+
+    /// Lets subscribers change between the Tandem members, whose clocks may differ.
+    async fn moves_of_subscribers(&self) -> Result<(), Violation> {
+        let Some((_, consumers)) = &self.operated else { return Ok(()) };
+        let mut hosts = self.hosts();
+        hosts.retain(|(_, host)| host.node.settings.distro.peer_stream);
+        consumers.move_on(&hosts);
+        self.pass(4 * LOOK).await
     }
 
     /// The final check. A recent change, such as an expired instance, may still be under way.
