@@ -10,7 +10,7 @@ use super::connection::head::is_token;
 use super::headers::{self, Headers};
 use super::response::{JSON, TEXT};
 
-const ACTUATOR: &str = "application/vnd.spring-boot.actuator.v2+json;charset=UTF-8";
+pub(super) const ACTUATOR: &str = "application/vnd.spring-boot.actuator.v2+json;charset=UTF-8";
 
 /// An `Accept` header. It is read only when an answer needs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

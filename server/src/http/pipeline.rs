@@ -15,6 +15,7 @@ use bytes::Bytes;
 use http::Method;
 use smol_str::SmolStr;
 use tandem_cluster::member::Outcome;
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_common::limits::Limits;
 use tandem_common::tasks;
@@ -91,7 +92,10 @@ async fn stages(
         return file;
     }
     console::enter(node, router, &mut request);
-    let route = match find(router, &request, naming).or_else(|none| by_template(router, &mut request).ok_or(none)) {
+    let is_later = later::v1::applies(node, &request.headers);
+    let ignores_slash = !naming || is_later && !node.compat().has(Behaviour::SpringBoot3);
+    let found = find(router, &request, naming, ignores_slash);
+    let route = match found.or_else(|none| by_template(router, &mut request).ok_or(none)) {
         Ok(route) => route,
         Err(NoRoute::Naming) => {
             let message = format!("no such api:{}:{}", request.method, request.raw_path);
@@ -120,7 +124,6 @@ async fn stages(
     {
         return refusal;
     }
-    let is_later = later::v1::applies(node, &request.headers);
     if is_later && let Some((status, message)) = retired::refusal(node, &route, &request) {
         return error_page::spring(status, &message, &request.raw_path, accept);
     }
@@ -131,6 +134,9 @@ async fn stages(
     }
     if let Err(refusal) = guard::filter(node, &route, &mut request).await {
         return refusal;
+    }
+    if is_later && let Err(error) = later::v1::admit(node, &route, &request) {
+        return sandboxed(error_page::of_error(&error, accept));
     }
     let stopwatch = metrics::Stopwatch::start();
     if route.forwarded {
@@ -151,11 +157,12 @@ async fn stages(
         }
     }
     let mut response = serve(node, &route, &request, accept).await;
+    cors::decorate(browsers, &request, &mut response);
     if is_later {
         later::v1::amend(node, &route, &request, &mut response);
+        later::v1::add_headers(node, &route, router.is_of_console_port(), &mut response);
     }
     metrics::request(route.method, route.path, response.status, stopwatch);
-    cors::decorate(browsers, &request, &mut response);
     response
 }
 
@@ -395,22 +402,21 @@ enum NoRoute {
     Nothing,
 }
 
-fn find(router: &Router, request: &Request, naming: bool) -> Result<Route, NoRoute> {
+fn find(router: &Router, request: &Request, naming: bool, ignores_slash: bool) -> Result<Route, NoRoute> {
     let method = request.method.as_str();
     // Outside the naming filters Spring answers HEAD by the handler of GET.
     let method = if !naming && method == "HEAD" { "GET" } else { method };
-    match router.find(method, &request.path) {
+    let found = match (router.find(method, &request.path), request.path.strip_suffix('/')) {
+        (Found::Nothing, Some(path)) if ignores_slash => router.find(method, path),
+        (found, _) => found,
+    };
+    match found {
         Found::Endpoint(route) => Ok(route),
         Found::Nothing if method == "GET" && request.path == health::UNREACHABLE => Err(NoRoute::Nothing),
         Found::Nothing | Found::OtherMethod if naming => Err(NoRoute::Naming),
         Found::OtherMethod => Err(NoRoute::OtherMethod),
         Found::Nothing if matches!(request.path.as_str(), "/error" | "/error/") => Err(NoRoute::Error),
-        // Outside the naming filters Spring ignores a trailing slash.
-        Found::Nothing => match request.path.strip_suffix('/').map(|path| router.find(method, path)) {
-            Some(Found::Endpoint(route)) => Ok(route),
-            Some(Found::OtherMethod) => Err(NoRoute::OtherMethod),
-            _ => Err(NoRoute::Nothing),
-        },
+        Found::Nothing => Err(NoRoute::Nothing),
     }
 }
 

@@ -31,6 +31,8 @@ pub struct Response {
     pub content_type: Option<Cow<'static, str>>,
     /// Further headers, in order.
     pub headers: Vec<(&'static str, String)>,
+    /// Constant headers as whole lines, which cost no allocation.
+    pub header_lines: &'static str,
     /// Body.
     pub body: Bytes,
     /// Whether the body is sent in chunks: JSON objects are, strings are not (compat/spec/naming-api.md §1.3).
@@ -83,8 +85,8 @@ impl Response {
     /// The real answer, with the headers that were added meanwhile.
     pub async fn complete(mut self) -> Self {
         while let Some(Later(answer)) = self.later.take() {
-            let headers = std::mem::take(&mut self.headers);
-            self = answer.into_inner().await;
+            let (headers, header_lines) = (std::mem::take(&mut self.headers), self.header_lines);
+            self = Response { header_lines, ..answer.into_inner().await };
             self.headers.extend(headers);
         }
         self

@@ -1,16 +1,29 @@
 //! The endpoints that the Nacos of `tandem.compat` no longer serves (compat/spec/v1-of-later-versions.md §4). This is no
 //! access control: [`super::guard`] is.
 //!
-//! What runs a cluster is always served: the messages of members, probes, `/v1/core`, `/v2/core`, and every request of this
+//! What runs a cluster is always served: the messages of its members, probes, `/v1/core`, `/v2/core`, and every request of this
 //! program's own commands.
 
-use tandem_common::compat::{Api, Behaviour};
+use tandem_common::compat::{Api, Behaviour, Compat};
 
 use super::guard;
 use super::https::OWN_AGENT;
 use super::request::Request;
-use super::routes::{Caller, Route};
+use super::routes::{Caller, Family, Route};
 use crate::node::Node;
+
+/// The beginnings of the paths of [`Behaviour::NoPathsOfFirstMembers`].
+const OF_FIRST_MEMBERS: [&str; 6] = [
+    "/v1/cs/communication/dataChange",
+    "/v1/ns/catalog/rt/",
+    "/v1/ns/distro/checksum",
+    "/v1/ns/distro/datum",
+    "/v1/ns/service/checksum",
+    "/v1/ns/service/status",
+];
+/// The same below `/v1/ns/operator` and `/v1/ns/ops`.
+const ABOUT_FIRST_MEMBERS: [&str; 5] =
+    ["/cluster/state", "/distro/server", "/distro/status", "/server/status", "/servers"];
 
 /// The API of a path by its beginning; the first match counts. `None` is always served.
 const APIS: [(&str, Option<Api>); 24] = [
@@ -43,8 +56,14 @@ const APIS: [(&str, Option<Api>); 24] = [
 /// Status and message for a request that is not served.
 pub(super) fn refusal(node: &Node, route: &Route, request: &Request) -> Option<(u16, String)> {
     let compat = node.compat();
-    if compat.has(Behaviour::NoLegacyPaths) && route.path.starts_with("/v1/ns/api") {
-        return Some((501, format!("no such api:{}:{}", request.method, request.raw_path)));
+    if route.caller == Caller::Member && !node.settings.standalone {
+        return None;
+    }
+    if is_dropped(compat, route.path) {
+        return Some(match route.family {
+            Family::NamingV1 => (501, format!("no such api:{}:{}", request.method, request.raw_path)),
+            _ => (404, "No message available".to_owned()),
+        });
     }
     if !compat.has(Behaviour::RetiredApis) || request.header("user-agent") == OWN_AGENT {
         return None;
@@ -56,8 +75,15 @@ pub(super) fn refusal(node: &Node, route: &Route, request: &Request) -> Option<(
     Some((410, serde_json::json!({"code": 40_000, "message": message}).to_string()))
 }
 
+fn is_dropped(compat: &Compat, path: &str) -> bool {
+    let of_operator = path.strip_prefix("/v1/ns/operator").or(path.strip_prefix("/v1/ns/ops"));
+    let is_of_first_members = of_operator.is_some_and(|rest| ABOUT_FIRST_MEMBERS.contains(&rest))
+        || OF_FIRST_MEMBERS.iter().any(|beginning| path.starts_with(beginning));
+    is_of_first_members && compat.has(Behaviour::NoPathsOfFirstMembers)
+        || path.starts_with("/v1/ns/api") && compat.has(Behaviour::NoLegacyPaths)
+}
+
 fn api(route: &Route, request: &Request) -> Option<Api> {
     let (_, api) = APIS.iter().find(|(beginning, _)| route.path.starts_with(beginning))?;
-    let api = if guard::is_of_clients(route, &request.params) { Some(Api::Client) } else { *api };
-    api.filter(|_| route.caller != Caller::Member)
+    if guard::is_of_clients(route, &request.params) { Some(Api::Client) } else { *api }
 }

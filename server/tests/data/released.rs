@@ -50,6 +50,8 @@ impl Fixture {
         let expected: Vec<Expected> = serde_json::from_slice(&fs::read(self.0.join("expected.json")).unwrap()).unwrap();
         node.start().until_ready();
         for Expected { path, status, contains, lacks } in &expected {
+            // From 2.2 on, these lists need to be told how to search.
+            let path = path.replace("s?pageNo=", "s?search=accurate&pageNo=");
             let (found, body) = node.get(path.strip_prefix("/nacos").unwrap());
             let is_right = contains.iter().all(|it| body.contains(it)) && !lacks.iter().any(|it| body.contains(it));
             assert!(found == *status && is_right, "{}: {path}: {found} {body}", self.0.display());

@@ -5,10 +5,13 @@
 //! | 2.0 | `/v1` has the responses of 2.x, and the rules that `/v2` and gRPC have in every mode | those of 1.4 |
 //! | 2.0 | an HTTP client has one instance of a service, whatever its cluster | one in each cluster |
 //! | 2.0 | the paths of clients before 1.0, `/v1/ns/api`, are gone | they are served |
+//! | 2.2 | the paths by which members of 1.x inform and inspect each other are gone | they are served |
+//! | 2.2 | lists of users, roles and permissions need `search`, and an entry of the history its configuration | neither |
 //! | 2.3 | names have the alphabets and lengths of [`Parameter`], and metadata has a limit | wider limits |
 //! | 3.0 | operators must log in, unless a setting says otherwise | nobody must |
 //! | 3.0 | of `/v1` and `/v2`, only the [`Api`] of clients is served, unless a setting says otherwise | all are served |
 //! | 3.0 | the console has a port of its own, with `/v3/console` | there is no such port |
+//! | 3.0 | a path of `/v1/ns` has no slash at its end, and responses forbid caches | from 2.0 on it may, and they vary by origin |
 //! | 3.0 | a data id never names an aggregate | such a data id cannot be published |
 //! | 3.1 | switches and the catalog also have the names `pushVersionOf…` and `useIpPort4Check` | only the former names |
 //! | 3.2 | without `clusterName`, `/v3` lists the instances of all clusters | those of `DEFAULT` |
@@ -123,6 +126,9 @@ pub enum Behaviour {
     LaterV1,
     InstancePerAddress,
     NoLegacyPaths,
+    NoPathsOfFirstMembers,
+    MoreRequiredParameters,
+    SpringBoot3,
     ParameterCheck,
     OperatorsLogIn,
     RetiredApis,
@@ -152,9 +158,10 @@ impl Behaviour {
     pub(crate) const fn since(self) -> Version {
         Version(match self {
             Behaviour::LaterV1 | Behaviour::InstancePerAddress | Behaviour::NoLegacyPaths => [2, 0, 0],
+            Behaviour::NoPathsOfFirstMembers | Behaviour::MoreRequiredParameters => [2, 2, 0],
             Behaviour::ParameterCheck => [2, 3, 0],
             Behaviour::OperatorsLogIn | Behaviour::RetiredApis | Behaviour::NoAggregates => [3, 0, 0],
-            Behaviour::ConsolePort => [3, 0, 0],
+            Behaviour::ConsolePort | Behaviour::SpringBoot3 => [3, 0, 0],
             Behaviour::AllClusters | Behaviour::EnvelopedParameterErrors | Behaviour::NoDotNames => [3, 2, 0],
             Behaviour::Schemas | Behaviour::ExportsOfOneNamespace => [3, 2, 0],
             Behaviour::RenamedFields => [3, 1, 0],

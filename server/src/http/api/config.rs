@@ -28,7 +28,7 @@ use crate::http::routes::{Answer, Route};
 use crate::node::Node;
 
 /// Headers that forbid proxies and clients to cache an answer.
-pub(super) const NOT_CACHED: [(&str, &str); 3] =
+pub(in crate::http) const NOT_CACHED: [(&str, &str); 3] =
     [("Pragma", "no-cache"), ("Expires", "Thu, 01 Jan 1970 00:00:00 GMT"), ("Cache-Control", "no-cache,no-store")];
 
 /// The endpoints.
@@ -70,7 +70,7 @@ pub(in crate::http) fn key(params: &Params) -> Result<ConfigKey, ApiError> {
 }
 
 /// Some endpoints take `public` for the default namespace, which has no name.
-pub(super) fn plain_tenant(tenant: &str) -> &str {
+pub(in crate::http) fn plain_tenant(tenant: &str) -> &str {
     resource::namespace(java::trim(tenant))
 }
 
@@ -192,16 +192,7 @@ fn answer(served: Option<Served>, is_tag_wanted: bool, is_direct: bool) -> Respo
     headers.extend(release.data_key.as_ref().map(|key| ("Encrypted-Data-Key", key.replace(['\r', '\n'], ""))));
     headers.extend(NOT_CACHED.map(|(name, value)| (name, value.to_owned())));
     headers.push(("Last-Modified", format_utc(release.modified_ms, HTTP_DATE)));
-    Response {
-        status: 200,
-        content_type,
-        headers,
-        body,
-        chunked: is_direct,
-        is_fixed: true,
-        later: None,
-        download: None,
-    }
+    Response { status: 200, content_type, headers, body, chunked: is_direct, is_fixed: true, ..Response::default() }
 }
 
 impl Node {

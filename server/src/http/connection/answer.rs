@@ -69,6 +69,7 @@ pub(super) fn frame(
     let keep = form.keep_alive && !drops && (framing != Framing::Unframed || form.is_head);
 
     number::<10>(text, "HTTP/1.1 ", response.status.into(), " \r\n");
+    text.extend_from_slice(response.header_lines.as_bytes());
     let language = "content-language";
     for (name, value) in response.headers.iter().filter(|(name, _)| *name != language) {
         header(text, name, value);

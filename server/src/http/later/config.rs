@@ -17,6 +17,7 @@ use tandem_naming::model::validate::illegal_characters;
 
 use super::call::Call;
 use super::envelope::{Failure, NOT_FOUND, Outcome, PARAMETER_MISSING, SERVER_ERROR, enveloped, ok};
+use crate::http::api::config::NOT_CACHED;
 use crate::http::api::config::{present_md5, refuse_gray_rule, source};
 use crate::http::guard::Resource;
 use crate::http::response::{JSON, Response};
@@ -132,6 +133,7 @@ async fn content(call: Call<'_>) -> Outcome {
     let mut headers = vec![("Config-Type", file_type.to_string()), ("Content-MD5", release.md5.to_string())];
     headers.extend((kind == Kind::Beta).then(|| ("isBeta", "true".to_owned())));
     headers.extend(release.data_key.map(|key| ("Encrypted-Data-Key", key.replace(['\r', '\n'], ""))));
+    headers.extend(NOT_CACHED.map(|(name, value)| (name, value.to_owned())));
     Ok(Response { content_type: Some(JSON.into()), headers, ..ok(String::from_utf8_lossy(&content))? })
 }
 

@@ -29,6 +29,7 @@ pub(in crate::http) fn amend(node: &Node, route: &Route, request: &Request, resp
         {
             &only_status
         }
+        ("GET", "/v1/ns/operator/push/state" | "/v1/ns/ops/push/state") => &push_detail,
         ("GET", "/v1/cs/configs") if is_on("beta") && !has("search") && !has("show") => {
             &|body| beta(node, request, body)
         }
@@ -65,6 +66,13 @@ fn catalog_service(body: &mut Value, has_new_names: bool) -> Option<()> {
 fn switches(switches: &mut Value) -> Option<()> {
     let switches = switches.as_object_mut()?;
     switches.extend(switches.clone().into_iter().filter_map(|(name, value)| Some((later_switch_name(&name)?, value))));
+    Some(())
+}
+
+/// Official nodes say -1 while they have no times of pushes. Those of this node are in its metrics.
+fn push_detail(body: &mut Value) -> Option<()> {
+    body.as_object_mut()?.remove("data")?;
+    body["detail"] = json!({"avgPushCost": -1, "maxPushCost": -1});
     Some(())
 }
 

@@ -4,12 +4,15 @@
 //! # Layout
 //! - `instance`, `service`, `catalog`, `others`: the handlers that replace those of 1.4
 //! - `fields`: responses that differ only in some fields; `added`: endpoints that 1.4 lacks
+//! - `parameters`, `headers`: what the filters of these versions demand and add
 
 mod added;
 mod catalog;
 mod fields;
+mod headers;
 mod instance;
 mod others;
+mod parameters;
 mod service;
 
 use tandem_auth::resource::Action;
@@ -20,6 +23,8 @@ use tandem_naming_service::permitted;
 pub(in crate::http) use self::added::is_new;
 pub(super) use self::added::routes;
 pub(in crate::http) use self::fields::amend;
+pub(in crate::http) use self::headers::add_headers;
+pub(in crate::http) use self::parameters::admit;
 use crate::http::api::instance::service_id;
 use crate::http::forward::PEER_AGENT;
 use crate::http::headers::Headers;

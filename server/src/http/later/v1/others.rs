@@ -44,8 +44,7 @@ pub(super) fn login<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a>
 
 /// A request that names a whole permission asks whether it exists.
 pub(super) fn permissions<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
-    let has = |name| request.params.get(name).is_some();
-    if has("search") || !["role", "resource", "action"].into_iter().all(has) {
+    if !super::parameters::names_a_permission(request) {
         return roles::permissions(node, request);
     }
     Box::pin(async {
