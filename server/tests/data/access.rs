@@ -44,8 +44,11 @@ fn ends_at_every_member(kind: &Kind, more: &[String]) {
 
         admin.done(line, &[&[("username", name)], params].concat());
         for former in logins() {
-            former.node.until("the token has ended", |_| former.read("dev", "app").is_none());
-            assert!(former.browse("GET /console/configs?ns=dev", "").1.contains("login_password"));
+            // A node reads users and roles by two queries, so it may see the rights end a moment before the token.
+            let asks_for_login =
+                |_: &Node| former.browse("GET /console/configs?ns=dev", "").1.contains("login_password");
+            former.node.until("the token has ended", asks_for_login);
+            assert_eq!(former.read("dev", "app"), None);
             assert_eq!(former.ask("PUT /v1/auth/users", &[("username", name), ("newPassword", "hunter2")]).0, 403);
         }
         nodes[2].until("its pushes have ended", |node| !listens(node));
