@@ -180,6 +180,16 @@ impl Api {
         }
     }
 
+    /// As [`Self::publish`], with a description.
+    pub fn publish_described(&self, data_id: &str, content: &str, description: &str) -> Rendered {
+        if self.protocol != Protocol::Grpc {
+            return Ok(self.publish(data_id, content)?.with_form(&[("content", content), ("desc", description)]));
+        }
+        let mut request = self.config(data_id, Some(("content", content)));
+        request["additionMap"] = json!({"desc": description});
+        Ok(grpc("ConfigPublishRequest", &request))
+    }
+
     /// Reads a configuration; fails when it does not exist. [`Self::content`] reads the answer.
     pub fn read(&self, data_id: &str) -> Rendered {
         match self.protocol {

@@ -40,7 +40,11 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.unknown("the history does not come to its final phase");
         return Some(finding);
     };
+    let registered = history.lifetimes.iter().filter(|it| !it.owed.is_empty()).count();
     for node in 0..history.nodes.len() {
+        if history.is_watched_since(node, calm) {
+            finding.examined_of(registered, history.lifetimes.len(), "no registration of them was acknowledged");
+        }
         let (what, after) = match node_agrees(history, node, healed, calm.max(healed), &mut finding) {
             Some(after) => (AGREED, after),
             None if history.is_watched_since(node, healed) => (WATCHED, history.end.saturating_sub(healed)),

@@ -48,6 +48,10 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         return None;
     }
     let mut finding = Finding::new(Check::Availability);
+    for ((phase, ..), tally) in tallies.iter().filter(|((.., kind), _)| *kind == OPERATIONS) {
+        let all = tally.all as usize;
+        finding.examined_of(if *phase == Phase::Before { 0 } else { all }, all, "they came before the first fault");
+    }
     if let Some(least) = history.header.answered_min {
         bound(history, &tallies, least, &mut finding);
     }
@@ -63,10 +67,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
 }
 
 fn bound(history: &HistoryIndex<'_>, tallies: &Tallies, least: f64, finding: &mut Finding) {
-    let mut is_judged = false;
     for phase in [Phase::During, Phase::After, Phase::Final] {
         let Some(tally) = tallies.get(&(phase, None, OPERATIONS)) else { continue };
-        is_judged = true;
         if tally.share() < least {
             finding.violated(history, || {
                 let says = format!(
@@ -81,16 +83,15 @@ fn bound(history: &HistoryIndex<'_>, tallies: &Tallies, least: f64, finding: &mu
             });
         }
     }
-    if !is_judged {
-        finding.unknown("clients did nothing from the first fault on");
-    }
 }
 
 /// Operations other than heartbeats have a figure of their own: how long clients were without an instance or a
 /// subscription that a server had acknowledged.
 fn bound_latency(history: &HistoryIndex<'_>, finding: &mut Finding) {
     let limit = history.header.answered_within_us;
-    let Some(begins) = history.began(Phase::During) else { return };
+    let Some(begins) = history.began(Phase::During) else {
+        return finding.unknown("the history does not come to its faults");
+    };
     let mut waits = Vec::new();
     for (position, event) in history.events.iter().enumerate() {
         let Event::Op(op) = event else { continue };

@@ -43,10 +43,14 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
             locks.entry(op.register).or_default().push((position + 1, op));
         }
     }
-    let former_count = finding.count;
+    let (former_count, mut has_tenure) = (finding.count, false);
     for operations in locks.values_mut() {
         operations.sort_by_key(|(_, op)| op.done);
-        overlaps(history, &tenures(operations), &mut finding);
+        let tenures = tenures(operations);
+        let grants = operations.iter().filter(|(_, op)| lease(op).is_some() && op.outcome == Outcome::Ok).count();
+        finding.examined_of(tenures.len(), grants, "the lock may have ended before its grant arrived");
+        has_tenure |= !tenures.is_empty();
+        overlaps(history, &tenures, &mut finding);
         never_expired(history, operations, &mut finding);
     }
     if (0..history.header.nodes.len()).any(|node| history.was_tandem(node, 0)) {
@@ -58,6 +62,9 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
     }
     if !acquisitions().any(|op| op.outcome == Outcome::Ok && Some(op.sent) >= history.healed()) {
         finding.unknown("no lock was granted after the last fault");
+    }
+    if !has_tenure {
+        finding.unknown("no client has certainly held a lock");
     }
     finding
 }

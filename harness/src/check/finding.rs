@@ -2,6 +2,7 @@
 
 use super::history_index::{HistoryIndex, Line};
 use crate::history::{Phase, Us};
+use crate::results::{Examination, Outcome};
 
 /// Maximum number of violations per check that are kept with their evidence; all are counted.
 pub(super) const SHOWN_MAX: usize = 10;
@@ -15,6 +16,16 @@ pub enum Verdict {
     Unknown,
     /// A requirement was not met.
     Fail,
+}
+
+impl From<Verdict> for Outcome {
+    fn from(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Pass => Self::Pass,
+            Verdict::Unknown => Self::Error,
+            Verdict::Fail => Self::Fail,
+        }
+    }
 }
 
 named! {
@@ -149,9 +160,9 @@ pub struct Finding {
     pub official_causes: Vec<&'static str>,
     /// The first violations.
     pub violations: Vec<Violation>,
-    /// Reasons why the check could not be judged.
-    pub unknown: Vec<String>,
-    /// Number of these reasons that are a missing answer of an official node in a mixed cluster. Such a reason says
+    /// What the check has examined, and what not.
+    pub examination: Examination,
+    /// Number of its unknown parts that are a missing answer of an official node in a mixed cluster. Such a reason says
     /// nothing about the Tandem nodes.
     pub of_silence: usize,
     /// The measurements.
@@ -163,12 +174,12 @@ impl Finding {
         Self {
             check,
             is_demanded: false,
-            verdict: Verdict::Pass,
+            verdict: Verdict::Unknown,
             count: 0,
             of_tandem: 0,
             official_causes: Vec::new(),
             violations: Vec::new(),
-            unknown: Vec::new(),
+            examination: Examination::default(),
             of_silence: 0,
             figures: Vec::new(),
         }
@@ -176,7 +187,6 @@ impl Finding {
 
     /// Counts a violation. The first violations are kept with their explanation and the lines that prove them.
     pub(super) fn violated(&mut self, history: &HistoryIndex<'_>, explain: impl FnOnce() -> (String, Vec<Line>)) {
-        self.verdict = Verdict::Fail;
         self.count += 1;
         if self.violations.len() < SHOWN_MAX {
             let (says, mut lines) = explain();
@@ -189,8 +199,23 @@ impl Finding {
 
     /// Records that the check could not be judged. Violations found elsewhere still make it fail.
     pub(super) fn unknown(&mut self, why: impl Into<String>) {
-        self.verdict = self.verdict.max(Verdict::Unknown);
-        self.unknown.push(why.into());
+        self.examination.unknown.push(why.into());
+    }
+
+    /// Counts `examined` of `all` subjects as examined, and the others as exempt for this reason.
+    pub(super) fn examined_of(&mut self, examined: usize, all: usize, exemption: &str) {
+        self.examination.examine(examined);
+        self.examination.exempt(all.saturating_sub(examined), exemption);
+    }
+
+    /// The finding with its verdict, after the check has seen all.
+    pub(super) fn concluded(self, is_demanded: bool) -> Self {
+        let verdict = match self.examination.outcome(self.count) {
+            Outcome::Pass => Verdict::Pass,
+            Outcome::Fail => Verdict::Fail,
+            _ => Verdict::Unknown,
+        };
+        Self { is_demanded, verdict, ..self }
     }
 
     /// Records that a node gave no answer, so that its content cannot be judged.
@@ -201,14 +226,14 @@ impl Finding {
 
     /// Whether there are no problems except missing answers of official nodes in a mixed cluster.
     pub(crate) fn is_but_silence(&self) -> bool {
-        self.count == 0 && self.of_silence == self.unknown.len()
+        self.count == 0 && self.of_silence == self.examination.unknown.len()
     }
 
     /// The result in one sentence; `None` for a pass.
     pub fn says(&self) -> Option<String> {
         match self.verdict {
             Verdict::Pass => None,
-            Verdict::Unknown => self.unknown.first().cloned(),
+            Verdict::Unknown => self.examination.gaps().into_iter().next(),
             Verdict::Fail => {
                 let first = self.violations.first()?;
                 let more = self.count.saturating_sub(1);

@@ -34,15 +34,20 @@ pub(super) struct Spell<'a> {
 }
 
 impl Spell<'_> {
-    /// Whether the fault affects this node. A fault without nodes affects all.
+    /// Whether the fault harms this node. A fault without nodes harms all.
     pub(super) fn involves(&self, node: usize) -> bool {
         self.fault.nodes.is_empty() || self.fault.nodes.contains(&node)
+    }
+
+    /// Whether the node is at either end of the links of the fault, or has the fault itself.
+    pub(super) fn touches(&self, node: usize) -> bool {
+        self.involves(node) || self.fault.majority.contains(&node)
     }
 
     /// Whether the fault delays messages to and from this node at the given time, without any other effect.
     pub(super) fn delays(&self, node: usize, at: Us) -> bool {
         let narrow = ["delay", "loss", "reorder", "slow-link"].contains(&self.fault.kind.as_str());
-        narrow && self.involves(node) && self.fault.at <= at && at < self.until()
+        narrow && self.touches(node) && self.fault.at <= at && at < self.until()
     }
 
     /// Time of the heal, or of the fault itself if it was not healed.

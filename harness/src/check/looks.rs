@@ -41,6 +41,11 @@ pub(super) struct Seen<'a> {
 }
 
 impl Seen<'_> {
+    /// Number of the instances that were owed during the whole look.
+    pub(super) fn owed(&self) -> usize {
+        self.present.len() - self.extra.len() + self.missing.len()
+    }
+
     /// Missing instances that were acknowledged at least this long before the look.
     pub(super) fn short(&self, settled: Us) -> impl Iterator<Item = u32> {
         self.missing.iter().filter(move |it| it.1 + settled <= self.sent).map(|it| it.0)

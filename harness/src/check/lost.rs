@@ -33,6 +33,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
                 finding.unanswered(history, node, why);
                 break;
             };
+            let all = history.lifetimes.iter().skip(service).step_by(history.services() as usize).len();
+            finding.examined_of(last.owed(), all, "they had no live client at the end");
             for local in last.short(history.settled) {
                 lost.entry(history.instance(service, local)).or_default().push((node, last.done, last.line));
             }

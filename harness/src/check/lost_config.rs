@@ -28,13 +28,16 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     configs::demand_last_reads(history, &acknowledged, &mut finding);
     for config in &acknowledged {
-        let wrong = config.reads.iter().filter_map(|&(line, read)| {
+        let due = config.reads.iter().filter_map(|&(line, read)| {
             let (published, publish) = config.last_with(Outcome::Ok, read.sent)?;
             let is_last = config.last.get(&read.node).is_some_and(|it| it.0 == line);
             let counts = is_last || is_due(history, config, publish, read);
-            (counts && !is_right(config, publish, read)).then_some(((published, publish), (line, read)))
+            counts.then_some(((published, publish), (line, read)))
         });
-        let wrong: Vec<_> = wrong.collect();
+        let due: Vec<_> = due.collect();
+        finding.examined_of(due.len(), config.reads.len(), "the node did not have to know of the publish yet");
+        let wrong: Vec<_> =
+            due.into_iter().filter(|((_, publish), (_, read))| !is_right(config, publish, read)).collect();
         let Some(&(publish, read)) = wrong.first() else { continue };
         let is_official = |node: usize, at| !history.was_tandem(node, at);
         let is_of_official = config.publishes.iter().all(|(_, it)| is_official(it.node, it.sent))

@@ -20,12 +20,13 @@ use super::finding::{Check, Finding, when};
 use super::history_index::{HistoryIndex, Line};
 use super::linear::{self, Call, Order, Value};
 use super::registers::{self, Entry, Register, value_name};
-use crate::history::Us;
+use crate::history::{SETTINGS, Us};
 
 /// Kinds of faults after which a node may show an older state: its process was stopped or replaced, or could not write.
 const FORGETFUL: [&str; 8] = ["kill", "stop", "empty", "become", "upgrade", "full-disk", "read-only", "remove-member"];
 
-pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
+/// With `demands_settings`, those of an operator must be among the acknowledged writes.
+pub(super) fn check(history: &HistoryIndex<'_>, demands_settings: bool) -> Option<Finding> {
     let registers = registers::registers(history);
     if registers.is_empty() {
         return None;
@@ -35,16 +36,16 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.unknown("the history does not come to its final phase");
         return Some(finding);
     };
-    let mut unread: BTreeSet<usize> = BTreeSet::new();
+    registers::account(history, &registers, calm, &mut finding);
+    let is_setting = |it: &Entry<'_>| it.call.done.is_some() && SETTINGS.contains(&it.op.on.as_str());
+    if demands_settings && !registers.values().flat_map(Register::writes).any(is_setting) {
+        finding.unknown("no setting of an operator was acknowledged");
+    }
     for (number, register) in &registers {
         let last = register.last_reads(calm);
-        unread.extend((0..history.nodes.len()).filter(|it| !last.contains_key(it)));
         if !at_the_end(history, *number, register, &last, &mut finding) {
             overwritten(history, *number, register, &mut finding);
         }
-    }
-    for node in unread {
-        finding.unknown(format!("{} was not read in the final phase", history.node_name(node)));
     }
     Some(finding)
 }

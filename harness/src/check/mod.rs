@@ -1,6 +1,7 @@
 //! Judges a history. The judgement is a pure function: the same history always gives the same result.
 //!
-//! The file of every checker begins with the exact rules of the check. A check has three verdicts. Each violation comes
+//! The file of every checker begins with the exact rules of the check. A check passes only if it has examined
+//! something, and all that was due ([`crate::results::Examination`]). Each violation comes
 //! with a short explanation and the lines of the history that prove it. The scenario passes when every demanded check
 //! passes. It is unknown, whatever the checks find, when the load was not sent, when a fault had no effect, or when the
 //! run did not reach its end. The run then did not test what the scenario describes.
@@ -110,10 +111,11 @@ pub fn judge(events: &[Event]) -> Option<Judgement> {
 
 fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
     let checks = &history.header.checks;
-    let is_named = checks.iter().any(|it| it == check.name() || FURTHER_NAMES.contains(&(it, check)));
+    let names = |name: &str| checks.iter().any(|it| it == name);
+    let is_named = names(check.name()) || FURTHER_NAMES.iter().any(|(name, of)| *of == check && names(name));
     let is_demanded = is_named || (checks.is_empty() && check.is_default());
     let found = match check {
-        Check::Agreement if checks.iter().any(|it| it == NO_STALE_LIST) => {
+        Check::Agreement if names(NO_STALE_LIST) => {
             agreement::check(history).map(|found| stale_list::check(history, found))
         }
         Check::Agreement => agreement::check(history),
@@ -123,8 +125,8 @@ fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
         Check::NoEmptiedService => emptied::check(history),
         Check::Availability => availability::check(history),
         Check::SyncLatency => sync::check(history),
-        Check::NoLostWrite => lost_write::check(history),
-        Check::LinearizableWrites if exclusion::applies(history) => {
+        Check::NoLostWrite => lost_write::check(history, names(NO_LOST_SETTING)),
+        Check::LinearizableWrites if names(MUTUAL_EXCLUSION) || exclusion::applies(history) => {
             Some(exclusion::check(history, write_order::check(history).unwrap_or_else(|| Finding::new(check))))
         }
         Check::LinearizableWrites => write_order::check(history),
@@ -147,7 +149,7 @@ fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
         Check::WritePause => history.header.writes_within_us > 0,
         _ => true,
     };
-    Some(Finding { is_demanded: is_demanded && is_bounded, ..finding })
+    Some(finding.concluded(is_demanded && is_bounded))
 }
 
 #[cfg(test)]

@@ -18,6 +18,9 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let mut reads = vec![0_u64; history.nodes.len()];
     for (number, register) in &registers {
         let overwrites = Overwrites::of(register);
+        let first = register.writes().filter_map(|it| it.call.done).min();
+        let due = register.reads().filter(|it| first.is_some_and(|done| done < it.call.sent)).count();
+        finding.examined_of(due, register.reads().count(), "no write was acknowledged before them");
         let mut is_stale = false;
         for read in register.reads() {
             if let Some(it) = reads.get_mut(read.op.node) {

@@ -1,9 +1,9 @@
 //! Converts a judgement to a fault scenario of the record.
 
-use super::finding::{Check, Figure, Finding, Verdict, ms};
+use super::finding::{Check, Figure, Finding, ms};
 use super::{Judgement, agreement};
 use crate::history::Us;
-use crate::results::{Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, Outcome};
+use crate::results::{Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation};
 
 impl Judgement {
     /// Time from the heal until the last node agreed; `None` when a node did not agree or was not observed.
@@ -33,8 +33,8 @@ impl Judgement {
         Fault {
             target: self.header.target.clone(),
             scenario: self.header.scenario.clone(),
-            issues: Vec::new(),
-            outcome: outcome(self.verdict),
+            issues: self.header.issues.clone(),
+            outcome: self.verdict.into(),
             recovery_ms: self.recovery_us().map(ms),
             unrecovered_ms: self.unrecovered_us().map(ms),
             lost_acked: count(Check::NoLostInstance) + count(Check::NoLostWrite) + count(Check::NoLostConfig),
@@ -46,14 +46,6 @@ impl Judgement {
             figures: figures.filter_map(|(check, it)| figure(check, it)).collect(),
             history: history.to_owned(),
         }
-    }
-}
-
-fn outcome(verdict: Verdict) -> Outcome {
-    match verdict {
-        Verdict::Pass => Outcome::Pass,
-        Verdict::Fail => Outcome::Fail,
-        Verdict::Unknown => Outcome::Error,
     }
 }
 
@@ -69,10 +61,12 @@ fn check(finding: &Finding) -> FaultCheck {
     FaultCheck {
         check: finding.check.name().to_owned(),
         is_demanded: finding.is_demanded,
-        outcome: outcome(finding.verdict),
+        outcome: finding.verdict.into(),
         count: finding.count,
         violations: finding.violations.iter().map(violation).collect(),
-        unknown: finding.unknown.clone(),
+        unknown: finding.examination.gaps(),
+        examined: Some(finding.examination.examined),
+        exempt: finding.examination.exempt.clone(),
     }
 }
 

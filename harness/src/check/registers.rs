@@ -1,7 +1,8 @@
 //! Operations on persistent data, grouped by register.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use super::finding::Finding;
 use super::finding::when;
 use super::history_index::{HistoryIndex, Line, action_name};
 use super::linear::{Act, Call, Value};
@@ -112,4 +113,23 @@ pub(super) fn value_name(value: Value) -> String {
 /// Start of the final phase, if the history has one.
 pub(super) fn calm(history: &HistoryIndex<'_>) -> Option<Us> {
     history.began(Phase::Final)
+}
+
+/// Counts the acknowledged writes as examined. Makes the finding unknown for each node that lacks a last read of a register.
+pub(super) fn account(
+    history: &HistoryIndex<'_>,
+    registers: &BTreeMap<u32, Register<'_>>,
+    calm: Us,
+    finding: &mut Finding,
+) {
+    let mut unread = BTreeSet::new();
+    for register in registers.values() {
+        let acknowledged = register.writes().filter(|it| it.call.done.is_some()).count();
+        finding.examined_of(acknowledged, register.writes().count(), "they may have been applied or not");
+        let last = register.last_reads(calm);
+        unread.extend((0..history.nodes.len()).filter(|it| !last.contains_key(it)));
+    }
+    for node in unread {
+        finding.unknown(format!("{} was not read in the final phase", history.node_name(node)));
+    }
 }

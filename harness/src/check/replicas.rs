@@ -22,6 +22,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let mut unread = BTreeSet::new();
     for (what, reads) in &all {
         unread.extend((0..history.nodes.len()).filter(|node| reads.iter().all(|it| it.0 != *node)));
+        finding.examined_of(usize::from(reads.len() > 1), 1, "fewer than two nodes were read");
         if reads.iter().map(|it| &it.1).collect::<BTreeSet<_>>().len() > 1 {
             finding.violated(history, || {
                 let each = reads.iter().map(|(node, value, _)| format!("{} reads {value}", history.node_name(*node)));

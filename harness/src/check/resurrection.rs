@@ -68,6 +68,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         let mut is_seen = true;
         for (service, looks) in looks.services.iter().enumerate() {
             is_seen &= looks.last().is_some_and(|it| it.sent >= calm);
+            count_departures(history, service, looks, &mut finding);
             let shown = service_shows(history, (node, service), looks, calm, &mut backs);
             stale.extend(shown.into_iter().map(ms));
         }
@@ -106,6 +107,16 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.figures.push(Figure::new(BACK_FROM_START, "ms", missed));
     }
     Some(finding)
+}
+
+/// Counts the deregistrations of a service after which a node was looked at while nothing would have excused the instance.
+fn count_departures(history: &HistoryIndex<'_>, service: usize, looks: &[Seen<'_>], finding: &mut Finding) {
+    let lifetimes = history.lifetimes.iter().skip(service).step_by(history.services() as usize);
+    for departed in lifetimes.flat_map(|it| &it.departed) {
+        let first = looks.get(looks.partition_point(|it| it.sent < departed.forbidden_from));
+        let is_examined = first.is_some_and(|it| it.done < departed.until);
+        finding.examined_of(usize::from(is_examined), 1, "a request may have registered them again");
+    }
 }
 
 /// Whether a Tandem node brought the instance back.

@@ -30,6 +30,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     let mut finding = Finding::new(Check::SyncLatency);
     let apart = |it: &Change| history.faults.iter().all(|fault| !fault.involves(it.from) && !fault.involves(it.to));
+    finding.examined_of(changes.iter().filter(|it| apart(it.1)).count(), changes.len(), "a fault harmed their node");
     let of = |phase| {
         let of_it = changes.iter().filter(move |it| history.phase_at(it.1.done) == phase);
         let seen = of_it.filter(|it| apart(it.1)).filter_map(|(_, it)| Some(ms(it.shown?.saturating_sub(it.done))));

@@ -43,10 +43,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             at_the_end(history, *number, register, calm, &mut finding);
         }
     }
-    let read = registers.values().any(|it| !it.last_reads(calm).is_empty());
-    if !read {
-        finding.unknown("nothing was read in the final phase");
-    }
+    registers::account(history, &registers, calm, &mut finding);
     Some(finding)
 }
 

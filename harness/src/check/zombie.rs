@@ -1,7 +1,8 @@
 //! *no-zombie*: instances without a live client disappear from every node in time.
 //!
 //! The time starts with the last operation of the client. For a node with a fault, it starts again at the heal, because
-//! a node that is cut off, paused or stopped cannot notice missing heartbeats. How long instances remain visible is
+//! a node that is cut off, paused or stopped cannot notice missing heartbeats. So it does for the majority, if the client
+//! has last spoken to a node that is cut off from them. How long instances remain visible is
 //! also measured.
 //!
 //! In a mixed cluster, the violation *began at a Tandem node* when a Tandem node shows the instance too late, and for
@@ -17,10 +18,11 @@ use super::looks::Seen;
 use crate::history::{Phase, Us};
 
 /// Time by which a node must have dropped an instance whose client is gone.
-pub(super) fn gone_by(history: &HistoryIndex<'_>, abandoned: Abandoned, node: usize) -> Us {
+fn gone_by(history: &HistoryIndex<'_>, instance: u32, abandoned: Abandoned, node: usize) -> Us {
     let within = history.header.gone_within_us;
     let mut by = abandoned.at.saturating_add(within);
-    for spell in history.faults.iter().filter(|it| it.involves(node)) {
+    let holder = history.holders(instance, abandoned.at).last().map_or(node, |it| it.1);
+    for spell in history.faults.iter().filter(|it| it.involves(node) || it.touches(node) && it.involves(holder)) {
         if spell.fault.at <= by && spell.until() > abandoned.at {
             by = by.max(spell.over().saturating_add(within));
         }
@@ -59,7 +61,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
                     continue;
                 }
                 remained.insert(instance, look.sent - abandoned.at);
-                let is_zombie = look.sent > gone_by(history, abandoned, node);
+                let is_zombie = look.sent > gone_by(history, instance, abandoned, node);
                 if is_zombie {
                     zombies.entry(instance).or_insert((node, look.done, look.line, abandoned));
                 }
@@ -77,10 +79,11 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             // it comes back.
             let still_shown = |it: &Seen<'_>| it.extra.contains(&(instance / services));
             last.is_none_or(|it| {
-                it.sent < abandoned.at || (it.sent <= gone_by(history, *abandoned, node) && still_shown(it))
+                it.sent < abandoned.at || (it.sent <= gone_by(history, *instance, *abandoned, node) && still_shown(it))
             })
         });
         let unseen = unseen.count();
+        finding.examination.examine(gone.len() - unseen);
         if unseen > 0 {
             let name = history.node_name(node);
             finding.unknown(format!("{name} was not seen after {unseen} abandoned instances were to be gone"));
@@ -93,7 +96,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         let official = by_official.get(&instance).map_or(0, |it| it + history.settled);
         finding.of_tandem += u64::from(by_tandem.get(&instance).is_some_and(|it| *it > official));
         finding.violated(history, || {
-            let by = gone_by(history, abandoned, node);
+            let by = gone_by(history, instance, abandoned, node);
             let (last, shown) = (when(abandoned.at, abandoned.line), when(at, line));
             let (name, by) = (history.node_name(node), seconds(by));
             let says = format!(

@@ -14,17 +14,18 @@ use crate::client::Protocol;
 use crate::cluster::nemesis::{Clocks, find_library};
 use crate::cluster::network;
 use crate::cluster::{Network, TargetSpec, check_versions, nacos2};
+use crate::compare::Plan;
 use crate::compare::profile::Profile;
 use crate::compare::scenarios::{self, Done};
 use crate::compat;
-use crate::results::unseen_bugs;
+use crate::results::{Examination, Outcome, unseen_bugs};
 use crate::scenario::{Action, Scenario, Setting};
 use crate::spelling;
 
 /// Break clusters the same way under load, and judge what each of them keeps.
 ///
 /// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
-/// run with a Tandem node does not hold what a scenario demands, or could not be judged. Runs of official nodes
+/// run with a Tandem node does not hold what a scenario demands, or could not be run or judged. Runs of official nodes
 /// alone are shown beside it. Exits with 2 when nothing could be run here.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
@@ -154,7 +155,9 @@ async fn measured(
     if let Some(reason) = asked.and_then(|it| scenarios::protocol_refusal(it.into())) {
         bail!(reason);
     }
-    let mut begun = measure::begin(targets, args.run, Profile::none("fault"))?;
+    let mut run = args.run;
+    run.access.spare_users(&targets).await?;
+    let mut begun = measure::begin(targets, run, Profile::none("fault"))?;
     if let Some(reason) = scenarios::access_refusal(&begun.parts.options.access) {
         bail!(reason);
     }
@@ -175,18 +178,33 @@ async fn measured(
             begun.say(|| format!("{}: {says}", scenario.name));
         }
     }
-    let seats_tandem = |name: &String| begun.plan.scenarios.iter().any(|it| it.name == *name && it.seats_tandem());
-    let held = done.iter().all(|it| match it {
-        Done::Ran(judged) => judged.is_shown_only() || judged.held(),
-        Done::Skipped { scenario, is_unsuitable, .. } => *is_unsuitable || !is_required() && !seats_tandem(scenario),
-    });
+    let held = done.iter().all(|it| if let Done::Ran(judged) = it { judged.is_acceptable() } else { true });
+    let examination = examination(&begun.plan, &done);
+    examination.unknown.iter().for_each(|it| begun.say(|| format!("No verdict: {it}")));
+    let held = examination.outcome(u64::from(!held)) == Outcome::Pass;
     begun.end(&results, ending, held)
+}
+
+/// The runs that were due and have not taken place. One of official nodes alone is due only where it is required.
+fn examination(plan: &Plan, done: &[Done]) -> Examination {
+    let mut examination = Examination::default();
+    for (scenario, spec) in plan.scenarios.iter().flat_map(|it| plan.targets.iter().map(move |spec| (it, spec))) {
+        let target = spec.to_string();
+        let is_only_shown = spec.is_all_nacos() && !scenario.seats_tandem() && !is_required();
+        match done.iter().find(|it| it.names() == (scenario.name.as_str(), target.as_str())) {
+            Some(Done::Ran(_)) => examination.examine(1),
+            Some(Done::Skipped { is_unsuitable: true, reason, .. }) => examination.exempt(1, reason),
+            _ if is_only_shown => examination.exempt(1, "official nodes alone are only shown"),
+            _ => examination.unknown.push(format!("{} has not run at {target}", scenario.name)),
+        }
+    }
+    examination
 }
 
 /// The result of a scenario in a few lines. A failure ends with the command that repeats it.
 fn line(done: &Done, begun: &Begun, words: &[String]) -> String {
     match done {
-        Done::Ran(judged) if judged.is_shown_only() || judged.held() => judged.to_string(),
+        Done::Ran(judged) if judged.is_acceptable() => judged.to_string(),
         Done::Ran(judged) => {
             let header = &judged.judgement.header;
             format!("{judged}\n  repeat it: {}", repeat(&header.scenario, &header.target, begun, words))

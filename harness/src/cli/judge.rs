@@ -1,5 +1,6 @@
 //! `tandem judge`: judges recorded histories with the checkers of this version.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -8,12 +9,13 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 
 use super::measure;
-use crate::check::{Finding, Judgement, Verdict, judge};
-use crate::history;
+use crate::check::{Finding, Verdict};
+use crate::history::{self, Header};
+use crate::scenario::{JudgedRun, Shape, compare_runs};
 
 /// Judge the recorded histories of a run again.
 ///
-/// Exits with 1 when a scenario fails or has no verdict.
+/// The verdicts and the exit code are those of `tandem fault`.
 #[derive(Debug, Args)]
 pub(super) struct JudgeArgs {
     /// Folders of runs, folders with histories, or single histories
@@ -25,21 +27,43 @@ pub(super) struct JudgeArgs {
 }
 
 pub(super) fn run(args: &JudgeArgs) -> Result<ExitCode> {
-    let mut held = true;
-    let mut all = Vec::new();
+    let mut asked: BTreeMap<(PathBuf, String, u64), BTreeSet<PathBuf>> = BTreeMap::new();
     for file in args.of.iter().map(|it| histories(it)).collect::<Result<Vec<_>>>()?.concat() {
-        let name = file.display().to_string();
-        let judgement = judge(&history::load(&file)?).with_context(|| format!("{name} has no beginning"))?;
-        held &= judgement.verdict == Verdict::Pass;
-        if !args.json {
-            say(&judgement);
+        let Header { scenario, seed, .. } = history::header(&file)?;
+        let folder = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        asked.entry((folder.to_owned(), scenario, seed)).or_default().insert(file);
+    }
+    let (mut held, mut all) = (true, Vec::new());
+    for ((folder, scenario, seed), files) in asked {
+        let official = official_runs(&folder, &scenario, seed, &files);
+        let judge = |file: &PathBuf| JudgedRun::of(history::load(file)?).with_context(|| file.display().to_string());
+        let mut runs: Vec<_> = files.iter().chain(&official).map(judge).collect::<Result<_>>()?;
+        compare_runs(&mut Vec::from_iter(&mut runs));
+        for (file, run) in files.iter().zip(&runs) {
+            held &= run.is_acceptable();
+            if !args.json {
+                say(run);
+            }
+            all.push(run.fault(&file.display().to_string()));
         }
-        all.push(judgement.fault(&name));
     }
     if args.json {
         println!("{}", serde_json::to_string_pretty(&all)?);
     }
     Ok(if held { ExitCode::SUCCESS } else { ExitCode::from(measure::NOT_HELD) })
+}
+
+/// The further histories of the same run at official clusters, on which the verdicts of the others depend.
+fn official_runs(folder: &Path, scenario: &str, seed: u64, asked: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    let is_official = |header: Header| {
+        header.scenario == scenario
+            && header.seed == seed
+            && Shape::of(header.nodes.iter().map(String::as_str)) == Shape::Nacos
+    };
+    let mut files = histories(folder).unwrap_or_default();
+    files.retain(|file| asked.iter().all(|it| it.file_name() != file.file_name()));
+    files.retain(|file| history::header(file).is_ok_and(is_official));
+    files
 }
 
 /// The histories of a run, of a folder, or the one file, in order of their names.
@@ -61,31 +85,24 @@ fn histories(of: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn say(judgement: &Judgement) {
-    let header = &judgement.header;
-    say!("{} at {} (seed {}): {}", header.scenario, header.target, header.seed, word(judgement.verdict));
-    judgement.unready.iter().for_each(|it| say!("  unknown: {it}"));
-    for finding in &judgement.findings {
-        say_check(finding);
-    }
-    if let Some(us) = judgement.recovery_us() {
-        say!("  all nodes agreed {:.3} s after the heal", us as f64 / 1e6);
-    }
-    if let Some(us) = judgement.unrecovered_us() {
-        say!("  no agreement within {:.0} s of the heal", us as f64 / 1e6);
-    }
+/// The lines of `tandem fault`, and then every check.
+fn say(run: &JudgedRun) {
+    say!("{run}");
+    run.judgement.findings.iter().for_each(say_check);
 }
 
 fn say_check(finding: &Finding) {
     let demanded = if finding.is_demanded { "" } else { " (not demanded)" };
-    say!("  {}: {}{demanded}", finding.check.name(), word(finding.verdict));
+    let examination = &finding.examination;
+    say!("  {}: {}{demanded}, {} examined", finding.check.name(), word(finding.verdict), examination.examined);
     if finding.verdict == Verdict::Fail {
         say!("    {}", finding.says().unwrap_or_default());
         for it in finding.violations.first().into_iter().flat_map(|it| &it.evidence) {
             say!("      line {}, {:.3} s: {}", it.line, it.at as f64 / 1e6, it.what);
         }
     }
-    finding.unknown.iter().for_each(|it| say!("    unknown: {it}"));
+    examination.gaps().iter().for_each(|it| say!("    unknown: {it}"));
+    examination.exemptions().iter().for_each(|it| say!("    exempt: {it}"));
 }
 
 fn word(verdict: Verdict) -> &'static str {
@@ -99,13 +116,14 @@ fn word(verdict: Verdict) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Event, Header};
+    use crate::history::Event;
 
     #[test]
     fn histories_are_found_and_an_empty_run_is_no_pass() {
         let dir = tempfile::tempdir().unwrap();
         assert!(histories(dir.path()).unwrap_err().to_string().contains("no history"));
-        let header = Header { scenario: "pause".into(), services: vec!["a".into()], ..Header::default() };
+        let (nodes, services) = (vec!["tandem".into()], vec!["a".into()]);
+        let header = Header { scenario: "pause".into(), nodes, services, ..Header::default() };
         let file = dir.path().join("history/pause-3xtandem.jsonl");
         history::write(&file, &[Event::Run(header)]).unwrap();
         fs::write(dir.path().join("history/notes.txt"), "").unwrap();

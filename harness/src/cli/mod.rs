@@ -151,12 +151,12 @@ pub fn validate(line: impl IntoIterator<Item = OsString>) -> anyhow::Result<()> 
 }
 
 /// Ends the process quietly when nobody reads its output any more, as in `tandem fault --list | head`. The standard
-/// library panics then.
+/// library panics then. The exit code is that of a process which `SIGPIPE` has ended, because its verdict is not known.
 fn end_with_the_reader() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if panic.payload_as_str().is_some_and(|it| it.starts_with("failed printing to stdout: Broken pipe")) {
-            std::process::exit(0);
+            std::process::exit(141);
         }
         usual(panic);
     }));

@@ -15,7 +15,7 @@ use crate::client::nacos::CALL_LIMIT;
 use crate::client::{Call, Connection};
 use crate::cluster::{Cluster, Node, NodeKind, Progress};
 use crate::results::Outcome;
-use crate::scenario::{self, Attendants, Context, Inspection, JudgedRun, Scenario, Shape};
+use crate::scenario::{self, Attendants, Context, Inspection, JudgedRun, Scenario};
 use crate::verify::{self, LASTING, verify};
 
 /// The configurations that are published after each step.
@@ -55,7 +55,7 @@ pub(crate) async fn play(cluster: &mut Cluster, scenario: &Scenario, context: Co
         played = scenario::run(cluster, scenario, context, attendants) => played?,
         never = inspect => never,
     };
-    JudgedRun::of(Shape::Mixed, events)
+    JudgedRun::of(events)
 }
 
 struct Inspector<'a> {

@@ -3,7 +3,6 @@
 //! Scenarios that measure short times come first, at one target after the other, while no other cluster runs. Each of
 //! the other scenarios then runs at all targets side by side.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -16,7 +15,7 @@ use crate::cluster::access::AccessOptions;
 use crate::cluster::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec};
 use crate::conformance::clients::{self, sdk::Sdk};
 use crate::results::Results;
-use crate::scenario::{self, Attendants, JudgedRun, Program, Scenario, Shape};
+use crate::scenario::{self, Attendants, JudgedRun, Program, Scenario};
 
 /// Time limit until a cluster is usable again between two scenarios. It includes the restart of an official node that
 /// hangs during its start.
@@ -52,6 +51,14 @@ pub(crate) enum Done {
 }
 
 impl Done {
+    /// The names of scenario and target.
+    pub(crate) fn names(&self) -> (&str, &str) {
+        match self {
+            Self::Ran(judged) => (&judged.judgement.header.scenario, &judged.judgement.header.target),
+            Self::Skipped { scenario, target, .. } => (scenario, target),
+        }
+    }
+
     /// The judged run, if the scenario of this name was run.
     fn judged(&mut self, scenario: &str) -> Option<&mut JudgedRun> {
         match self {
@@ -120,7 +127,7 @@ pub(super) async fn play(
             } else {
                 futures::future::join_all(seats.iter_mut().map(one)).await
             };
-            scenario::share_violations(&mut runs_of(&mut done, scenario));
+            scenario::compare_runs(&mut runs_of(&mut done, scenario));
             for it in done {
                 record.faulted(&it, &plan.out)?;
                 told(&it);
@@ -142,11 +149,7 @@ pub(super) async fn play(
     for scenario in &plan.scenarios {
         let mut runs = runs_of(&mut all, scenario);
         // A scenario that runs alone is judged at one target before it has run at the next.
-        let mut changed = BTreeSet::from_iter(scenario::share_violations(&mut runs));
-        if scenario.hold.as_official {
-            changed.extend(scenario::compare_with_official(&mut runs));
-        }
-        for position in changed {
+        for position in scenario::compare_runs(&mut runs) {
             if let Some(judged) = runs.get(position) {
                 record.compared(judged);
                 progress.line(&judged.to_string());
@@ -232,7 +235,9 @@ pub(super) async fn at_running(
         progress.line(&format!("scenario {} at {target}", scenario.name));
         judged(cluster, scenario, scenario::Context { tag: tag.to_owned(), seed, options, stop, progress }).await
     };
-    futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(&one)).await
+    let mut done = futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(&one)).await;
+    scenario::compare_runs(&mut runs_of(&mut done, scenario));
+    done
 }
 
 /// The reason to refuse scenarios over a protocol, if any.
@@ -243,7 +248,7 @@ pub(crate) fn protocol_refusal(protocol: Protocol) -> Option<&'static str> {
 /// The reason to refuse scenarios with these options, if any.
 pub(crate) fn access_refusal(access: &AccessOptions) -> Option<&'static str> {
     (access.namespace.is_some() || access.rate_max.is_some())
-        .then_some("scenarios take neither --namespace nor --max-rate")
+        .then_some("scenarios take neither --namespace nor --max-rate; a cluster in use needs --full-speed")
 }
 
 /// Why a scenario cannot run at a cluster, if so.
@@ -264,10 +269,6 @@ fn lacks_database(cluster: &Cluster, scenario: &Scenario) -> bool {
 
 /// Runs a scenario at a cluster and judges it.
 async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::Context<'_>) -> Done {
-    let shape = match scenario::shape_of(cluster) {
-        Shape::Nacos if scenario.seats_tandem() => Shape::Mixed,
-        shape => shape,
-    };
     let target = cluster.target.clone();
     let run = async {
         let sdks: &[Sdk] = match (scenario::is_rehearsal(cluster, scenario), scenario.load.official_subscribers) {
@@ -279,10 +280,9 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
         scenario::run(cluster, scenario, context, Attendants { programs, inspections: None }).await
     };
     let outcome = run.await;
-    match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(shape, events)?, costs))) {
+    match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(events)?, costs))) {
         Ok((mut judged, costs)) => {
             judged.judgement.figures.extend(costs);
-            judged.issues.clone_from(&scenario.issues);
             Done::Ran(Box::new(judged))
         }
         Err(error) => {
@@ -301,7 +301,12 @@ pub(super) async fn installed(sdks: &'static [Sdk], options: &LaunchOptions) -> 
     let install = move || {
         let program = |sdk: &Sdk| {
             let command = clients::command(*sdk, &of_clients)?;
-            Ok(Program { name: sdk.to_string(), command, speaks_grpc: sdk.speaks_grpc() })
+            Ok(Program {
+                name: sdk.to_string(),
+                command,
+                speaks_grpc: sdk.speaks_grpc(),
+                redo_period: sdk.redo_period(),
+            })
         };
         sdks.iter().map(program).collect()
     };

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Event, prose, restarts};
+use super::{Event, Header, prose, restarts};
 
 /// Maximum number of events that are kept. A run of ten minutes has half a million.
 pub(super) const EVENTS_MAX: usize = 5_000_000;
@@ -51,4 +51,17 @@ pub fn read<E: DeserializeOwned>(path: &Path) -> Result<Vec<E>> {
 /// As [`read`].
 pub fn load(path: &Path) -> Result<Vec<Event>> {
     read(path).map(prose::converted).or_else(|error| read(path).map(restarts::events).map_err(|_| error))
+}
+
+/// The header of a scenario's history. Today's files begin with it.
+///
+/// # Errors
+/// As [`load`], and for a history without one.
+pub(crate) fn header(path: &Path) -> Result<Header> {
+    let of = |event| if let Event::Run(header) = event { Some(header) } else { None };
+    let first = std::fs::File::open(path).ok().and_then(|file| BufReader::new(file).lines().next()?.ok());
+    match first.and_then(|line| of(serde_json::from_str(&line).ok()?)) {
+        Some(header) => Ok(header),
+        None => load(path)?.into_iter().find_map(of).with_context(|| format!("{} has no beginning", path.display())),
+    }
 }

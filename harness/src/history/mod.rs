@@ -15,7 +15,7 @@ pub(crate) mod updates;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use file::write;
+pub(crate) use file::{header, write};
 pub use file::{load, read};
 pub(crate) use recorder::Recorder;
 
@@ -161,6 +161,12 @@ pub struct Header {
     pub registers: u32,
     /// Maximum time without an acknowledged persistent write through a node without a fault; 0 without a limit.
     pub writes_within_us: Us,
+    /// Whether instances may be missing for no longer than at the official cluster of the same run.
+    pub as_official: bool,
+    /// Whether a Tandem node is to take the seat of another one.
+    pub seats_tandem: bool,
+    /// Numbers of the Nacos issues that the scenario covers.
+    pub issues: Vec<u32>,
 }
 
 named! {
@@ -192,8 +198,11 @@ pub struct Fault {
     pub fault: usize,
     /// Kind, as in scenario files: `kill`, `pause`, `partition`, …
     pub kind: String,
-    /// Affected nodes.
+    /// The nodes that it harms.
     pub nodes: Vec<usize>,
+    /// The nodes at the other end of its links, if they are a majority. They must go on as usual.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub majority: Vec<usize>,
     /// Description for the picture and the report.
     pub what: String,
 }
@@ -349,6 +358,8 @@ pub struct Persistent {
 
 /// [`Persistent::on`] of a lock.
 pub(crate) const LOCK: &str = "lock";
+/// The same for the settings of an operator: those of a service, and the weight of an instance.
+pub(crate) const SETTINGS: [&str; 2] = ["service", "weight"];
 
 /// Time in which a publish must reach every node and listener. The history has their contents by then at the latest.
 pub(crate) const NOTICE_LIMIT: Us = 10_000_000;

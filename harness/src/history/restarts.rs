@@ -117,7 +117,14 @@ pub(super) fn events(lines: Vec<Line>) -> Vec<Event> {
                 // `recover` wrote the line after the process had ended.
                 proofs.push(Event::Proof { at, fault, bit: true, what: "the process ended".to_owned() });
                 let what = format!("kill -9 of node {node}");
-                Event::Fault(Fault { at, fault, kind: "kill".to_owned(), nodes: vec![node], what })
+                Event::Fault(Fault {
+                    at,
+                    fault,
+                    kind: "kill".to_owned(),
+                    nodes: vec![node],
+                    majority: Vec::new(),
+                    what,
+                })
             }
             Line::Fault { at, what: Deed::Started, .. } => {
                 Event::Healed { at: at.us(), fault: proofs.len().saturating_sub(1) }

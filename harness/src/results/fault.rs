@@ -1,5 +1,7 @@
 //! Fault scenarios in the record: verdicts with their evidence, and what happened and was seen on one time axis.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -70,6 +72,12 @@ pub struct FaultCheck {
     /// Why it could not be judged.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
+    /// How many subjects it has examined, such as instances at a node, or writes. Absent up to 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub examined: Option<u64>,
+    /// How many were not due, by reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub exempt: BTreeMap<String, u64>,
 }
 
 /// Something that must not be.
@@ -157,6 +165,8 @@ mod tests {
             check: "no-zombie".to_owned(),
             is_demanded: false,
             outcome,
+            examined: Default::default(),
+            exempt: Default::default(),
             count: 0,
             violations: Vec::new(),
             unknown: Vec::new(),

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod conformance;
+mod examination;
 mod fault;
 pub mod host;
 mod measurement;
@@ -19,6 +20,7 @@ pub use conformance::{
     Answer, CaseResult, ClientRun, ClientStep, Conformance, Counts, Coverage, Differs, Hostile, Level, Random,
     RandomDifference, Tally,
 };
+pub use examination::Examination;
 pub use fault::{
     Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, TimelineEvent, TimelineSample, unseen_bugs,
 };

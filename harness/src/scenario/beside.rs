@@ -1,5 +1,7 @@
 //! Compares a target with the official cluster of the same run: its violations, and how long instances were missing.
 
+use std::collections::BTreeSet;
+
 use super::{JudgedRun, Shape};
 use crate::check::{Check, Figure, Finding, Verdict};
 
@@ -9,8 +11,17 @@ const MISSING: [&str; 2] = ["gone again", "not there yet"];
 /// Figure of the time between two looks: the resolution of all others.
 const LOOKS: &str = "between two looks";
 
-/// Compares the runs of one scenario. Returns the positions of those whose verdict changed.
-pub(crate) fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
+/// Completes the verdicts on the runs of one scenario. Returns the positions of those whose verdict changed.
+pub(crate) fn compare_runs(runs: &mut [&mut JudgedRun]) -> BTreeSet<usize> {
+    let mut changed = BTreeSet::from_iter(share_violations(runs));
+    if runs.iter().any(|it| it.judgement.header.as_official) {
+        changed.extend(compare_with_official(runs));
+    }
+    changed
+}
+
+/// Compares for how long instances were missing.
+fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     let Some(official) = runs.iter().find(|it| it.shape == Shape::Nacos) else { return Vec::new() };
     let name = official.judgement.header.target.clone();
     let is_known = official.judgement.verdict != Verdict::Unknown;
@@ -21,7 +32,7 @@ pub(crate) fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
         let room = 2.0 * resolution.map_or(0.0, |[median, ..]| median);
         let own = MISSING.map(|what| longest(run, what));
         let worse = MISSING.iter().zip(own).zip(allowed).find(|((_, own), allowed)| *own > allowed + room);
-        run.beside = match worse {
+        let beside = match worse {
             _ if !is_known => {
                 Some((Verdict::Unknown, format!("{name} could not be judged, so there is no comparison")))
             }
@@ -30,14 +41,14 @@ pub(crate) fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
             }
             None => continue,
         };
-        changed.push(position);
+        changed.extend((run.beside != beside).then_some(position));
+        run.beside = beside;
     }
     changed
 }
 
-/// Tells each mixed cluster of Nacos 2.x or 3.x how often the official one has violated each check. Returns the positions of the
-/// runs whose verdict changed.
-pub(crate) fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
+/// Tells each mixed cluster of Nacos 2.x or 3.x how often the official one has violated each check.
+fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
     let violated = |run: &JudgedRun| {
         let failed = run.judgement.findings.iter().filter(|it| it.verdict == Verdict::Fail);
         (run.later_version(), failed.map(|it| (it.check, comparable_count(it))).collect())

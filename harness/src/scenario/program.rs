@@ -22,6 +22,8 @@ pub(crate) struct Program {
     pub(crate) name: String,
     pub(crate) command: Command,
     pub(crate) speaks_grpc: bool,
+    /// How long it may wait after a new connection before it subscribes anew.
+    pub(crate) redo_period: Duration,
 }
 
 /// A line of a program's output.
@@ -36,6 +38,7 @@ pub(super) struct Step {
 /// A running client. If the harness is killed, the client ends with its standard input.
 pub(super) struct RunningProgram {
     pub(super) name: String,
+    pub(super) redo_period: Duration,
     process: Running,
     steps: UnboundedReceiver<String>,
     _home: TempDir,
@@ -44,7 +47,7 @@ pub(super) struct RunningProgram {
 impl Program {
     /// Starts the program. `mode` is a flag such as `--stay`, and gets the list of all nodes.
     pub(super) fn start(self, mode: &str, service: &str, cluster: &Cluster) -> Result<RunningProgram> {
-        let Program { name, mut command, .. } = self;
+        let Program { name, mut command, redo_period, .. } = self;
         let (home, guard) = (tempfile::tempdir().context("cannot create a directory")?, cluster.guard()?);
         guard.dir(home.path());
         let nodes: Vec<_> = cluster.nodes.iter().map(|node| node.address.as_str()).collect();
@@ -58,7 +61,7 @@ impl Program {
         std::thread::spawn(move || {
             BufReader::new(output).lines().map_while(Result::ok).try_for_each(|it| sender.send(it))
         });
-        Ok(RunningProgram { name, process, steps, _home: home })
+        Ok(RunningProgram { name, redo_period, process, steps, _home: home })
     }
 }
 

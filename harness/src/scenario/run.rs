@@ -25,7 +25,7 @@ use crate::check::Figure;
 use crate::client::Protocol;
 use crate::cluster::network::Fabric;
 use crate::cluster::spec::Kind;
-use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, Progress, TargetSpec, obtain};
+use crate::cluster::{Cluster, LaunchOptions, Node, Progress, TargetSpec, obtain};
 use crate::history::{Event, Header, Phase, Recorder, Us};
 use crate::results::stats::derived_seed;
 use crate::workload::{
@@ -58,12 +58,7 @@ pub(crate) struct Context<'a> {
 
 /// The kinds of nodes in a cluster.
 pub(crate) fn shape_of(cluster: &Cluster) -> Shape {
-    let tandem = cluster.nodes.iter().filter(|it| it.kind == NodeKind::Tandem).count();
-    match tandem {
-        0 => Shape::Nacos,
-        all if all == cluster.nodes.len() => Shape::Tandem,
-        _ => Shape::Mixed,
-    }
+    Shape::of(cluster.nodes.iter().map(|it| it.kind.name()))
 }
 
 /// The reason why a scenario with locks is not for this cluster, if any.
@@ -212,6 +207,9 @@ fn header(cluster: &Cluster, scenario: &Scenario, shape: Shape, clients: &Client
         answered_within_us: scenario.hold.answered_within.map_or(0, |it| us(it.get())),
         registers: scenario.load.registers,
         writes_within_us: scenario.hold.writes_within.map_or(0, |it| us(it.of(shape).get())),
+        as_official: scenario.hold.as_official,
+        seats_tandem: scenario.seats_tandem(),
+        issues: scenario.issues.clone(),
     }
 }
 

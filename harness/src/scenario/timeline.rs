@@ -15,6 +15,7 @@ use super::file::{Action, READY_WITHIN, Selector, Step};
 use super::inject::{self, Begun};
 use super::rehearsal::Rehearsal;
 use super::run::Context;
+use super::sides::Sides;
 use super::snapshot_watch::SnapshotWatch;
 use crate::cluster::nemesis::{Action as Deed, Applied};
 use crate::cluster::{Cluster, HangWatch};
@@ -167,19 +168,22 @@ impl<'a> Timeline<'a> {
             }
             _ => inject::begin(self.cluster, action, step, &nodes, &from).await?,
         };
-        // A fault of a link affects the nodes at both ends.
-        let about = if Step::is_about_links(action) { [nodes, from].concat() } else { nodes };
-        self.in_force(action, about, begun, step.lasts.map(|it| it.get()));
+        let sides = match Step::is_about_links(action) {
+            true => Sides::of_links(nodes, from, self.cluster.nodes.len()),
+            false => Sides { harmed: nodes, majority: Vec::new() },
+        };
+        self.in_force(action, sides, begun, step.lasts.map(|it| it.get()));
         Ok(())
     }
 
-    fn in_force(&mut self, action: Action, nodes: Vec<usize>, begun: Begun, lasts: Option<Duration>) {
+    fn in_force(&mut self, action: Action, sides: Sides, begun: Begun, lasts: Option<Duration>) {
         let number = self.faults;
         let since = begun.since.or(begun.done.first().map(|it| it.at.into()));
         let at = since.map_or_else(|| self.recorder.now(), |it| self.recorder.at(it));
         self.faults += 1;
         self.context.progress.line(&format!("{}: {}", self.cluster.target, begun.what));
-        self.recorder.add(Event::Fault(Fault { at, fault: number, kind: action.to_string(), nodes, what: begun.what }));
+        let (Sides { harmed: nodes, majority }, kind) = (sides, action.to_string());
+        self.recorder.add(Event::Fault(Fault { at, fault: number, kind, nodes, majority, what: begun.what }));
         if let Some((bit, what)) = begun.proof {
             self.recorder.add(Event::Proof { at: self.recorder.now(), fault: number, bit, what });
         }

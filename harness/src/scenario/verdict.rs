@@ -14,7 +14,7 @@ use crate::check::{Check, Finding, Judgement, Verdict, judge};
 use crate::cluster::NodeKind;
 use crate::cluster::spec::{Kind, TargetSpec};
 use crate::history::Event;
-use crate::results::{Fault, Outcome, TimelineSample};
+use crate::results::{Fault, TimelineSample};
 
 /// A judged run of a scenario.
 #[derive(Debug, Clone)]
@@ -25,8 +25,6 @@ pub(crate) struct JudgedRun {
     pub shape: Shape,
     /// The history.
     pub events: Vec<Event>,
-    /// Numbers of the Nacos issues that the scenario covers.
-    pub issues: Vec<u32>,
     /// The result of the comparison with the official cluster of the same run, unless the target held.
     pub(super) beside: Option<(Verdict, String)>,
     /// How often the official cluster of the same version has violated each check in the same run.
@@ -34,16 +32,19 @@ pub(crate) struct JudgedRun {
 }
 
 impl JudgedRun {
-    /// Judges a run at a target of the given shape. An official cluster is mixed once a Tandem node takes a seat.
+    /// Judges a history; [`super::compare_runs`] completes the verdict. An official cluster is mixed if a Tandem node is to take a seat.
     ///
     /// # Errors
     /// When the history has no header.
-    pub(crate) fn of(shape: Shape, events: Vec<Event>) -> Result<Self> {
+    pub(crate) fn of(events: Vec<Event>) -> Result<Self> {
+        let judgement = judge(&events).context("the history has no beginning")?;
         let seats_tandem =
             |event: &Event| matches!(event, Event::NodeReplaced { by, .. } if by == NodeKind::Tandem.name());
-        let shape = if shape == Shape::Nacos && events.iter().any(seats_tandem) { Shape::Mixed } else { shape };
-        let judgement = judge(&events).context("the history has no beginning")?;
-        Ok(Self { judgement, shape, events, issues: Vec::new(), beside: None, official_violations: BTreeMap::new() })
+        let shape = match Shape::of(judgement.header.nodes.iter().map(String::as_str)) {
+            Shape::Nacos if judgement.header.seats_tandem || events.iter().any(seats_tandem) => Shape::Mixed,
+            shape => shape,
+        };
+        Ok(Self { judgement, shape, events, beside: None, official_violations: BTreeMap::new() })
     }
 
     /// Whether the result is only shown and does not count. This applies to clusters without a Tandem node.
@@ -63,7 +64,7 @@ impl JudgedRun {
     /// The reason why a finding does not count for the target, if any.
     fn excuse(&self, finding: &Finding) -> Option<String> {
         // Only failures are excused, not checks without a verdict.
-        let is_failure = finding.verdict == Verdict::Fail && finding.unknown.len() == finding.of_silence;
+        let is_failure = finding.verdict == Verdict::Fail && finding.examination.unknown.len() == finding.of_silence;
         let is_of_others = is_failure && finding.check.tells_origin() && finding.of_tandem == 0;
         let flaw = match self.later_version() {
             Some(_) if comparable_count(finding) == 0 => {
@@ -101,15 +102,15 @@ impl JudgedRun {
         self.verdict() == Verdict::Pass
     }
 
+    /// Whether the run lets its command exit with 0.
+    pub(crate) fn is_acceptable(&self) -> bool {
+        self.is_shown_only() || self.held()
+    }
+
     /// The scenario for the record. `history` is the path of the judged file.
     pub(crate) fn fault(&self, history: &str) -> Fault {
         let mut fault = self.judgement.fault(history);
-        fault.issues.clone_from(&self.issues);
-        fault.outcome = match self.verdict() {
-            Verdict::Pass => Outcome::Pass,
-            Verdict::Fail => Outcome::Fail,
-            Verdict::Unknown => Outcome::Error,
-        };
+        fault.outcome = self.verdict().into();
         for violation in &mut fault.violations {
             let mut findings = self.judgement.findings.iter();
             let finding = findings.find(|it| violation.starts_with(&format!("{}: ", it.check.name())));

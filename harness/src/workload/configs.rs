@@ -1,12 +1,13 @@
 //! Publishes of configurations. At each node, every publish creates a configuration of its own, so no later one hides its
-//! loss. [`edits`](super::edits) changes and removes further ones.
+//! loss. [`edits`](super::edits) changes and removes further ones. Some publishes have a description that no server takes,
+//! so that every run has refusals.
 //!
 //! | response to a publish | outcome |
 //! |---|---|
 //! | 200 `true`, or success over gRPC | acknowledged |
 //! | none: a timeout, or the connection broke | indefinite |
 //! | an error with one of the [`UNCERTAIN`] texts | indefinite |
-//! | another 5xx, unless all nodes are Tandem nodes | indefinite: official nodes do not say whether they committed |
+//! | another 5xx, unless all nodes are Tandem nodes or the description is too long | indefinite: official nodes do not say whether they committed |
 //! | any other response, or no connection | refused |
 
 use std::sync::Arc;
@@ -27,6 +28,10 @@ use crate::results::stats::derived_seed;
 
 /// Texts by which a Tandem node says that a change may still be committed.
 const UNCERTAIN: [&str; 2] = ["it is not known whether the change was committed", "the cluster has no leader"];
+
+/// One of so many publishes at a node has a description of this length.
+const REFUSED_EVERY: u32 = 10;
+const TOO_LONG: usize = 1_000;
 
 /// Time limit for the removal of the configurations after a run.
 const CLEAR_LIMIT: Duration = Duration::from_secs(20);
@@ -67,13 +72,18 @@ impl Configs {
     async fn work(&self, server: &Server, over: &CancellationToken) {
         let mut ticks = interval(self.pace);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while over.run_until_cancelled(ticks.tick()).await.is_some() && !over.is_cancelled() {
+        for turn in 0_u32.. {
+            if over.run_until_cancelled(ticks.tick()).await.is_none() || over.is_cancelled() {
+                return;
+            }
             if self.spares(server.0) {
                 continue;
             }
             let config = self.next();
             // A node may serve a refused configuration now, and lose it before the end.
-            if self.publish(server, config, format!("value={config}")).await == Outcome::Failed {
+            if self.publish(server, config, format!("value={config}"), turn % REFUSED_EVERY == 1).await
+                == Outcome::Failed
+            {
                 self.record(server, config).await;
             }
         }
@@ -103,11 +113,22 @@ impl Configs {
     }
 
     /// An empty content removes the configuration.
-    pub(super) async fn publish(&self, (node, client): &Server, config: u32, content: String) -> Outcome {
+    pub(super) async fn publish(
+        &self,
+        (node, client): &Server,
+        config: u32,
+        content: String,
+        is_invalid: bool,
+    ) -> Outcome {
         let (api, id, sent) = (client.api(), self.data_id(config), self.recorder.now());
-        let answer = send(client, if content.is_empty() { api.remove(&id) } else { api.publish(&id, &content) }).await;
+        let call = match (content.as_str(), is_invalid) {
+            ("", _) => api.remove(&id),
+            (content, false) => api.publish(&id, content),
+            (content, true) => api.publish_described(&id, content, &"d".repeat(TOO_LONG)),
+        };
+        let answer = send(client, call).await;
         let done = self.recorder.now();
-        let outcome = outcome(&answer, self.is_all_tandem);
+        let outcome = outcome(&answer, self.is_all_tandem || is_invalid);
         let response = match answer {
             Ok(reply) => format!("{} {}", reply.status, String::from_utf8_lossy(&reply.body)),
             Err(ClientError::Refused { status, body, .. }) => format!("{status} {body}"),
@@ -149,11 +170,11 @@ async fn send(client: &NacosClient, call: Result<Call, ClientError>) -> Result<R
     client.send(&call?).await
 }
 
-fn outcome(answer: &Result<Reply, ClientError>, is_all_tandem: bool) -> Outcome {
+fn outcome(answer: &Result<Reply, ClientError>, errors_are_refusals: bool) -> Outcome {
     match answer {
         Ok(_) => Outcome::Ok,
         Err(ClientError::Refused { body, .. }) if UNCERTAIN.iter().any(|it| body.contains(it)) => Outcome::Indefinite,
-        Err(ClientError::Refused { .. }) if is_all_tandem => Outcome::Failed,
+        Err(ClientError::Refused { .. }) if errors_are_refusals => Outcome::Failed,
         Err(error) if error.is_indefinite() => Outcome::Indefinite,
         _ => Outcome::Failed,
     }
@@ -166,7 +187,7 @@ mod tests {
     #[test]
     fn an_error_of_tandem_is_a_refusal_unless_it_says_that_the_outcome_is_unknown() {
         let (address, target) = (String::new, String::new);
-        let ok = |body: &'static str| Ok(Reply { status: 200, body: body.into() });
+        let ok = |body: &'static str| Ok(Reply { status: 200, body: body.into(), ..Reply::default() });
         let error = |status, body: &str| {
             Err(ClientError::Refused { address: address(), target: target(), status, body: body.to_owned() })
         };

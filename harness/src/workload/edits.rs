@@ -59,7 +59,7 @@ impl Configs {
         let mut writers = self.servers.iter().cycle().skip(round % self.servers.len().max(1));
         let mut write = async |content: &str| {
             let server = writers.by_ref().take(self.servers.len()).find(|it| !self.spares(it.0))?;
-            (self.publish(server, config, content.to_owned()).await == Outcome::Ok).then_some(())
+            (self.publish(server, config, content.to_owned(), false).await == Outcome::Ok).then_some(())
         };
         let mut content = String::new();
         for version in 0..=UPDATES {

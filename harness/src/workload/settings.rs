@@ -17,7 +17,7 @@ use super::Population;
 use super::ring::Server;
 use crate::client::call::Expect;
 use crate::client::{Call, ClientError, NacosClient};
-use crate::history::{Action, Event, Outcome, Persistent, Recorder};
+use crate::history::{Action, Event, Outcome, Persistent, Recorder, SETTINGS};
 
 /// The first number of these registers and of their processes, above those of [`super::Registers`].
 const FIRST_REGISTER: u32 = 10_000;
@@ -103,7 +103,7 @@ impl Settings {
         self.recorder.add(Event::Persistent(Persistent {
             process: self.operations.fetch_add(1, Ordering::Relaxed),
             register: FIRST_REGISTER + setting,
-            on: if is_weight { "weight" } else { "service" }.to_owned(),
+            on: SETTINGS[usize::from(is_weight)].to_owned(),
             action,
             sent,
             done: self.recorder.now(),

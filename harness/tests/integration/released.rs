@@ -43,11 +43,14 @@ fn released_results_render() {
 }
 
 #[test]
-fn released_histories_keep_their_verdicts() {
+fn released_histories_are_judged() {
     let (folder, names) = unpacked("histories");
     for name in names {
         let (done, said, complained) = tandem(folder.path(), &format!("judge {name}"));
-        assert!(done.status.success() && said.contains("): pass\n"), "{name}: {said}{complained}");
+        // That run demands no-refused-config, and no publish of it was refused.
+        let (code, word) = if name.contains("config-edits") { (1, "UNKNOWN: ") } else { (0, "pass: ") };
+        assert!(done.status.code() == Some(code) && said.starts_with(word), "{name}: {said}{complained}");
+        assert!(!said.contains(": fail,"), "{name}: {said}");
     }
 }
 
@@ -66,6 +69,39 @@ fn a_loss_in_a_history_of_recover_is_found() {
     std::fs::write(&file, changed).unwrap();
     let (done, said, _) = tandem(folder.path(), "judge 26ea54e-recover.jsonl");
     assert!(done.status.code() == Some(1) && said.contains("no-lost-instance: fail"), "{said}");
+}
+
+#[test]
+fn judge_repeats_the_verdicts_of_fault() {
+    let (folder, _) = unpacked("histories");
+    let text = std::fs::read_to_string(folder.path().join("57eccb3-kill-and-restart.jsonl")).unwrap();
+    // No server removes an instance a microsecond after its client has died.
+    let with_zombies = |target: &str, kinds: [&str; 3]| {
+        let change = |line: &str| {
+            let mut event: serde_json::Value = serde_json::from_str(line).unwrap();
+            if event["event"] == "run" {
+                (event["target"], event["nodes"]) = (target.into(), kinds.into());
+                (event["checks"], event["gone_within_us"]) = (["no-zombie"].into(), 1.into());
+            }
+            format!("{event}\n")
+        };
+        let file = folder.path().join(format!("run/history/kill-and-restart-{target}.jsonl"));
+        std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+        std::fs::write(&file, text.lines().map(change).collect::<String>()).unwrap();
+        let (done, said, _) = tandem(folder.path(), &format!("judge {}", file.display()));
+        (done.status.code(), said.split(':').next().unwrap().to_owned())
+    };
+    let mixed = || with_zombies("2xnacos@2.3.2+tandem", ["nacos", "nacos", "tandem"]);
+    assert_eq!(mixed(), (Some(1), "FAIL".to_owned()));
+    assert_eq!(with_zombies("3xnacos@2.3.2", ["nacos"; 3]), (Some(0), "shown, fail".to_owned()));
+    assert_eq!(mixed(), (Some(0), "pass".to_owned()), "official nodes alone violate it as often");
+    assert_eq!(with_zombies("3xtandem", ["tandem"; 3]), (Some(1), "FAIL".to_owned()));
+
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut judge = std::process::Command::new(env!("CARGO_BIN_EXE_tandem"));
+    let unread = judge.args(["judge", "run"]).current_dir(&folder).stdout(writer).status().unwrap();
+    assert_eq!(unread.code(), Some(141));
 }
 
 #[test]

@@ -6,6 +6,8 @@ use super::{criers, fails, judged};
 use crate::history::{ConfigRead, Event, Outcome, Publish, Us};
 
 const CHECKS: [Check; 3] = [Check::NoLostConfig, Check::NoRefusedConfig, Check::EqualReplicas];
+/// A configuration whose publish is refused, and which no node serves.
+pub(super) const REFUSED: u32 = 99;
 const THERE: Option<&str> = Some("a=1");
 
 fn publish(config: u32, outcome: Outcome) -> Event {
@@ -26,8 +28,9 @@ fn read(config: u32, node: usize, at: Us, content: Option<&str>) -> Event {
 
 /// Configuration 0 is acknowledged and kept. Configuration 1 has this outcome, and these last reads from node 0 on.
 pub(super) fn tale(outcome: Outcome, last: &[Option<&str>]) -> Tale {
-    let mut tale = Tale { others: vec![publish(0, Outcome::Ok), publish(1, outcome)], ..Tale::default() };
-    tale.others.extend((0..3).map(|node| read(0, node, 75, THERE)));
+    let others = vec![publish(0, Outcome::Ok), publish(1, outcome), publish(REFUSED, Outcome::Failed)];
+    let mut tale = Tale { others, ..Tale::default() };
+    tale.others.extend((0..3).flat_map(|node| [read(0, node, 75, THERE), read(REFUSED, node, 75, None)]));
     tale.others.extend(last.iter().enumerate().map(|(node, content)| read(1, node, 75, *content)));
     tale.header.checks = CHECKS.map(|it| it.name().to_owned()).into();
     tale
@@ -84,8 +87,9 @@ fn a_cluster_that_refuses_every_publish_does_not_pass() {
 fn edited(at: Us, content: &str, outcome: Outcome, last: Option<&str>) -> Tale {
     let Event::Publish(first) = publish(0, Outcome::Ok) else { unreachable!() };
     let edit = Publish { content: content.to_owned(), node: 1, sent: at * S, done: at * S, outcome, ..first.clone() };
-    let mut tale = Tale { others: vec![Event::Publish(first), Event::Publish(edit)], ..Tale::default() };
-    tale.others.extend((0..3).map(|node| read(0, node, 75, last)));
+    let others = vec![Event::Publish(first), Event::Publish(edit), publish(REFUSED, Outcome::Failed)];
+    let mut tale = Tale { others, ..Tale::default() };
+    tale.others.extend((0..3).flat_map(|node| [read(0, node, 75, last), read(REFUSED, node, 75, None)]));
     tale
 }
 

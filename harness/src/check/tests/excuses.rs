@@ -2,11 +2,12 @@
 
 use super::super::{Check, Verdict, judge};
 use super::judged;
+use super::run_at;
 use super::tale::{Fate, S, Tale, op};
 use crate::cluster::ring::responsible;
 use crate::history::addresses::client_address;
 use crate::history::{ConfigRead, Event, Fault, Look, Op, OpKind, Outcome, Publish, Us};
-use crate::scenario::{JudgedRun, Shape, share_violations};
+use crate::scenario::{JudgedRun, Shape, compare_runs};
 
 const ADDRESSES: [&str; 3] = ["10.0.0.1:8848", "10.0.0.2:8848", "10.0.0.3:8848"];
 
@@ -23,10 +24,10 @@ fn tale(third: &str, check: Check, lies: &[Lie]) -> Tale {
 
 /// Whether a mixed cluster with a violation passes beside an official one.
 fn is_excused(mixed: &Tale, official: &Tale) -> bool {
-    let run = |shape, tale: &Tale| JudgedRun::of(shape, tale.events()).unwrap();
+    let run = |shape, tale: &Tale| run_at(shape, tale.events());
     let (mut own, mut official) = (run(Shape::Mixed, mixed), run(Shape::Nacos, official));
     assert!(!own.is_shown_only() && own.verdict() == Verdict::Fail, "{own}");
-    share_violations(&mut [&mut own, &mut official]);
+    compare_runs(&mut [&mut own, &mut official]);
     own.held()
 }
 
@@ -68,11 +69,11 @@ fn unexplained(third: &str) -> Tale {
 
 /// Whether a mixed cluster with one resurrection passes: alone, and beside an official cluster that has one too.
 fn holds(mixed: &Tale) -> [bool; 2] {
-    let mut run = JudgedRun::of(Shape::Mixed, mixed.events()).unwrap();
+    let mut run = run_at(Shape::Mixed, mixed.events());
     assert_eq!(run.judgement.finding(Check::NoResurrection).unwrap().count, 1);
     let alone = run.held();
     let official = unexplained("nacos");
-    share_violations(&mut [&mut run, &mut JudgedRun::of(Shape::Nacos, official.events()).unwrap()]);
+    compare_runs(&mut [&mut run, &mut run_at(Shape::Nacos, official.events())]);
     [alone, run.held()]
 }
 
@@ -111,7 +112,8 @@ fn a_partition_excuses_only_what_it_explains() {
     assert_eq!(holds(&unexplained("tandem")), BY_COUNT, "it had left before");
 
     let mut restarted = separated("partition", ONE_TANDEM, 3, &[(1, 46, 50), (2, 47, 50)]);
-    let kill = Fault { at: 42 * S, fault: 1, kind: "kill".into(), nodes: vec![1], what: String::new() };
+    let kill =
+        Fault { at: 42 * S, fault: 1, kind: "kill".into(), nodes: vec![1], majority: Vec::new(), what: String::new() };
     let proof = Event::Proof { at: 43 * S, fault: 1, bit: true, what: String::new() };
     let loaded = Event::SnapshotLoaded { at: 44 * S, fault: 1, node: 1 };
     restarted.others.extend([Event::Fault(kill), proof, loaded, Event::Healed { at: 45 * S, fault: 1 }]);
@@ -122,7 +124,7 @@ fn a_partition_excuses_only_what_it_explains() {
 fn a_missed_removal_is_shown_by_name_and_hides_no_other_violation() {
     let missed = [(0, 30, 50), (1, 30, 50), (2, 42, 50)];
     let mut mixed = separated("partition", ONE_TANDEM, 5, &missed);
-    let run = JudgedRun::of(Shape::Mixed, mixed.events()).unwrap();
+    let run = run_at(Shape::Mixed, mixed.events());
     for shown in [run.to_string(), run.fault("").violations.concat()] {
         assert!(shown.contains("instance 5") && shown.contains("missed the removal during a partition"), "{shown}");
     }
@@ -172,7 +174,7 @@ fn restart(third: &str, is_logged: bool, backs: &[(u32, Us, &[usize])]) -> Judge
             fault.nodes = vec![1];
         }
     }
-    JudgedRun::of(if third == "nacos" { Shape::Nacos } else { Shape::Mixed }, events).unwrap()
+    run_at(if third == "nacos" { Shape::Nacos } else { Shape::Mixed }, events)
 }
 
 #[test]
@@ -181,7 +183,7 @@ fn only_removals_after_the_snapshot_of_a_starting_official_node_are_excused_in_a
     let held = |is_logged, mixed, official: &[_]| {
         let (mut mixed, mut official) = (restart("tandem", is_logged, &[mixed]), restart("nacos", is_logged, official));
         assert_eq!(mixed.judgement.finding(Check::NoResurrection).unwrap().count, 1);
-        share_violations(&mut [&mut mixed, &mut official]);
+        compare_runs(&mut [&mut mixed, &mut official]);
         mixed.held()
     };
     assert!(held(true, (own, 31, all), &[]));
@@ -340,7 +342,7 @@ fn a_run_counts_once_a_tandem_node_takes_a_seat() {
         tale.header.checks = vec![Check::Agreement.name().to_owned()];
         let what = "node 1 serves the offline instance".to_owned();
         tale.others.extend(is_check_failed.then_some(Event::CheckFailed { at: 50 * S, fault: 0, what }));
-        let judged = JudgedRun::of(Shape::Nacos, tale.events()).unwrap();
+        let judged = JudgedRun::of(tale.events()).unwrap();
         (judged.is_shown_only(), judged.verdict())
     };
     assert_eq!([run("tandem", false), run("tandem", true)], [(false, Verdict::Pass), (false, Verdict::Fail)]);

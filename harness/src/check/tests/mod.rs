@@ -3,9 +3,11 @@
 use super::*;
 use crate::history::{Change, Ended, Event, Fault, OpKind, Phase, Push, Try};
 use crate::results::Outcome;
+use crate::scenario::{JudgedRun, Shape, compare_runs};
 use tale::{Fate, S, Tale, op};
 
 mod configs;
+mod coverage;
 mod excuses;
 mod locks;
 mod order;
@@ -28,6 +30,13 @@ fn probed() -> Tale {
 
 fn judged(tale: &Tale) -> Judgement {
     judge(&tale.events()).unwrap()
+}
+
+/// The run of a history, as if its target had this shape.
+fn run_at(shape: Shape, events: Vec<Event>) -> JudgedRun {
+    let mut run = JudgedRun::of(events).unwrap();
+    run.shape = shape;
+    run
 }
 
 /// The checks that do not pass, in order.
@@ -134,7 +143,7 @@ fn what_comes_late_down_a_narrow_line_is_not_back() {
     assert_eq!(count("slow-link", 2, 0, 37), 0);
     assert_eq!(count("slow-link", 2, 20, 37), 1, "it had it before");
     assert_eq!(count("slow-link", 2, 0, 42), 1, "the line is well again");
-    assert_eq!(count("slow-link", 1, 0, 37), 1, "its line is well");
+    assert_eq!(count("slow-link", 1, 0, 37), 0, "its line to node 2 is as narrow");
     assert_eq!(count("partition", 2, 0, 37), 1, "nothing passes there");
 }
 
@@ -157,14 +166,12 @@ fn what_waited_for_a_paused_official_node_is_not_back() {
 
 #[test]
 fn an_official_members_silence_says_nothing_of_the_others() {
-    use crate::scenario::JudgedRun;
-    use crate::scenario::Shape;
     // Node 1 is official. The node `silent` gives no answer after the heal.
     let held_to = |silent: usize, lies: &[(usize, u32, u64, u64, bool)]| {
         let mut tale = Tale { silent: vec![(silent, 40, 80)], lies: lies.to_vec(), ..Tale::default() };
         tale.header.nodes = ["tandem", "nacos", "tandem"].map(str::to_owned).to_vec();
         tale.header.checks = [Check::Agreement, Check::NoLostInstance].map(|it| it.name().to_owned()).to_vec();
-        let judged = JudgedRun::of(Shape::Mixed, tale.events()).unwrap();
+        let judged = run_at(Shape::Mixed, tale.events());
         (!judged.is_shown_only(), judged.verdict())
     };
     assert_eq!(held_to(1, &[]), (true, Verdict::Unknown), "it is no pass either");
@@ -234,7 +241,7 @@ fn whose_zombie_it_is_in_a_mixed_cluster() {
     // Node 0 is a Tandem node. The last operation of the client of instance 11 is at 25 s. `shown` has the node, and
     // the start and end in s of the period in which the node shows the instance.
     let of_tandem = |shown: &[(usize, u64, u64)]| {
-        let mut tale = Tale::default();
+        let mut tale = Tale { fault: "kill", ..Tale::default() };
         tale.header.nodes = ["tandem", "nacos", "nacos"].map(str::to_owned).to_vec();
         tale.lies = shown.iter().map(|(node, from, until)| (*node, 11, *from, *until, true)).collect();
         let finding = judged(&tale).finding(Check::NoZombie).cloned().unwrap();
@@ -296,6 +303,12 @@ fn what_an_unanswered_request_may_have_made_is_excused_until_it_expires() {
 fn a_zombie() {
     // The last operation of the client is at 25 s. So the instance must be gone by 60 s, and at node 2 by 75 s.
     let tale = Tale::lying(0, 11, 50, 64, true);
+    assert_eq!(
+        judged(&tale).verdict,
+        Verdict::Pass,
+        "node 2 has heard the client last, and may send it after the heal"
+    );
+    let tale = Tale { fault: "pause", ..tale };
     fails(&tale, &[Check::NoZombie], "instance 11, whose client was last heard of at 25.005 s (line ");
     let says = judged(&tale).finding(Check::NoZombie).unwrap().says().unwrap();
     assert!(says.contains("is shown by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
@@ -590,7 +603,14 @@ fn a_fault_that_needs_no_heal_excuses_nothing_for_ever() {
 #[test]
 fn nodes_must_also_agree_between_two_faults() {
     // The second fault begins 10 s after the first heal, and 5 s are allowed.
-    let second = Fault { at: 50 * S, fault: 1, kind: "kill".into(), nodes: vec![0], what: "node 0 is killed".into() };
+    let second = Fault {
+        at: 50 * S,
+        fault: 1,
+        kind: "kill".into(),
+        nodes: vec![0],
+        majority: Vec::new(),
+        what: "node 0 is killed".into(),
+    };
     let proof = Event::Proof { at: 51 * S, fault: 1, bit: true, what: "its process is gone".into() };
     let others = vec![Event::Fault(second), proof, Event::Healed { at: 52 * S, fault: 1 }];
     let tale = |until| Tale { others: others.clone(), ..Tale::lying(1, 5, 42, until, false) };
@@ -600,14 +620,17 @@ fn nodes_must_also_agree_between_two_faults() {
 
 #[test]
 fn a_target_is_held_to_the_official_cluster_of_the_same_run() {
-    use crate::scenario::{JudgedRun, Shape, compare_with_official};
     // An instance is missing at a node for so many seconds. A look comes every half second.
-    let run = |shape, lasts: u64| JudgedRun::of(shape, Tale::lying(1, 5, 22, 22 + lasts, false).events()).unwrap();
+    let run = |shape, lasts: u64| {
+        let mut tale = Tale::lying(1, 5, 22, 22 + lasts, false);
+        tale.header.as_official = true;
+        run_at(shape, tale.events())
+    };
     for (own, official, verdict) in [(2, 0, Verdict::Fail), (2, 1, Verdict::Pass), (0, 5, Verdict::Pass)] {
         let (mut own, mut official) = (run(Shape::Tandem, own), run(Shape::Nacos, official));
-        let changed = compare_with_official(&mut [&mut own, &mut official]);
+        let changed = compare_runs(&mut [&mut own, &mut official]);
         assert_eq!((own.verdict(), changed.len()), (verdict, usize::from(verdict == Verdict::Fail)));
     }
     let mut alone = run(Shape::Tandem, 9);
-    assert!(compare_with_official(&mut [&mut alone]).is_empty() && alone.held());
+    assert!(compare_runs(&mut [&mut alone]).is_empty() && alone.held());
 }

@@ -22,7 +22,7 @@ fn operation(node: usize, at: Us, action: Action, outcome: Outcome) -> Persisten
 }
 
 /// An acknowledged write.
-fn set(node: usize, at: Us, value: u64) -> Persistent {
+pub(super) fn set(node: usize, at: Us, value: u64) -> Persistent {
     operation(node, at, Action::Set(value), Outcome::Ok)
 }
 
@@ -36,7 +36,7 @@ fn all_read(at: Us, value: u64) -> [Persistent; 3] {
 }
 
 /// A correct run: the register is set to 1, 2 and 3, and every node reads each value after its write.
-fn good() -> Tale {
+pub(super) fn good() -> Tale {
     let mut persistent = vec![set(1, 15_000, 1), set(0, 30_000, 2), set(2, 50_000, 3)];
     for (at, value) in [(16_000, 1), (31_000, 2), (55_000, 3), (72_000, 3), (75_000, 3)] {
         persistent.extend(all_read(at, value));
@@ -297,6 +297,8 @@ fn a_pause_of_writes_counts_at_nodes_that_are_in_service() {
     assert_eq!(verdict, Verdict::Fail);
     assert!(says.starts_with("node 1 (tandem) acknowledges no write for 14.000 s after 21.030 s (line "), "{says}");
     assert_eq!(longest(0, 60, 70).0, Verdict::Fail, "no write comes any more");
+    assert_eq!(longest(0, 0, 70).0, Verdict::Fail, "none has ever come");
+    assert_eq!(longest(2, 20, 70).0, Verdict::Fail, "none comes after its own fault");
 
     assert_eq!(at_target("nacos@2.3.2+2xtandem", 0, 22, 35).0, Verdict::Pass, "it learns of a new leader late");
     assert_eq!(at_target("nacos@2.3.2+2xtandem", 0, 22, 42).0, Verdict::Fail);

@@ -139,7 +139,8 @@ impl Tale {
         ];
         events.extend(phases.map(|(at, phase)| (at * S, Event::Phase { at: at * S, phase })));
         let what = "node 2 cut off from the others".to_owned();
-        let fault = Fault { at: DURING * S, fault: 0, kind: self.fault.into(), nodes: vec![2], what };
+        let majority = if ["partition", "slow-link"].contains(&self.fault) { vec![0, 1] } else { Vec::new() };
+        let fault = Fault { at: DURING * S, fault: 0, kind: self.fault.into(), nodes: vec![2], majority, what };
         events.push((DURING * S, Event::Fault(fault)));
         if let Some(bit) = self.proof {
             let what = format!("{} packets dropped", if bit { 812 } else { 0 });

@@ -46,7 +46,7 @@ pub(super) async fn complaints(
     let recordings = Recordings::load(&compat.join("recordings").join(version))?;
     let options = runner::Options {
         version: version.to_owned(),
-        differences: Differences::load(&compat.join("DIFFERENCES.md"))?,
+        differences: Differences::load(compat)?,
         pace: Some(Pace { deadline: DEADLINE, ..Pace::standalone() }),
         ..runner::Options::default()
     };

@@ -59,7 +59,7 @@ impl Bug {
     }
 }
 
-const ALL: &[usize] = &[0, 1, 2];
+pub(super) const ALL: &[usize] = &[0, 1, 2];
 const ALWAYS: Range<u64> = 0..u64::MAX;
 
 /// Moves the instances of a gRPC list to a field that no client reads.

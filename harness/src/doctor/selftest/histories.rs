@@ -28,7 +28,7 @@ const RUNS_PER_CORE: u32 = 3;
 
 /// A part of the scenario's load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Part {
+pub(super) enum Part {
     Instances,
     Probe,
     Registers,
@@ -66,7 +66,7 @@ impl Part {
     }
 
     /// The scenario with this part of its load, and with the checks of that part.
-    fn scenario(self) -> Result<Scenario> {
+    pub(super) fn scenario(self) -> Result<Scenario> {
         let mut scenario = Scenario::parse("selftest", include_str!("scenario.toml"))?;
         scenario.hold.checks.retain(|it| Check::of_name(it).map(Self::judged_by) == Some(self));
         let (whole, load) = (scenario.load.clone(), &mut scenario.load);
@@ -120,9 +120,20 @@ async fn of_run(
     options: &LaunchOptions,
 ) -> Result<Vec<Complaint>> {
     let (mut cluster, _relays) = behind_relays(cluster, "3xtandem", protocol, bug, LATENCY).await?;
+    play(&mut cluster, &part.scenario()?, part, number, options).await
+}
+
+/// Runs a scenario, and returns the complaints of the checks of a part.
+pub(super) async fn play(
+    cluster: &mut Cluster,
+    scenario: &Scenario,
+    part: Part,
+    number: usize,
+    options: &LaunchOptions,
+) -> Result<Vec<Complaint>> {
     let stop = CancellationToken::new();
     let context = Context { tag: format!("bug{number}"), seed: 1, options, stop: &stop, progress: &Silent };
-    let (events, _) = scenario::run(&mut cluster, &part.scenario()?, context, scenario::Attendants::default()).await?;
+    let (events, _) = scenario::run(cluster, scenario, context, scenario::Attendants::default()).await?;
     let judgement = judge(&events).context("the history has no beginning")?;
     let unready = judgement.unready.iter().map(|it| Complaint { by: None, says: it.clone() });
     let findings = judgement.findings.iter().filter(|it| part.is_for(it.check)).filter_map(|it| {

@@ -5,7 +5,7 @@
 //! and over gRPC, unless [`untried`] gives a reason.
 //!
 //! - `bugs`: the table of bugs; `operations`: the messages that they affect; `relay`: gives a node a bug
-//! - `histories`: the checks of fault scenarios; `answers`: conformance, expectations and the baseline; `costs`:
+//! - `histories`, `partitions`: the checks of fault scenarios; `answers`: conformance, expectations and the baseline; `costs`:
 //!   processor time
 
 mod answers;
@@ -13,6 +13,7 @@ pub(crate) mod bugs;
 mod costs;
 mod histories;
 mod operations;
+mod partitions;
 mod relay;
 
 use std::path::Path;
@@ -21,7 +22,7 @@ use anyhow::{Result, ensure};
 
 use crate::client::Protocol;
 use crate::cluster::reference::FIRST_VERSION;
-use crate::cluster::{Cluster, LaunchOptions, launch};
+use crate::cluster::{Cluster, LaunchOptions, launch, network};
 use crate::compare::record::Record;
 use bugs::{BUGS, Bug, By};
 
@@ -74,7 +75,13 @@ pub async fn run(compat: &Path, options: &LaunchOptions, only: &str) -> Result<V
     for protocol in PROTOCOLS {
         let bugs: Vec<_> = chosen(only).filter(|it| it.obstacle(protocol).is_none()).collect();
         if !bugs.is_empty() {
-            trials.extend(run_over(protocol, &bugs, &node, compat, options).await?);
+            let mut over = run_over(protocol, &bugs, &node, compat, options).await?;
+            let of_majority = Vec::from_iter(of_partitions(only));
+            if !of_majority.is_empty() && network::check().is_ok() {
+                options.progress.status(&format!("{}: running the bugs during partitions", protocol.name()));
+                add(&mut over, &of_majority, partitions::complaints(protocol, options).await?);
+            }
+            trials.extend(over);
         }
     }
     node.shutdown().await?;
@@ -84,7 +91,13 @@ pub async fn run(compat: &Path, options: &LaunchOptions, only: &str) -> Result<V
 /// The bugs that [`run`] leaves out in a protocol, each with the reason.
 pub fn untried(only: &str) -> Vec<(Protocol, &'static Bug, &'static str)> {
     let over = |protocol| chosen(only).filter_map(move |bug| Some((protocol, bug, bug.obstacle(protocol)?)));
-    PROTOCOLS.into_iter().flat_map(over).collect()
+    let of_partitions = of_partitions(only).filter(|_| network::check().is_err());
+    let without_network = of_partitions.flat_map(|bug| PROTOCOLS.map(|it| (it, bug, "it needs network namespaces")));
+    PROTOCOLS.into_iter().flat_map(over).chain(without_network).collect()
+}
+
+fn of_partitions(only: &str) -> impl Iterator<Item = &'static Bug> {
+    partitions::BUGS.iter().map(|(bug, _)| bug).filter(move |it| it.by.to_string().contains(only))
 }
 
 fn chosen(only: &str) -> impl Iterator<Item = &'static Bug> {

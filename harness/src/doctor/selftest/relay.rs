@@ -7,10 +7,11 @@ mod grpc;
 mod http;
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -88,13 +89,45 @@ pub(super) async fn behind_relays(
     let access = Arc::new(Access::new(Api { protocol, ..cluster.access().api().clone() }));
     let (mut nodes, mut relays) = (Vec::new(), Relays::new());
     for (position, node) in cluster.nodes.iter().enumerate() {
-        let (for_http, for_grpc) = listeners().await?;
-        nodes.push(Node { address: for_http.local_addr()?.to_string(), access: access.clone(), ..node.clone() });
-        let bug_over = |wanted| bug.filter(|it| protocol == wanted && it.nodes.contains(&position));
-        relays.spawn(Relay::<http::Http>::new(node, bug_over(Protocol::V1), latency).accept(for_http));
-        relays.spawn(Relay::<grpc::Grpc>::new(node, bug_over(Protocol::Grpc), latency).accept(for_grpc));
+        let mut node = Node { access: access.clone(), ..node.clone() };
+        let bug = bug.filter(|it| it.nodes.contains(&position));
+        divert(&mut node, listeners().await?, bug, latency, &mut relays)?;
+        nodes.push(node);
     }
     Ok((Cluster::of_running(name, nodes)?, relays))
+}
+
+/// Puts a relay before every node of a cluster in a network of its own, which can still take faults. A relay has the ports of
+/// its node, at an address in `127.0.NUMBER.0/24`.
+///
+/// # Errors
+/// When a port cannot be opened.
+pub(super) async fn in_place(cluster: &mut Cluster, number: u8, bug: Option<&'static Bug>) -> Result<Relays> {
+    let mut relays = Relays::new();
+    for (position, node) in cluster.nodes.iter_mut().enumerate() {
+        let port = node.address.parse::<SocketAddr>()?.port();
+        let address = format!("127.0.{number}.{}:{port}", position + 1);
+        let for_grpc = TcpListener::bind(address_of(&address).context("there is no gRPC port")?).await?;
+        let bug = bug.filter(|it| it.nodes.contains(&position));
+        divert(node, (TcpListener::bind(address).await?, for_grpc), bug, Duration::ZERO, &mut relays)?;
+    }
+    Ok(relays)
+}
+
+/// Relays the connections of these listeners to a node, and gives the node their address.
+fn divert(
+    node: &mut Node,
+    (for_http, for_grpc): (TcpListener, TcpListener),
+    bug: Option<&'static Bug>,
+    latency: Duration,
+    relays: &mut Relays,
+) -> Result<()> {
+    let address = for_http.local_addr()?.to_string();
+    let bug_over = |protocol| bug.filter(|_| node.access.api().protocol == protocol);
+    relays.spawn(Relay::<http::Http>::new(node, bug_over(Protocol::V1), latency).accept(for_http));
+    relays.spawn(Relay::<grpc::Grpc>::new(node, bug_over(Protocol::Grpc), latency).accept(for_grpc));
+    node.address = address;
+    Ok(())
 }
 
 /// Opens an HTTP port, and the gRPC port that clients derive from it.

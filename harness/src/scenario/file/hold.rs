@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Seconds;
 use crate::check::{Check, FURTHER_NAMES, MUTUAL_EXCLUSION, NO_LOST_SETTING, NO_STALE_LIST};
+use crate::cluster::NodeKind;
 use crate::spelling;
 
 /// Names of the checks.
@@ -29,6 +30,18 @@ pub(crate) enum Shape {
     Nacos,
     /// Tandem and other nodes.
     Mixed,
+}
+
+impl Shape {
+    /// The shape of a cluster whose nodes have these kinds.
+    pub(crate) fn of<'a>(kinds: impl Iterator<Item = &'a str>) -> Self {
+        let (tandem, others): (Vec<_>, Vec<_>) = kinds.partition(|kind| *kind == NodeKind::Tandem.name());
+        match (tandem.len(), others.len()) {
+            (0, _) => Self::Nacos,
+            (_, 0) => Self::Tandem,
+            _ => Self::Mixed,
+        }
+    }
 }
 
 impl fmt::Display for Shape {
