@@ -137,7 +137,7 @@ pub fn exchange<'a>(address: &'a str, request: &'a Request, limits: &'a Limits) 
     Box::pin(exchange_once(address, None, request, limits))
 }
 
-/// As [`exchange`], with the TLS of an access, and with its token unless the request has credentials in its headers.
+/// As [`exchange`], with the TLS and the rate limit of an access, and with its token unless the request has credentials in its headers.
 ///
 /// # Errors
 /// As there, and when the login fails.
@@ -148,6 +148,7 @@ pub fn exchange_by<'a>(
     limits: &'a Limits,
 ) -> Exchange<'a, Response, WireError> {
     Box::pin(async move {
+        access.await_turn().await;
         if values(&request.headers, AUTHORIZATION).next().is_none() {
             request.headers.extend(bearer(address, access).await?.map(|value| (AUTHORIZATION.to_owned(), value)));
         }

@@ -13,6 +13,7 @@ use crate::client::{Credentials, Protocol};
 use crate::cluster::TargetSpec;
 use crate::cluster::access::AccessOptions;
 use crate::cluster::secrets::UserInfo;
+use crate::cluster::users::{GENTLE_RATE, sign_of_use};
 
 /// The variable with the password. Other users of a host can see a command line.
 const PASSWORD_VARIABLE: &str = "NACOS_PASSWORD";
@@ -45,8 +46,12 @@ pub(super) struct AccessArgs {
     #[arg(long, value_name = "ID", value_parser = namespace)]
     namespace: Option<String>,
     /// Most requests per second to a cluster, set-up and polling included; load then runs only at its fixed rate
+    /// [default: 200 if a target holds data or has clients]
     #[arg(long, value_name = "RATE", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_rate: Option<u32>,
+    /// Do not spare a cluster that holds data or has clients
+    #[arg(long, conflicts_with = "max_rate")]
+    full_speed: bool,
 }
 
 /// The protocols on the command line.
@@ -79,6 +84,25 @@ impl AccessArgs {
         let mut options = self.login.options(targets)?;
         (options.namespace, options.rate_max) = (self.namespace.clone(), self.max_rate);
         Ok(options)
+    }
+
+    /// Limits the rate if somebody uses one of the targets, unless the user has chosen a rate.
+    ///
+    /// # Errors
+    /// When a running target does not answer.
+    pub(super) async fn spare_users(&mut self, targets: &[TargetSpec]) -> Result<()> {
+        if self.full_speed || self.max_rate.is_some() {
+            return Ok(());
+        }
+        let options = self.options(targets)?;
+        for target in targets {
+            if let Some(sign) = sign_of_use(target, &options).await? {
+                eprintln!("{sign}, so --max-rate is {GENTLE_RATE}; --full-speed lifts that");
+                self.max_rate = Some(GENTLE_RATE);
+                break;
+            }
+        }
+        Ok(())
     }
 }
 

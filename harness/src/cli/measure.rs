@@ -94,7 +94,7 @@ pub(super) struct RunArgs {
     #[command(flatten)]
     pub(super) launch: LaunchArgs,
     #[command(flatten)]
-    access: AccessArgs,
+    pub(super) access: AccessArgs,
     #[command(flatten)]
     pub(super) kubernetes: KubernetesArgs,
 }
@@ -197,11 +197,12 @@ pub(super) async fn run(args: MeasureArgs, profile: Profile, held: impl FnOnce(&
 }
 
 /// Checks the targets, and plans the run of a profile.
-pub(super) async fn prepare(args: MeasureArgs, profile: Profile) -> Result<Begun> {
+pub(super) async fn prepare(mut args: MeasureArgs, profile: Profile) -> Result<Begun> {
     for target in &args.targets {
         // Checked first: an unknown version must not end the run halfway.
         check_versions(target, &args.run.launch_options()).await?;
     }
+    args.run.access.spare_users(&args.targets).await?;
     let asked = args.run.protocol;
     let mut begun = begin(args.targets, args.run, profile)?;
     begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);

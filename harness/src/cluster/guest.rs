@@ -38,6 +38,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Statuses of a path that the server does not have.
 const ABSENT: [u16; 4] = [404, 405, 410, 501];
 
+const NAMESPACES: [&str; 2] = ["/v1/console/namespaces", "/v3/admin/core/namespace/list"];
+const CONFIGS: [&str; 2] = ["/v1/cs/configs", "/v3/admin/cs/config/list"];
+
+/// Where Tandem lists the namespaces with data, also those that nobody has created.
+pub(crate) const NAMESPACES_IN_USE: &str = "/v1/core/ops/tandem/namespaces";
+
 /// The kinds of data, in the order of their removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -115,19 +121,43 @@ impl Guest {
     /// # Errors
     /// When the node does not answer, or lets this user list no services.
     pub(crate) async fn everything(&self, namespaces: &BTreeSet<String>) -> Result<BTreeSet<Item>> {
-        let listed = self.either(Method::GET, ["/v1/console/namespaces", "/v3/admin/core/namespace/list"], &[]).await?;
-        let mut items = BTreeSet::new();
-        for it in
-            listed.1.as_array().into_iter().flatten().filter(|it| !matches!(text(it, &["namespace"]), "" | "public"))
-        {
-            let (namespace, name) = (text(it, &["namespace"]).to_owned(), text(it, &["namespaceShowName"]).to_owned());
-            items.insert(Item { sort: Sort::Namespace, namespace, group: String::new(), name });
-        }
-        let named = items.iter().map(|it| it.namespace.clone());
-        for namespace in named.chain(namespaces.iter().cloned()).chain([String::new()]).collect::<BTreeSet<_>>() {
-            items.extend(self.in_namespace(&namespace, "").await?);
+        let mut items = self.named_namespaces().await?;
+        for namespace in self.namespaces().await?.union(namespaces) {
+            items.extend(self.in_namespace(namespace, "").await?);
         }
         Ok(items)
+    }
+
+    async fn named_namespaces(&self) -> Result<BTreeSet<Item>> {
+        let (_, listed) = self.read(NAMESPACES, &[]).await?;
+        let item = |it: &Value| Item {
+            sort: Sort::Namespace,
+            namespace: text(it, &["namespace"]).to_owned(),
+            group: String::new(),
+            name: text(it, &["namespaceShowName"]).to_owned(),
+        };
+        let items = listed.as_array().into_iter().flatten().map(item);
+        Ok(items.filter(|it| !matches!(it.namespace.as_str(), "" | "public")).collect())
+    }
+
+    /// The ids of all namespaces that the node tells of, with the default one.
+    pub(super) async fn namespaces(&self) -> Result<BTreeSet<String>> {
+        let named = self.named_namespaces().await?.into_iter().map(|it| it.namespace);
+        let (_, in_use) = self.ask(Method::GET, NAMESPACES_IN_USE, &[]).await?;
+        let in_use = in_use.as_array().into_iter().flatten().filter_map(Value::as_str).filter(|it| *it != "public");
+        Ok(named.chain(in_use.map(str::to_owned)).chain([String::new()]).collect())
+    }
+
+    /// The status of a search for all configurations of a namespace, and their number.
+    pub(super) async fn count_configs(&self, namespace: &str) -> Result<(u16, u64)> {
+        let params = [&search(namespace, "")[..], &[("pageNo", "1"), ("pageSize", "1")]].concat();
+        let (status, page) = self.read(CONFIGS, &params).await?;
+        Ok((status, page["totalCount"].as_u64().unwrap_or_default()))
+    }
+
+    /// Reads the first of two paths that the server has.
+    pub(super) async fn read(&self, paths: [&str; 2], params: &Params<'_>) -> Result<(u16, Value)> {
+        self.either(Method::GET, paths, params).await
     }
 
     /// The services of a namespace, and its configurations whose data id fits a pattern such as `t*`.
@@ -151,15 +181,7 @@ impl Guest {
             ensure!(status != 403, "{} answers 403 to a list of services: it requires credentials", self.0.address());
             items.extend(names.iter().filter_map(Value::as_str).map(|name| item(Sort::Service, GROUP, name)));
         }
-        let params = [
-            ("search", "blur"),
-            ("dataId", data_ids),
-            ("group", ""),
-            ("groupName", ""),
-            ("tenant", namespace),
-            ("namespaceId", namespace),
-        ];
-        let (_, configs) = self.pages(["/v1/cs/configs", "/v3/admin/cs/config/list"], &params).await?;
+        let (_, configs) = self.pages(CONFIGS, &search(namespace, data_ids)).await?;
         items.extend(
             configs.iter().map(|it| item(Sort::Config, text(it, &["group", "groupName"]), text(it, &["dataId"]))),
         );
@@ -275,6 +297,18 @@ impl Guest {
             serde_json::from_slice(&reply.body).ok().filter(|_| reply.status == 200).unwrap_or_default();
         Ok((reply.status, answer.get_mut("data").map(Value::take).unwrap_or(answer)))
     }
+}
+
+/// The parameters of a search for configurations, under the names of both APIs.
+fn search<'a>(namespace: &'a str, data_ids: &'a str) -> [(&'static str, &'a str); 6] {
+    [
+        ("search", "blur"),
+        ("dataId", data_ids),
+        ("group", ""),
+        ("groupName", ""),
+        ("tenant", namespace),
+        ("namespaceId", namespace),
+    ]
 }
 
 /// The id of a namespace for the naming module.

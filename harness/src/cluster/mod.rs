@@ -5,7 +5,7 @@
 //!
 //! - [`spec`]: the grammar; `options`: launch options; [`launch()`]: starts a cluster from both
 //! - `remote`: clusters that run already; `access`: protocol and credentials; `guest`: finds and removes the
-//!   harness' data at a cluster that lives on; `secrets`: keeps passwords of a command line out of all output
+//!   harness' data at a cluster that lives on; `users`: whether others use it; `secrets`: keeps passwords of a command line out of all output
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
 //! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database
@@ -63,6 +63,7 @@ pub(crate) mod setup;
 pub mod spec;
 mod swap;
 mod tandem;
+pub(crate) mod users;
 mod wait;
 
 pub(crate) use hang::HangWatch;
@@ -79,6 +80,7 @@ pub use reference::cache_dir;
 pub(crate) use remote::remote_node;
 pub(crate) use runtime::Capability;
 pub use spec::TargetSpec;
+pub(crate) use tandem::server_program;
 
 use crate::client::{Access, NacosClient};
 use crate::cluster::guard::Guard;

@@ -17,6 +17,7 @@ use percent_encoding::percent_decode_str;
 use regex::Regex;
 
 use super::case::Case;
+use super::place::repeat;
 use super::raw::Step;
 
 /// Parameters that name a service or a configuration.
@@ -55,7 +56,7 @@ fn values(case: &Case, names: &[&str]) -> BTreeSet<String> {
 
 /// The services and configurations that a case names, without their groups.
 pub(super) fn names(case: &Case) -> BTreeSet<String> {
-    let bare = |name: &String| name.split("@@").nth(1).unwrap_or(name).trim().to_owned();
+    let bare = |name: &String| repeat(name.split("@@").nth(1).unwrap_or(name).trim().to_owned());
     values(case, &NAMES).iter().map(bare).filter(|it| !it.is_empty()).collect()
 }
 
@@ -81,11 +82,11 @@ pub(super) fn withheld(cases: &[Case], taken: &BTreeSet<&str>) -> BTreeMap<Strin
         let (names, is_read) = (names(case), matches!(case.method.as_str(), "GET" | "HEAD" | "OPTIONS"));
         let reads_import = is_read && imported.contains(&case.area) && names.is_disjoint(&written);
         let reason = if !is_confined(case) {
-            "concerns more than its own data, and the server holds other data; --all-cases sends it"
+            "concerns more than its own data, and the server is in use; --all-cases sends it"
         } else if names.iter().any(|it| taken.contains(it.as_str())) {
             "names a service or configuration that the server has; --all-cases sends it"
         } else if !names.is_disjoint(&missed) || switched.contains(&case.area) || reads_import {
-            "builds on a case that was not sent, because the server holds other data; --all-cases sends it"
+            "builds on a case that was not sent, because the server is in use; --all-cases sends it"
         } else {
             written.extend(names.into_iter().filter(|_| !is_read));
             continue;

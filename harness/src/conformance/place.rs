@@ -113,7 +113,7 @@ impl Place {
 }
 
 /// Expands `{repeat:x:600}` to 600 times `x`, up to 4 MB.
-fn repeat(mut text: String) -> String {
+pub(super) fn repeat(mut text: String) -> String {
     while let Some(start) = text.find("{repeat:") {
         let Some(end) = text.get(start..).and_then(|rest| rest.find('}')).map(|i| start + i) else { break };
         let inner = text.get(start + "{repeat:".len()..end).unwrap_or_default();

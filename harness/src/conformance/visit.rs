@@ -82,10 +82,10 @@ impl Visit {
         self.notes.items.len()
     }
 
-    /// The ids of the cases that could harm the server's data, with the reasons; none at a server without data.
+    /// The ids of the cases that could harm the server's data, with the reasons.
     pub(crate) fn withheld(&self, cases: &[Case]) -> BTreeMap<String, &'static str> {
         let taken = self.notes.items.iter().filter(|it| it.sort != Sort::Namespace).map(|it| it.name.as_str());
-        if self.found() == 0 { BTreeMap::new() } else { confined::withheld(cases, &taken.collect()) }
+        confined::withheld(cases, &taken.collect())
     }
 
     /// Puts the switches back, and removes what the cases made.

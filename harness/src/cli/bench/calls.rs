@@ -45,6 +45,6 @@ pub(super) async fn run(args: CallsArgs) -> anyhow::Result<ExitCode> {
     let plan = args.kinds.iter().map(|calls| Planned::new(Load(*calls, plan), args.duration + SET_UP)).collect();
     let begun = measure::prepare(args.measure, Profile::of("calls", args.rounds as usize, plan)).await?;
     let is_limited = begun.parts.options.access.rate_max.is_some();
-    anyhow::ensure!(!is_limited, "bench calls runs at full speed; with --max-rate, use bench load");
+    anyhow::ensure!(!is_limited, "bench calls runs at full speed; for a limited rate, use bench load");
     begun.run(|_| true).await
 }

@@ -7,12 +7,13 @@ use anyhow::{Result, ensure};
 
 use crate::cli::clean::sentence;
 use crate::client::text::visible;
+use crate::cluster::users::sign_of_use;
 use crate::cluster::{LaunchOptions, TargetSpec, launch};
 use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
 use crate::conformance::runner::Withheld;
 use crate::conformance::visit::Visit;
 
-/// What a command may do at a server that holds data.
+/// What a command may do at a server that holds data or has clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::cli) enum AtUsed {
     /// Everything.
@@ -62,14 +63,13 @@ async fn begin(
         for folder in ALL_SEQUENCES.map(|it| compat.join("cases").join(it)).iter().filter(|it| it.is_dir()) {
             cases.extend(CaseSet::load(folder)?.cases);
         }
+        let sign = sign_of_use(target, &options.access).await?;
         let visit = Visit::begin(&launch(target, options).await?.nodes, &cases).await?;
         let (found, left_out) = (visit.found(), visit.withheld(&cases));
         visits.push((target.to_string(), visit));
-        if found == 0 || at_used == AtUsed::All {
-            continue;
-        }
-        let holds = format!("{target} holds {found} services, configurations and namespaces");
-        ensure!(at_used == AtUsed::Confined, "{holds}, and this run would disturb their users; --all-cases allows it");
+        let counted = (found > 0).then(|| format!("{target} holds {found} services, configurations and namespaces"));
+        let Some(holds) = counted.or(sign).filter(|_| at_used != AtUsed::All) else { continue };
+        ensure!(at_used == AtUsed::Confined, "{holds}, and this run would disturb its users; --all-cases allows it");
         options.progress.line(&format!("{holds}, so it gets only the cases that concern their own data"));
         withheld.insert(target.to_string(), left_out);
     }
