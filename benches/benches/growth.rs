@@ -149,8 +149,13 @@ fn stored_data(program: &Path, home: &[PathBuf], scale: usize) -> Result<Figures
             String::new(),
             "c0",
         ),
-        ("list users, ms", format!("GET /v1/auth/users?{page}&{admin}"), String::new(), "u1"),
-        ("list permissions, ms", format!("GET /v1/auth/permissions?{page}&{admin}"), String::new(), "staff"),
+        ("list users, ms", format!("GET /v1/auth/users?search=accurate&{page}&{admin}"), String::new(), "u1"),
+        (
+            "list permissions, ms",
+            format!("GET /v1/auth/permissions?search=accurate&{page}&{admin}"),
+            String::new(),
+            "staff",
+        ),
         ("log in, ms", "POST /v1/auth/login".to_owned(), "username=u{n}&password=nacos".to_owned(), "accessToken"),
         (
             "publish, ms",

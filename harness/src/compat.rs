@@ -17,7 +17,7 @@ static FOLDERS: [(&str, Dir<'_>); 2] = [
 
 /// The single files that they read.
 const FILES: [(&str, &str); 2] = [
-    ("DIFFERENCES.md", include_str!("../compat/DIFFERENCES.md")),
+    ("differences.toml", include_str!("../compat/differences.toml")),
     ("expectations.toml", include_str!("../compat/expectations.toml")),
 ];
 

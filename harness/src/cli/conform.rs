@@ -21,28 +21,30 @@ use super::repeat::Repeat;
 use crate::cluster::options::COMPAT;
 use crate::cluster::reference::{DEFAULT_VERSION, FIRST_VERSION};
 use crate::cluster::spec::Kind;
+use crate::cluster::users::GENTLE_RATE;
 use crate::cluster::{LaunchOptions, TargetSpec, interrupted, remote};
 use crate::compare::record::Record;
 use crate::compat;
 use crate::conformance::case::{CaseSet, GRPC, GRPC_REFERENCES, Topology, sequences_of};
 use crate::conformance::clients::sdk::Sdk;
-use crate::conformance::difference::is_known;
+use crate::conformance::difference::{is_known, is_open};
 use crate::conformance::hole;
 use crate::conformance::members::session::MixedSession;
 use crate::conformance::runner;
-use crate::conformance::session::{Outcome as Verdicts, Session};
+use crate::conformance::session::{LIVE_REFERENCE, Outcome as Verdicts, Session};
+use crate::conformance::verdict::NO_EXPECTATION;
 use crate::doctor::is_reference_required;
 use crate::report;
-use crate::results::{CaseResult, Conformance, Counts, Level, Outcome, Skipped};
+use crate::results::{CaseResult, Conformance, Counts, Examination, Level, Outcome, Skipped};
 use crate::spelling;
 
 /// Compare every recorded API request with real Nacos, byte by byte.
 ///
-/// Exits with 1 when an answer differs and the difference is not listed as intended. Real Nacos of another version than
+/// Exits with 1 when an answer differs and the difference is not listed, and with 2 when a case could not be judged. Real Nacos of another version than
 /// `--as` shows what an upgrade breaks, and does not affect the exit code.
 ///
-/// A running server gets its switches back, and the data of the cases is removed. If it holds other data, it gets only the
-/// cases that concern their own services and configurations.
+/// A running server gets its switches back, and the data of the cases is removed. If it holds data or has clients, it gets
+/// only the cases that concern their own services and configurations, at a gentle rate.
 #[derive(Debug, Args)]
 pub(super) struct Conform {
     /// Servers to judge, without a count. For example tandem, nacos@1.3.0, http://host:8848
@@ -54,6 +56,8 @@ pub(super) struct Conform {
     stated_version: Option<String>,
     #[arg(skip)]
     version: String,
+    #[arg(skip)]
+    rate_max: Option<u32>,
     /// Topology: one server, a cluster of three, both, or one target between two real nodes
     #[arg(long, value_enum, default_value_t = Shape::Standalone)]
     topology: Shape,
@@ -138,7 +142,9 @@ impl Conform {
 
     /// How servers are started, and how running ones are reached.
     fn options(&self) -> Result<LaunchOptions> {
-        Ok(LaunchOptions { access: self.login.options(&self.targets)?, ..self.launch.options() })
+        let mut access = self.login.options(&self.targets)?;
+        access.rate_max = self.rate_max;
+        Ok(LaunchOptions { access, ..self.launch.options() })
     }
 
     /// The reference of the generation that the first running server says it is of.
@@ -183,7 +189,8 @@ pub(super) async fn run(mut args: Conform) -> Result<ExitCode> {
     guest::guarded((&targets, &compat, &options), at_used, async |withheld| judge(args, withheld).await).await
 }
 
-async fn judge(args: Conform, withheld: runner::Withheld) -> Result<ExitCode> {
+async fn judge(mut args: Conform, withheld: runner::Withheld) -> Result<ExitCode> {
+    args.rate_max = (!withheld.is_empty()).then_some(GENTLE_RATE);
     if !args.clients.is_empty() {
         return clients::run(&args, &args.clients).await;
     }
@@ -307,9 +314,6 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
     if let Some(out) = args.out.as_ref().filter(|_| !args.json) {
         say!("results and report: {}", out.display());
     }
-    if let Some(reason) = nothing_judged(verdicts) {
-        bail!("nothing was judged: {reason}");
-    }
     let differs = differs(&verdicts.conformance, args.level);
     if let Some(case) = differs.filter(|_| !args.json && args.clients.is_empty() && args.topology == Shape::Standalone)
     {
@@ -317,25 +321,32 @@ fn finish(args: &Conform, verdicts: &Verdicts, mut record: Record) -> Result<Exi
         let line = Repeat::of_this_run().without_option("--area").without_option("--case");
         say!("repeat the first difference: {}", line.with(&["--case", id]));
     }
-    Ok(ExitCode::from(u8::from(differs.is_some())))
-}
-
-/// Why there is no verdict at all, if so: a run of skips is not a run without differences.
-fn nothing_judged(verdicts: &Verdicts) -> Option<&str> {
-    let cases = &verdicts.conformance.cases;
-    if cases.iter().any(|case| case.outcome != Outcome::Skip) {
-        return None;
+    let examination = examination(verdicts);
+    match examination.outcome(u64::from(differs.is_some())) {
+        Outcome::Error => bail!("there is no verdict: {}", examination.gaps().join("; ")),
+        outcome => Ok(ExitCode::from(u8::from(outcome == Outcome::Fail))),
     }
-    let skipped = verdicts.skipped.first().map(|it| it.reason.as_str());
-    Some(skipped.or(cases.first().map(|case| case.reason.as_str())).unwrap_or("no case applies"))
 }
 
-/// The first answer that differs at that level and not on purpose, at a target that is held to the reference.
+/// A case that a server must not get is exempt. A server or client that did not start leaves its cases unknown.
+fn examination(verdicts: &Verdicts) -> Examination {
+    let mut examination = Examination::default();
+    let (skipped, judged): (Vec<_>, Vec<_>) =
+        verdicts.conformance.cases.iter().partition(|it| it.outcome == Outcome::Skip);
+    let (unknown, exempt): (Vec<&CaseResult>, Vec<_>) = skipped.into_iter().partition(|it| it.reason == NO_EXPECTATION);
+    examination.examine(judged.len());
+    exempt.iter().for_each(|it| examination.exempt(1, &it.reason));
+    examination
+        .unknown
+        .extend(unknown.first().map(|it| format!("{} and {} more: {NO_EXPECTATION}", it.id, unknown.len() - 1)));
+    let missed = verdicts.skipped.iter().filter(|it| !it.what.starts_with(LIVE_REFERENCE));
+    examination.unknown.extend(missed.map(|it| format!("{}: {}", it.what, it.reason)));
+    examination
+}
+
+/// The first answer that is unexplained at that level, at a target that is held to the reference.
 fn differs(conformance: &Conformance, level: Level) -> Option<&CaseResult> {
-    conformance.cases.iter().find(|case| {
-        let is_open = matches!(case.outcome, Outcome::Fail | Outcome::Error) && !case.is_alike(level);
-        is_open && !conformance.informative.contains(&case.target)
-    })
+    conformance.cases.iter().find(|case| is_open(case, level) && !conformance.informative.contains(&case.target))
 }
 
 /// A version without recordings has nothing to hold a target to.
@@ -420,7 +431,8 @@ fn print(verdicts: &Verdicts, verbose: bool, level: Level) {
     }
     report::clients_text(&verdicts.clients).iter().for_each(|it| say!("{it}"));
     for case in &verdicts.conformance.cases {
-        if verbose && case.outcome != Outcome::Pass && !(case.outcome == Outcome::Fail && case.is_alike(level)) {
+        let is_alike = case.outcome == Outcome::Pass || case.outcome == Outcome::Fail && case.is_alike(level);
+        if verbose && (!is_alike || is_open(case, level)) {
             say!("{:?} {} {} {}: {}", case.outcome, case.target, case.id, case.request, case.reason);
         }
     }
@@ -456,9 +468,8 @@ fn summary(target: &str, conformance: &Conformance, level: Level) -> String {
     let covered = report::coverage_of(target, Some(conformance), &[]);
     let cases = conformance.cases.iter().filter(|case| case.target == target);
     let kept = cases.clone().filter(|case| case.outcome == Outcome::Kept).count();
-    let open = cases.filter(|case| matches!(case.outcome, Outcome::Fail | Outcome::Error) && !case.is_alike(level));
-    let (known, unexplained): (Vec<_>, Vec<_>) = open.partition(|case| is_known(case));
-    let (known, unexplained) = (known.len(), unexplained.len());
+    let known = cases.clone().filter(|case| is_known(case) && !case.is_alike(level)).count();
+    let unexplained = cases.filter(|case| is_open(case, level)).count();
     let known = if known == 0 { String::new() } else { format!("{known} known shortcomings, ") };
     format!("  {}; {kept} kept differences, {known}{unexplained} unexplained", report::coverage_text(&covered))
 }

@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 use tandem_text::Text;
 
-use crate::conformance::difference::is_known;
+use crate::conformance::difference::is_open;
 use crate::results::{Agreement, CaseResult, Level, Outcome, Results};
 use crate::spelling;
 
@@ -268,8 +268,7 @@ impl Cases {
 
     /// Those that differ, neither on purpose as said nor as a known shortcoming.
     fn unexplained<'a>(&'a self, results: &'a Results) -> impl Iterator<Item = &'a CaseResult> {
-        let is_open = |case: &&CaseResult| matches!(case.outcome, Outcome::Fail | Outcome::Error);
-        self.tried(results).filter(is_open).filter(|case| !case.is_alike(self.level) && !is_known(case))
+        self.tried(results).filter(|case| is_open(case, self.level))
     }
 }
 

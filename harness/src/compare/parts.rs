@@ -15,7 +15,7 @@ use crate::conformance::session::{Outcome, Session, subject_kinds};
 pub(crate) struct Parts {
     /// How targets are launched.
     pub options: LaunchOptions,
-    /// Folder with `cases`, `recordings` and `DIFFERENCES.md`.
+    /// Folder with `cases`, `recordings` and `differences.toml`.
     pub compat: PathBuf,
 }
 

@@ -1,30 +1,73 @@
-//! Reads known differences from the tables of `compat/DIFFERENCES.md`.
+//! The expected differences of Tandem, from `compat/differences.toml`.
 //!
-//! The column `cases` of a table names the affected cases, separated by commas (`A001`, in a cluster `A001@cluster`).
-//! The first cell of a row is the id of the difference. The heading above a table decides the kind of its differences.
-//! Rows under "Kept on purpose" are deliberate: the case itself defines the required answer ([`super::kept`]). All
-//! other rows are known shortcomings: the case fails and gets a tag.
+//! A row names its cases as `A001`, in a cluster as `A001@cluster`, and beside a later version as `A001@2.3.2`. Where a
+//! deliberate difference has no version, the case itself defines the required answer ([`super::kept`]).
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
+use serde::Deserialize;
 
-use crate::results::{CaseResult, Outcome};
+use super::case::{Case, Topology, read_file};
+use crate::results::{CaseResult, Level, Outcome};
+
+#[cfg(test)]
+mod page;
+
+/// The file in the folder `compat`.
+pub(crate) const FILE: &str = "differences.toml";
 
 /// Tag of a failed case with a known shortcoming.
 pub(crate) const KNOWN: &str = "known-difference";
 
+/// Tag of a case that contradicts the list, whatever the level of the comparison.
+const UNLISTED: &str = "not-as-listed";
+
 /// Tag of a case whose request the reference refuses. A server that refuses everything is right there, too.
 pub(crate) const REFUSED: &str = "refused";
 
-/// Whether a failed case has a known shortcoming. Other failures are unexplained.
+/// The row for what need not match a later version: wording, the order of fields, and the headers of an error.
+const WORDING: &str = "N18";
+
+/// Whether a failed case has a known shortcoming.
 pub(crate) fn is_known(case: &CaseResult) -> bool {
-    case.outcome == Outcome::Fail && case.tags.iter().any(|tag| tag == KNOWN)
+    case.outcome == Outcome::Fail && has_tag(case, KNOWN)
 }
 
-/// Name of the column with cases.
-const CASES: &str = "cases";
+/// Whether a case is unexplained: it differs at this level and no row says so, or it contradicts the list.
+pub(crate) fn is_open(case: &CaseResult, level: Level) -> bool {
+    let has_failed = matches!(case.outcome, Outcome::Fail | Outcome::Error);
+    has_failed && (has_tag(case, UNLISTED) || !case.is_alike(level) && !is_known(case))
+}
+
+fn has_tag(case: &CaseResult, tag: &str) -> bool {
+    case.tags.iter().any(|it| it == tag)
+}
+
+/// The file. The texts that only its page shows are read by the test that writes the page.
+#[derive(Debug, Default, Deserialize)]
+struct File {
+    #[serde(default, rename = "section")]
+    sections: Vec<Section>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Section {
+    /// Present where the differences are deliberate.
+    kept: Option<toml::Table>,
+    #[serde(rename = "row")]
+    rows: Vec<Row>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Row {
+    id: String,
+    /// What Tandem does.
+    tandem: String,
+    #[serde(default)]
+    cases: Vec<String>,
+}
 
 /// Differences by the id of the result.
 #[derive(Debug, Clone, Default)]
@@ -44,51 +87,46 @@ pub(crate) struct Difference {
     pub reason: String,
 }
 
+impl Difference {
+    /// Gives this reason to a result that differs.
+    pub(super) fn explain(&self, result: &mut CaseResult) {
+        if self.kept {
+            result.outcome = Outcome::Kept;
+        } else {
+            result.tags.push(KNOWN.to_owned());
+        }
+        result.difference = Some(self.row.clone());
+        result.reason = format!("{} ({})", self.reason, result.reason);
+    }
+
+    /// Fails a result that no longer shows this difference.
+    pub(super) fn miss(&self, result: &mut CaseResult) {
+        result.outcome = Outcome::Fail;
+        result.tags.push(UNLISTED.to_owned());
+        result.difference = Some(self.row.clone());
+        result.reason = format!("{} names this case, and the difference is gone", self.row);
+    }
+}
+
 impl Differences {
-    /// Reads the file. A missing file has no differences.
+    /// Reads the file in the folder `compat`. A folder without it has no differences.
     ///
     /// # Errors
     /// When the file exists but cannot be read.
-    pub(crate) fn load(path: &Path) -> Result<Self> {
-        if !path.exists() {
-            return Ok(Self::default());
-        }
-        let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-        Ok(Self::parse(&text))
-    }
-
-    fn parse(text: &str) -> Self {
+    pub(crate) fn load(compat: &Path) -> Result<Self> {
+        let path = compat.join(FILE);
+        let file: File = if path.exists() { read_file(&path)? } else { File::default() };
         let mut found = Self::default();
-        let (mut kept, mut column) = (false, None);
-        for line in text.lines().map(str::trim) {
-            if let Some(heading) = line.strip_prefix("## ") {
-                kept = heading.starts_with("Kept on purpose");
-            }
-            if !line.starts_with('|') {
-                column = None;
-                continue;
-            }
-            let cells: Vec<_> = line.trim_matches('|').split('|').map(str::trim).collect();
-            if cells.iter().all(|cell| cell.chars().all(|c| c == '-' || c == ':')) {
-                continue;
-            }
-            let Some(at) = column else {
-                column = cells.iter().position(|cell| *cell == CASES);
-                continue;
-            };
-            let (Some(ids), Some(id)) = (cells.get(at), cells.first()) else { continue };
-            // The cell before the cases describes the behaviour of Tandem.
-            let what = at.checked_sub(1).and_then(|before| cells.get(before)).copied().unwrap_or_default();
-            let reason = format!("{id}: {what}");
-            found.rows.insert((*id).to_owned(), reason.clone());
-            for case in ids.split(',').filter_map(|case| case.split_whitespace().next()) {
-                let difference = Difference { row: (*id).to_owned(), kept, reason: reason.clone() };
-                if !matches!(case, "–" | "none") {
-                    found.by_case.insert(case.trim_matches('`').to_owned(), difference);
-                }
+        for section in file.sections {
+            for row in section.rows {
+                let reason = format!("{}: {}", row.id, row.tandem);
+                let difference =
+                    Difference { row: row.id.clone(), kept: section.kept.is_some(), reason: reason.clone() };
+                found.by_case.extend(row.cases.into_iter().map(|case| (case, difference.clone())));
+                found.rows.insert(row.id, reason);
             }
         }
-        found
+        Ok(found)
     }
 
     /// The known shortcoming of a result.
@@ -96,9 +134,36 @@ impl Differences {
         self.by_case.get(result_id).filter(|it| !it.kept)
     }
 
-    /// The deliberate difference from a later version in a case of 1.x, which the table names as `A001@2.3.2`.
-    pub(super) fn beside(&self, version: &str, case: &str) -> Option<&Difference> {
-        self.by_case.get(&format!("{case}@{version}")).filter(|it| it.kept)
+    /// Holds a result of Tandem beside a later version to the list. `is_usual` says that the reference responded as
+    /// recorded; otherwise a listed difference may be absent by chance.
+    pub(super) fn hold(
+        &self,
+        result: &mut CaseResult,
+        (case, topology, version): (&Case, Topology, &str),
+        is_usual: bool,
+    ) {
+        if !matches!(result.outcome, Outcome::Pass | Outcome::Fail) || is_known(result) {
+            return;
+        }
+        if result.difference.is_some() {
+            // The case has defined another response than the one that came.
+            result.tags.push(UNLISTED.to_owned());
+            return;
+        }
+        let is_alone = topology == Topology::Standalone;
+        let differs_in_headers = result.differs.iter().any(|it| it.what.starts_with("header "));
+        let needs_name =
+            !result.is_alike(Level::Meaning) || is_alone && differs_in_headers && !has_tag(result, REFUSED);
+        match (self.by_case.get(&format!("{}@{version}", case.id)), needs_name) {
+            (Some(listed), true) => listed.explain(result),
+            (Some(listed), false) if is_alone && is_usual => listed.miss(result),
+            (None, true) => result.tags.push(UNLISTED.to_owned()),
+            (_, false) if result.outcome == Outcome::Fail => {
+                result.tags.push(KNOWN.to_owned());
+                result.difference = Some(WORDING.to_owned());
+            }
+            (_, false) => {}
+        }
     }
 
     /// Id of a row with the behaviour of Tandem.
@@ -119,17 +184,41 @@ mod tests {
 
     use super::*;
     use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
+    use crate::results::Differs;
+
+    /// The outcome, the row, and whether the case is open at the most lenient level.
+    fn held(id: &str, differs: &[(Level, &str)], tags: &[&str]) -> (Outcome, Option<String>, bool) {
+        let folder = tempfile::tempdir().unwrap();
+        let rows = r#"section = [
+            { kept = {}, row = [{ id = "L1", tandem = "is safer", cases = ["kept@2.3.2", "other@3.1.0"] }] },
+            { row = [{ id = "N1", tandem = "lacks it", cases = ["lacking@2.3.2"] }] },
+        ]"#;
+        std::fs::write(folder.path().join(FILE), rows).unwrap();
+        let mut result = CaseResult {
+            outcome: if differs.is_empty() { Outcome::Pass } else { Outcome::Fail },
+            differs: differs.iter().map(|&(level, what)| Differs { level, what: what.to_owned() }).collect(),
+            tags: tags.iter().map(ToString::to_string).collect(),
+            ..CaseResult::default()
+        };
+        let case = Case { id: id.to_owned(), ..Case::default() };
+        Differences::load(folder.path()).unwrap().hold(&mut result, (&case, Topology::Standalone, "2.3.2"), true);
+        (result.outcome, result.difference.clone(), is_open(&result, Level::Meaning))
+    }
 
     #[test]
-    fn rows_name_cases_and_headings_say_whether_they_stay() {
-        let text = "# x\n## Kept on purpose: safety\n| id | real | Tandem | cases | test |\n|---|---|---|---|---|\n\
-                    | D1 | breaks | does not | `P24`, P25@cluster (shown by P23) | t |\n\
-                    ## Not there yet\n| id | what | cases |\n|---|---|---|\n| N1 | no checks | Z47 |\n| N2 | x | – |\n";
-        let found = Differences::parse(text);
-        let named: Vec<_> = found.named().map(|(id, it)| (id, it.row.as_str(), it.kept)).collect();
-        assert_eq!(named, [("P24", "D1", true), ("P25@cluster", "D1", true), ("Z47", "N1", false)]);
-        assert_eq!(found.known("Z47").map(|it| it.reason.as_str()), Some("N1: no checks"));
-        assert_eq!((found.known("P24"), found.row("D1"), found.row("D9")), (None, "D1: does not", "D9"));
+    fn a_difference_needs_a_row_of_its_case_and_version_and_a_row_needs_its_difference() {
+        let (meaning, header) = ([(Level::Meaning, "status")], [(Level::Wire, "header vary")]);
+        let row = |id: &str| Some(id.to_owned());
+        assert_eq!(held("kept", &meaning, &[]), (Outcome::Kept, row("L1"), false));
+        assert_eq!(held("lacking", &meaning, &[]), (Outcome::Fail, row("N1"), false));
+        for unlisted in ["new", "other"] {
+            assert_eq!(held(unlisted, &meaning, &[]), (Outcome::Fail, None, true));
+            assert_eq!(held(unlisted, &header, &[]), (Outcome::Fail, None, true));
+        }
+        assert_eq!(held("kept", &[], &[]), (Outcome::Fail, row("L1"), true));
+        assert_eq!(held("lacking", &[(Level::Text, "body")], &[]), (Outcome::Fail, row("N1"), true));
+        assert_eq!(held("new", &header, &[REFUSED]), (Outcome::Fail, row(WORDING), false));
+        assert_eq!(held("new", &[], &[]), (Outcome::Pass, None, false));
     }
 
     /// Every row must name the cases that refer to it, and the other way round.
@@ -141,21 +230,18 @@ mod tests {
         let between = crate::conformance::members::case::load(&compat.join("cases/cluster")).expect("the cases");
         let between: Vec<_> = between.into_iter().flat_map(|file| file.cases).collect();
         let all = || cases.iter().chain(&between);
-        let found = Differences::load(&compat.join("DIFFERENCES.md")).expect("the differences");
+        let found = Differences::load(&compat).expect("the differences");
         let rows: BTreeSet<(String, String)> =
             found.named().filter(|(_, it)| it.kept).map(|(id, it)| (id.to_owned(), it.row.clone())).collect();
         let said: BTreeSet<(String, String)> =
             all().flat_map(|case| case.kept_results()).map(|(id, row)| (id, row.to_owned())).collect();
-        // A case of 1.x says nothing about later versions.
-        let is_of_1 =
-            |id: &str| all().any(|case| case.id == id && crate::cluster::spec::is_first_generation(&case.since));
-        let is_beside_later = |id: &str| ["@2.3.2", "@3.1.0"].iter().any(|it| id.strip_suffix(it).is_some_and(is_of_1));
+        let is_beside_later = |id: &str| id.ends_with("@2.3.2") || id.ends_with("@3.1.0");
         let unsaid: Vec<_> = rows.difference(&said).filter(|(id, _)| !is_beside_later(id)).collect();
         assert_eq!(unsaid, Vec::<&_>::new(), "rows name them, the cases do not");
         assert_eq!(said.difference(&rows).collect::<Vec<_>>(), Vec::<&_>::new(), "cases name rows that do not");
         for (id, _) in found.named() {
             let bare = id.split('@').next().unwrap_or_default();
-            assert!(all().any(|case| case.id == bare), "{id} is in DIFFERENCES.md and is no case");
+            assert!(all().any(|case| case.id == bare), "{id} is in {FILE} and is no case");
         }
         assert!(rows.len() > 10, "the tables are read");
     }

@@ -23,7 +23,7 @@
 //! - [`random`]: random sequences on a reference and a subject; differences are shrunk to cases
 //! - [`members`]: requests between the members of a mixed cluster
 //! - `hostile`: attacks and their effect on a normal client
-//! - `difference`: known differences (`compat/DIFFERENCES.md`)
+//! - `difference`: the expected differences (`compat/differences.toml`)
 //! - `hole`: known security holes
 //! - `kept`: required answers where Tandem differs on purpose
 
@@ -57,5 +57,5 @@ pub(crate) mod runner;
 mod runner_tests;
 pub mod session;
 mod taken;
-mod verdict;
+pub(crate) mod verdict;
 pub(crate) mod visit;

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::answer::Answer;
 use super::case::{Case, CaseSet, Topology};
-use super::difference::{Difference, Differences, KNOWN};
+use super::difference::Differences;
 use super::logins;
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
@@ -21,7 +21,7 @@ use super::recording::Recordings;
 use super::verdict::{Expected, Given, Verdict};
 use crate::cluster::spec::is_first_generation;
 use crate::cluster::{Cluster, NodeKind};
-use crate::results::{CaseResult, Conformance, Counts, Level, Outcome};
+use crate::results::{CaseResult, Conformance, Counts, Outcome};
 
 /// Tags of cases that stop the Raft group of a real cluster permanently (`compat/spec/naming-api.md` §17, 15), and of
 /// cases for a cluster in that state.
@@ -29,9 +29,6 @@ const DESTRUCTIVE: [&str; 2] = ["destroys-cluster", "destroyed-cluster"];
 
 /// Why Tandem does not get a case of an API that the reference has switched off.
 const RETIRED: &str = "this version has switched /v2 off; --as 2.3.2 compares it";
-
-/// The row of `compat/DIFFERENCES.md` for the wording of `/v1` beside 2.x and 3.x, and for what SDKs do not call.
-const V1_OF_LATER: &str = "N18";
 
 /// Callback after each case, with the target, the number of finished cases and the total number.
 pub(crate) type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
@@ -221,13 +218,13 @@ impl<'a> Sequence<'a> {
         let Self { cluster, known, topology, asked, place, pace, recordings, options, mut feed, listeners } = self;
         let (target, mut player) = (cluster.target.as_str(), Player::new(&place, &pace).at(cluster));
         let has_user = cluster.nodes.iter().any(|node| node.kind == NodeKind::Url && node.access.user().is_some());
+        let beside_later = known.filter(|_| !is_first_generation(&options.version));
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
         for (index, case) in asked.iter().enumerate() {
             let of_user = has_user.then(|| logins::of_user(case));
             let case = of_user.as_ref().unwrap_or(case);
-            let is_v1_of_later =
-                known.is_some() && is_first_generation(&case.since) && !is_first_generation(&options.version);
+            let is_v1_of_later = beside_later.is_some() && is_first_generation(&case.since);
             // The differences of Tandem in the cases of 1.x are differences from 1.x.
             let known = known.filter(|_| is_first_generation(&case.since) == is_first_generation(&options.version));
             let verdict = Verdict { case, topology, target, known };
@@ -268,8 +265,8 @@ impl<'a> Sequence<'a> {
                 result.expected = expected.answer().map(Answer::to_result);
                 result.observed = observed.as_ref().ok().map(Answer::to_result);
             }
-            if let Some(result) = result.as_mut().filter(|it| is_v1_of_later && it.outcome == Outcome::Fail) {
-                explain(result, options.differences.beside(&options.version, &case.id));
+            if let Some((result, listed)) = result.as_mut().zip(beside_later) {
+                listed.hold(result, (case, topology, &options.version), expected.is_as_recorded());
             }
             out.extend(result);
             older.extend(observed.ok());
@@ -278,21 +275,6 @@ impl<'a> Sequence<'a> {
             }
         }
         out
-    }
-}
-
-/// Names the reason why `/v1` of Tandem differs from that of a later version: the row that lists the case, if a client would
-/// notice the difference.
-fn explain(result: &mut CaseResult, listed: Option<&Difference>) {
-    match listed.filter(|_| !result.is_alike(Level::Meaning)) {
-        Some(Difference { row, reason, .. }) => {
-            (result.outcome, result.difference) = (Outcome::Kept, Some(row.clone()));
-            result.reason = format!("{reason} ({})", result.reason);
-        }
-        None => {
-            result.tags.push(KNOWN.to_owned());
-            result.difference = Some(V1_OF_LATER.to_owned());
-        }
     }
 }
 

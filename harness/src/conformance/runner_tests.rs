@@ -113,11 +113,13 @@ async fn reads_are_repeated_and_writes_are_not() {
 async fn silence_is_an_error_and_what_is_kept_must_be_as_said() {
     let (one, _one) = server(|_, line| line.to_owned()).await;
     let (two, _two) = server(|_, line| if line.contains("/b") { "x".to_owned() } else { line.to_owned() }).await;
-    let file = tempfile::NamedTempFile::new().expect("file");
-    let table = "## Kept on purpose\n| id | what | cases |\n|--|--|--|\n| D1 | on purpose | A2 |\n\
-        ## Not there yet\n| id | what | cases |\n|--|--|--|\n| N1 | to come | A3 |\n";
-    std::fs::write(file.path(), table).expect("write");
-    let options = Options { differences: Differences::load(file.path()).expect("differences"), ..options() };
+    let compat = tempfile::tempdir().expect("a folder");
+    let rows = r#"section = [
+        { kept = {}, row = [{ id = "D1", tandem = "on purpose", cases = ["A2"] }] },
+        { row = [{ id = "N1", tandem = "to come", cases = ["A3"] }] },
+    ]"#;
+    std::fs::write(compat.path().join("differences.toml"), rows).expect("write");
+    let options = Options { differences: Differences::load(compat.path()).expect("differences"), ..options() };
     let reference = cluster("nacos", &[&one]);
     let (gone, other) = (cluster("gone", &["127.0.0.1:1"]), cluster_of(NodeKind::Tandem, "other", &[&two]));
     let pair = cluster("pair", &["127.0.0.1:1", "127.0.0.1:2"]);

@@ -25,6 +25,9 @@ use crate::results::{CaseResult, ClientRun, Conformance, Skipped, Target};
 pub(super) const NO_CONSOLE: &str =
     "the harness knows the console's port only where it chooses it: at processes of Tandem and Nacos 3";
 
+/// What is skipped when the recordings replace real Nacos. All cases are still judged.
+pub(crate) const LIVE_REFERENCE: &str = "conformance against a live reference";
+
 /// The most sequences that run at the same time, each with servers of its own. They mostly wait.
 fn at_once(topology: Topology) -> usize {
     match topology {
@@ -48,7 +51,7 @@ pub struct Session {
     pub shown: Vec<String>,
     /// Version that the subjects must match.
     pub version: String,
-    /// Folder with `cases`, `recordings` and `DIFFERENCES.md`.
+    /// Folder with `cases`, `recordings` and `differences.toml`.
     pub compat: PathBuf,
     /// Launch options of the servers.
     pub launch: LaunchOptions,
@@ -80,7 +83,7 @@ impl Session {
         let progress = self.launch.progress.clone();
         let judged = runner::Options {
             version: self.version.clone(),
-            differences: Differences::load(&self.compat.join("DIFFERENCES.md"))?,
+            differences: Differences::load(&self.compat)?,
             // Clusters of this session are discarded afterwards. A cluster behind a URL must survive.
             destructive: !self.subjects.iter().any(|kind| matches!(kind, Kind::Url(_))),
             withheld,
@@ -153,7 +156,7 @@ impl Session {
             Some(Ok(cluster)) => Some(cluster),
             Some(Err(error)) => {
                 let error = error.context("answers are compared with the recordings instead");
-                all.skip(format!("conformance against a live reference ({})", topology.name()), &error);
+                all.skip(format!("{LIVE_REFERENCE} ({})", topology.name()), &error);
                 None
             }
             None => None,

@@ -3,7 +3,7 @@
 use super::answer::Answer;
 use super::case::{Case, Topology};
 use super::compare::{At, differences, levels};
-use super::difference::{Differences, KNOWN, REFUSED};
+use super::difference::{Differences, REFUSED};
 use super::group;
 use super::kept::Kept;
 use super::meaning;
@@ -13,6 +13,9 @@ use super::play::described;
 use super::recording::Recordings;
 use crate::cluster::spec::is_first_generation;
 use crate::results::{CaseResult, Differs, Level, Outcome};
+
+/// Why a case that is due has no verdict.
+pub(crate) const NO_EXPECTATION: &str = "there is no recording and no reference";
 
 /// An answer, or the reason for its absence.
 pub(super) type Given = Result<Answer, String>;
@@ -62,6 +65,11 @@ impl Expected {
     /// The expected answer, if the reference gave one.
     pub(super) fn answer(&self) -> Option<&Answer> {
         self.answer.as_ref()?.0.as_ref().ok()
+    }
+
+    /// Whether the expectation is the recorded answer, or a live one like it.
+    pub(super) fn is_as_recorded(&self) -> bool {
+        self.recorded.is_none()
     }
 
     /// Whether the answer is that of a single server, in a case that accepts it.
@@ -182,7 +190,7 @@ impl Verdict<'_> {
             Some((Err(error), _)) => {
                 return self.result(Outcome::Error, &format!("the reference gave no answer: {error}"));
             }
-            None => return self.result(Outcome::Skip, "there is no recording and no reference"),
+            None => return self.result(Outcome::Skip, NO_EXPECTATION),
         };
         let observed = match observed {
             Ok(answer) => answer,
@@ -204,8 +212,11 @@ impl Verdict<'_> {
             result.difference = Some(kept.difference.clone());
             return Some(expected.shown(result, left, right));
         }
+        let shortcoming = self.known.and_then(|known| known.known(&self.case.result_id(self.topology)));
         let Some(difference) = differences(left, right, rules) else {
-            return self.result(Outcome::Pass, "");
+            let mut result = self.result(Outcome::Pass, "")?;
+            shortcoming.inspect(|it| it.miss(&mut result));
+            return Some(result);
         };
         // Tandem members never get the tolerance for late answers.
         if let Some(reason) = self.case.late(self.topology).filter(|_| self.known.is_none()) {
@@ -215,11 +226,7 @@ impl Verdict<'_> {
             }
         }
         let mut result = self.result(Outcome::Fail, &difference)?;
-        if let Some(known) = self.known.and_then(|known| known.known(&result.id)) {
-            result.tags.push(KNOWN.to_owned());
-            result.difference = Some(known.row.clone());
-            result.reason = format!("{} ({difference})", known.reason);
-        }
+        shortcoming.inspect(|it| it.explain(&mut result));
         Some(expected.shown(result, left, right))
     }
 

@@ -8,7 +8,7 @@ use super::html::headline::subjects;
 use super::score::Score;
 use super::{format, levels};
 use crate::conformance::client_calls::GRPC;
-use crate::conformance::difference::is_known;
+use crate::conformance::difference::{is_known, is_open};
 use crate::results::{CaseResult, Conformance, Level, Outcome, Results, Tally};
 
 /// The headings of [`Compatibility::rows`].
@@ -34,7 +34,7 @@ pub(super) fn version(conformance: &Conformance) -> &str {
 /// versions the meaning (`compat/DIFFERENCES.md`).
 pub(super) fn is_unexplained(conformance: &Conformance, case: &CaseResult) -> bool {
     let level = if version(conformance).starts_with(['2', '3']) { Level::Meaning } else { Level::Wire };
-    matches!(case.outcome, Outcome::Fail | Outcome::Error) && !case.is_alike(level) && !is_known(case)
+    is_open(case, level)
 }
 
 /// The judged servers with their cases, without those that were skipped.
@@ -85,6 +85,7 @@ fn row(api: &str, cases: &[&CaseResult]) -> [String; 5] {
     let (all, differ) = (cases.len() as u64, differing().count() as u64);
     let kept = differing().filter(|it| it.outcome == Outcome::Kept).count() as u64;
     let known = differing().filter(|it| is_known(it)).count() as u64;
+    let open = cases.iter().filter(|it| is_open(it, Level::Meaning)).count() as u64;
     let share = levels::share(&Tally { alike: all - differ, kept, judged: all });
-    [api.to_owned(), share, format::count(kept), format::count(known), format::count(differ - kept - known)]
+    [api.to_owned(), share, format::count(kept), format::count(known), format::count(open)]
 }

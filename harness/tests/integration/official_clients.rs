@@ -34,7 +34,10 @@ fn a_missing_toolchain_is_a_skip_that_names_the_tool_and_no_run_without_differen
         .unwrap();
     let said = String::from_utf8_lossy(&done.stderr).into_owned();
     assert_eq!(done.status.code(), Some(2), "{said}");
-    assert!(said.contains("nothing was judged: `go` not found, which the go client needs; install Go"), "{said}");
+    assert!(
+        said.contains("there is no verdict: the go client: `go` not found, which the go client needs; install Go"),
+        "{said}"
+    );
     let results = results_in(&out);
     let cases = results.conformance.unwrap().cases;
     assert_eq!(cases.len(), 2 * 24);

@@ -69,6 +69,12 @@ impl ClientSession {
         let clients = self.clients(&guard).await;
         let stage = Stage { session: self, clients: &clients, guard: &guard, dir: dir.path() };
         let mut verdicts = Verdicts::default();
+        let missing = clients.iter().filter_map(|(sdk, ready)| Some((sdk, ready.as_ref().err()?)));
+        let skipped = |(sdk, unable): (&Sdk, &Unable)| Skipped {
+            what: format!("the {sdk} client"),
+            reason: unable.reason.clone(),
+        };
+        verdicts.skipped.extend(missing.map(skipped));
         let (mut visits, mut met) = (Vec::new(), Met::default());
         let (small, large): (Vec<_>, Vec<_>) = self.targets.iter().partition(|target| target.node_count() == 1);
         let groups = [small].into_iter().chain(large.into_iter().map(|target| vec![target]));

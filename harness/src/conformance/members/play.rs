@@ -15,7 +15,7 @@ use crate::cluster::recorder::{Exchange, Message, Recorder, Sender};
 use crate::conformance::answer::{Answer, kept};
 use crate::conformance::case::{Case, Topology};
 use crate::conformance::compare::{At, differences};
-use crate::conformance::difference::{Differences, KNOWN};
+use crate::conformance::difference::Differences;
 use crate::conformance::normal::Rules;
 use crate::conformance::place::Place;
 use crate::conformance::play::request;
@@ -280,17 +280,13 @@ pub(super) fn decide(
     notes: &[String],
     known: Option<&Differences>,
 ) -> CaseResult {
-    result.reason = found.join("; ");
+    let shortcoming = known.and_then(|known| known.known(&result.id));
     if found.is_empty() {
-        result.outcome = Outcome::Pass;
-        result.reason = notes.join("; ");
-        return result;
-    }
-    result.outcome = Outcome::Fail;
-    if let Some(known) = known.and_then(|known| known.known(&result.id)) {
-        result.tags.push(KNOWN.to_owned());
-        result.difference = Some(known.row.clone());
-        result.reason = format!("{} ({})", known.reason, result.reason);
+        (result.outcome, result.reason) = (Outcome::Pass, notes.join("; "));
+        shortcoming.inspect(|it| it.miss(&mut result));
+    } else {
+        (result.outcome, result.reason) = (Outcome::Fail, found.join("; "));
+        shortcoming.inspect(|it| it.explain(&mut result));
     }
     result
 }

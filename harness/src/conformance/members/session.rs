@@ -21,7 +21,7 @@ pub(crate) struct MixedSession {
     pub subject: Kind,
     /// Version of the two real nodes, which the subject must match.
     pub version: String,
-    /// Folder with `cases/cluster` and `DIFFERENCES.md`.
+    /// Folder with `cases/cluster` and `differences.toml`.
     pub compat: PathBuf,
     /// Texts that select areas by their name; empty for all areas.
     pub areas: Vec<String>,
@@ -53,7 +53,7 @@ impl MixedSession {
             let fits = known.iter().any(|area| area.contains(text.as_str()));
             ensure!(fits, "no area has {text:?} in its name; there are {}", known.join(", "));
         }
-        let differences = Differences::load(&self.compat.join("DIFFERENCES.md"))?;
+        let differences = Differences::load(&self.compat)?;
         let differences = Some(&differences).filter(|_| self.subject == Kind::Tandem);
         let mut cluster = self.start().await?;
         let ready = Instant::now();
