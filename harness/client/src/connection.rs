@@ -20,10 +20,12 @@ use crate::Exchange;
 const FORBIDDEN: u16 = 403;
 
 /// An answer.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Reply {
     /// Status code. The answer to a gRPC request has the status that means the same.
     pub status: u16,
+    /// The headers of HTTP; none for gRPC.
+    pub headers: http::HeaderMap,
     /// The whole body.
     pub body: Bytes,
 }

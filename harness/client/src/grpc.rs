@@ -303,7 +303,9 @@ impl GrpcClient {
         limit: Duration,
     ) -> Result<Reply, ClientError> {
         let status = match self.ask_within(question, token, limit).await {
-            Ok(answer) => return Ok(Reply { status: answer.status().unwrap_or(500), body: answer.json }),
+            Ok(answer) => {
+                return Ok(Reply { status: answer.status().unwrap_or(500), body: answer.json, ..Reply::default() });
+            }
             Err(status) => status,
         };
         let (address, target) = (address.to_owned(), question.kind.clone());

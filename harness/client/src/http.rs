@@ -129,10 +129,10 @@ impl Http {
         let response = sender.send_request(self.request(call, token)).await.map_err(|error| {
             if error.is_canceled() { Failure::NotSent(error.to_string()) } else { Failure::Broken(error.to_string()) }
         })?;
-        let status = response.status().as_u16();
-        let body = read(response.into_body()).await?;
+        let (head, body) = response.into_parts();
+        let body = read(body).await?;
         self.sender = Some(sender);
-        Ok(Reply { status, body })
+        Ok(Reply { status: head.status.as_u16(), headers: head.headers, body })
     }
 
     fn request(&self, call: &Call, token: Option<&Token>) -> Request<Full<Bytes>> {

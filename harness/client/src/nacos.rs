@@ -152,7 +152,7 @@ impl NacosClient {
     }
 
     async fn read_by<T>(&self, call: &Call, parse: impl Fn(&[u8]) -> serde_json::Result<T>) -> Result<T, ClientError> {
-        let Reply { status, body } = self.send(call).await?;
+        let Reply { status, body, .. } = self.send(call).await?;
         let refused = |body| ClientError::Refused { address: self.address.clone(), target: call.name(), status, body };
         if status != 200 {
             return Err(refused(String::new()));

@@ -1,7 +1,7 @@
 //! `tandem verify`: compares what the nodes of running clusters serve.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ const WATCH_PAUSE: Duration = Duration::from_secs(5);
 /// and leaders. Exits with 0 when all is equal, with 1 at a difference, and with 2 when something could not be read.
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// All nodes of a cluster: http://host1:8848,http://host2:8848. A second cluster is compared with the first
+    /// Nodes of a cluster: host1:8848,host2:8848, or their URLs. The other members are found. A second cluster is compared with the first
     #[arg(value_name = "URL,…", required = true, num_args = 1..=2)]
     targets: Vec<TargetSpec>,
     /// Parts to leave out, separated by commas
@@ -92,8 +92,11 @@ impl VerifyArgs {
     fn options(&self) -> Result<Options> {
         let read = |path: &PathBuf| AccessLog::read(path).with_context(|| format!("--access-log {}", path.display()));
         let access_log = self.access_log.as_ref().map(read).transpose()?;
-        let is_asked =
-            |topic: &Topic| !self.skip.contains(topic) && (*topic != Topic::Requests || access_log.is_some());
+        let is_asked = |topic: &Topic| {
+            !self.skip.contains(topic)
+                && *topic != Topic::Listeners
+                && (*topic != Topic::Requests || access_log.is_some())
+        };
         ensure!(Topic::ALL.iter().any(is_asked), "--skip leaves nothing to compare");
         Ok(Options {
             skipped: self.skip.clone(),
@@ -108,7 +111,7 @@ impl VerifyArgs {
 
 pub(super) async fn run(args: VerifyArgs) -> Result<ExitCode> {
     let (clusters, options, progress, id) = (args.clusters()?, args.options()?, stderr_progress(), run_id(VERIFY));
-    let out = args.out.clone().unwrap_or_else(|| PathBuf::from("tandem-results").join(&id));
+    let out = args.out.clone().map_or_else(|| new_folder(&id), Ok)?;
     std::fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
     let (mut record, mut last) = (Record::begin(&id, VERIFY, 0), None);
     let compare = async {
@@ -147,6 +150,17 @@ pub(super) async fn run(args: VerifyArgs) -> Result<ExitCode> {
         Outcome::Fail => NOT_HELD,
         _ => COULD_NOT_RUN,
     }))
+}
+
+/// A folder that no other run has, even one of the same second.
+fn new_folder(id: &str) -> Result<PathBuf> {
+    let all = Path::new("tandem-results");
+    std::fs::create_dir_all(all).with_context(|| format!("cannot create {}", all.display()))?;
+    let mut names =
+        std::iter::once(id.to_owned()).chain((2..1000).map(|number| format!("{id}-{number}"))).map(|it| all.join(it));
+    names
+        .find(|it| std::fs::create_dir(it).is_ok())
+        .with_context(|| format!("cannot create a folder in {}", all.display()))
 }
 
 fn verdict(found: &Verification) -> String {

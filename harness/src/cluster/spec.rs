@@ -14,6 +14,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use http::Uri;
+use http::uri::Authority;
 use thiserror::Error;
 
 use super::reference::DEFAULT_VERSION;
@@ -294,6 +295,13 @@ impl FromStr for Kind {
         if let Some(urls) = text.strip_prefix("url:").or(text.contains("://").then_some(text)) {
             return urls.split(',').map(parse_url).collect::<Result<_, _>>().map(Self::Url);
         }
+        if text.split(',').all(is_host_and_port) {
+            return text
+                .split(',')
+                .map(|it| parse_url(&format!("http://{it}")))
+                .collect::<Result<_, _>>()
+                .map(Self::Url);
+        }
         let (name, version) = match text.split_once('@') {
             Some((name, version)) => (name, Some(version)),
             None => (text, None),
@@ -315,6 +323,11 @@ impl FromStr for Commit {
         let is_id = (7..=40).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         if is_id { Ok(Self(text.to_ascii_lowercase())) } else { Err(SpecError::Commit(text.to_owned())) }
     }
+}
+
+/// The form in which clients of Nacos name a server.
+fn is_host_and_port(text: &str) -> bool {
+    !text.contains('@') && text.parse::<Authority>().is_ok_and(|it| it.port().is_some())
 }
 
 fn parse_version(text: &str, version: Option<&str>) -> Result<Option<String>, SpecError> {

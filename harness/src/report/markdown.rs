@@ -406,7 +406,7 @@ pub(super) fn escape(text: &str) -> String {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
-            '|' | '`' | '*' | '[' | ']' | '\\' | '~' => {
+            '|' | '`' | '*' | '_' | '[' | ']' | '\\' | '~' => {
                 out.push('\\');
                 out.push(c);
             }

@@ -7,7 +7,9 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use percent_encoding::percent_decode_str;
 use regex::bytes::Regex;
+use serde_json::Value;
 
+use super::reader::entries;
 use crate::unpacked;
 
 /// The routes that only read, and whose responses do not depend on the node.
@@ -84,7 +86,11 @@ impl AccessLog {
         while text.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
             for part in line.split(|byte| *byte == b'\r').filter(|it| !it.trim_ascii().is_empty()) {
                 log.lines += 1;
-                match request.captures(part).map(|it| it.extract().1.map(str::from_utf8)) {
+                let decoded = texts_of_json(part);
+                match request
+                    .captures(decoded.as_ref().map_or(part, String::as_bytes))
+                    .map(|it| it.extract().1.map(str::from_utf8))
+                {
                     Some([Ok(method), Ok(path), Ok(query)]) => log.add(method, path, query),
                     _ => log.unreadable += 1,
                 }
@@ -145,6 +151,14 @@ impl AccessLog {
     }
 }
 
+/// The texts in a line of JSON, without their escapes.
+fn texts_of_json(line: &[u8]) -> Option<String> {
+    fn texts(value: &Value) -> String {
+        value.as_str().map_or_else(|| Vec::from_iter(entries(value).map(texts)).join("\n"), str::to_owned)
+    }
+    serde_json::from_slice(line).ok().as_ref().map(texts)
+}
+
 fn is_served(method: &str, path: &str) -> bool {
     TANDEM_ROUTES.lines().any(|line| match Vec::from_iter(line.split('|').map(str::trim))[..] {
         [_, methods, route, ..] => {
@@ -157,6 +171,14 @@ fn is_served(method: &str, path: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_line_of_json_keeps_its_parameters() {
+        let line =
+            r#"{"status":200,"http":{"request":"GET \/nacos\/v1\/cs\/configs?dataId=a\u0026group=G HTTP\/1.1"}}"#;
+        let log = AccessLog::parse(line.as_bytes()).unwrap();
+        assert_eq!(Vec::from_iter(log.reads()), ["/v1/cs/configs?dataId=a&group=G"]);
+    }
 
     #[test]
     fn only_listed_reads_are_kept_and_without_credentials() {

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use serde_json::Value;
 
-use super::item::{Kind, Reading};
+use super::item::{Kind, NO_LEADER, Reading};
 use super::reader::{Reader, entries, text};
 use crate::client::grpc::{GrpcClient, Message};
 use crate::client::text::md5;
@@ -11,7 +11,14 @@ use crate::client::text::md5;
 const PAGE_SIZE: usize = 500;
 
 impl Reader {
+    /// What the node says of itself as a member.
+    pub(super) async fn own_report(&self) -> Result<Value> {
+        self.shows_administration()?;
+        self.get(self.path("/v1/core/cluster/self", "/v3/admin/core/cluster/node/self"), &[]).await
+    }
+
     pub(super) async fn members(&self) -> Result<Reading> {
+        self.shows_administration()?;
         let mut reading = Reading::default();
         for member in
             entries(&self.get(self.path("/v1/core/cluster/nodes", "/v3/admin/core/cluster/node/list"), &[]).await?)
@@ -22,10 +29,25 @@ impl Reader {
     }
 
     pub(super) async fn leaders(&self) -> Result<Reading> {
-        let own = self.get(self.path("/v1/core/cluster/self", "/v3/admin/core/cluster/node/self"), &[]).await?;
-        let mut reading = Reading::default();
+        let (own, mut reading) = (self.own_report().await?, Reading::default());
         for (group, state) in own["extendInfo"]["raftMetaData"]["metaDataMap"].as_object().into_iter().flatten() {
-            reading.add(Kind::Leader, format_args!("of {group}"), state["leader"].as_str().unwrap_or("none"));
+            let leader = state["leader"].as_str().filter(|it| !it.is_empty());
+            reading.add(Kind::Leader, format_args!("of {group}"), leader.unwrap_or(NO_LEADER));
+        }
+        // From 2.0 on, every official node has Raft groups, and tells of one only after it has known a leader.
+        if reading.values.is_empty() && !self.is_tandem && self.is_from(2, 0) {
+            reading.add(Kind::Leader, "of any group", NO_LEADER);
+        }
+        Ok(reading)
+    }
+
+    /// The switches that decide what subscribers get.
+    pub(super) async fn switches(&self) -> Result<Reading> {
+        self.shows_administration()?;
+        let switches = self.get(self.path("/v1/ns/operator/switches", "/v3/admin/ns/ops/switches"), &[]).await?;
+        let mut reading = Reading::default();
+        for name in ["healthCheckEnabled", "pushEnabled"] {
+            reading.add(Kind::Switch, name, text(&switches, &[name]));
         }
         Ok(reading)
     }
@@ -50,6 +72,7 @@ impl Reader {
 
     /// These fields of all entries of a list.
     async fn rows<const N: usize>(&self, path: &str, fields: [&str; N]) -> Result<Vec<[String; N]>> {
+        self.shows_administration()?;
         self.list((path, &[("search", "accurate")]), PAGE_SIZE, |row: &Value| fields.map(|it| text(row, &[it]))).await
     }
 

@@ -1,104 +1,66 @@
-//! Reads namespaces, and configurations as clients get them.
+//! Reads configurations and their releases as clients get them.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::{Result, bail};
+use bytes::Bytes;
 use serde_json::{Value, json};
 
-use super::item::{self, Key, Kind, Reading, Stored, shown_namespace};
+use super::item::{Key, Kind, Reading, Stored, shown_namespace};
 use super::reader::{CALL_LIMIT, Dialect, GRAY, Reader, entries, text};
 use crate::client::grpc::Message;
-use crate::client::text::{excerpt, md5};
+use crate::client::text::excerpt;
 use crate::client::{Call, Connection, Protocol, Reply};
 
-/// Entries of a page. The lists of 1.x and 2.x have the contents, so large ones need the second size.
-const PAGE_SIZES: [usize; 2] = [200, 2];
+/// The address of a client that is in no beta release. It is reserved for documentation.
+const OUTSIDER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+
+/// The code of `/v3` for a configuration that does not exist.
+const NOT_FOUND: u64 = 20004;
+
+/// What a client gets.
+struct Served {
+    content: Bytes,
+    kind: String,
+    data_key: String,
+    is_beta: bool,
+}
+
+impl Served {
+    /// Reads a response of `/v1`.
+    fn of_headers(reply: Reply) -> Self {
+        let header = |name: &str| reply.headers.get(name).map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
+        Self {
+            kind: header("config-type").unwrap_or_default(),
+            data_key: header("encrypted-data-key").unwrap_or_default(),
+            is_beta: header("isbeta").is_some_and(|it| it == "true"),
+            content: reply.body,
+        }
+    }
+
+    /// Reads a response of gRPC or `/v3`.
+    fn of_fields(fields: &Value) -> Self {
+        Self {
+            content: text(fields, &["content"]).into(),
+            kind: text(fields, &["contentType"]),
+            data_key: text(fields, &["encryptedDataKey"]),
+            is_beta: fields["beta"] == true,
+        }
+    }
+}
 
 impl Reader {
-    async fn namespace_list(&self) -> Result<Value> {
-        self.get(self.path("/v1/console/namespaces", "/v3/admin/core/namespace/list"), &[]).await
-    }
-
-    pub(super) async fn namespaces(&self) -> Result<Reading> {
-        let mut reading = Reading::default();
-        for entry in entries(&self.namespace_list().await?) {
-            let id = item::namespace(&text(entry, &["namespace"]));
-            let name = if id.is_empty() { "public".to_owned() } else { text(entry, &["namespaceShowName"]) };
-            reading.add(Kind::Namespace, shown_namespace(&id), format!("named {name:?}"));
-        }
-        Ok(reading)
-    }
-
-    /// The listed namespaces, and those with configurations that nobody has created, if the node can search all.
-    pub(super) async fn namespace_ids(&self) -> Result<Vec<String>> {
-        let list = self.namespace_list().await?;
-        let mut ids = Vec::from_iter(entries(&list).map(|it| item::namespace(&text(it, &["namespace"]))));
-        if self.is_tandem {
-            // Only administrators get this list.
-            let in_use = self.find("/v1/core/ops/tandem/namespaces", &[]).await.unwrap_or_default();
-            ids.extend(entries(&in_use).filter_map(Value::as_str).map(item::namespace));
-            return Ok(ids);
-        }
-        let known: u64 = entries(&list).filter_map(|it| it["configCount"].as_u64()).sum();
-        let (path, query) = self.search("*", "blur");
-        let first = self.get(path, &[&query[..], &[("pageNo", "1"), ("pageSize", "1")]].concat()).await;
-        if first.is_ok_and(|page| page["totalCount"].as_u64() > Some(known)) {
-            ids.extend(
-                self.config_list("*", "blur", |it| item::namespace(&text(it, &["tenant", "namespaceId"]))).await?,
-            );
-        }
-        Ok(ids)
-    }
-
-    fn search<'a>(&self, namespace: &'a str, how: &'a str) -> (&'static str, [(&'a str, &'a str); 4]) {
-        let [namespace, group] = match self.dialect {
-            Dialect::V3 => [("namespaceId", shown_namespace(namespace)), ("groupName", "")],
-            _ => [("tenant", namespace), ("group", "")],
-        };
-        (self.path("/v1/cs/configs", "/v3/admin/cs/config/list"), [namespace, group, ("dataId", ""), ("search", how)])
-    }
-
-    async fn config_list<T: Ord>(&self, namespace: &str, how: &str, pick: impl Fn(&Value) -> T) -> Result<Vec<T>> {
-        let (path, query) = self.search(namespace, how);
-        match self.list((path, &query), PAGE_SIZES[0], &pick).await {
-            Err(_) => self.list((path, &query), PAGE_SIZES[1], &pick).await,
-            all => all,
-        }
-    }
-
-    /// Lists the configurations of a namespace, and notes their hashes.
-    pub(super) async fn config_keys(&self, namespace: &str) -> Result<Vec<Key>> {
-        let key_of = |entry: &Value| {
-            let (group, name) = (text(entry, &["group", "groupName"]), text(entry, &["dataId"]));
-            Key { namespace: namespace.to_owned(), group, name }
-        };
-        let pick = |entry: &Value| {
-            let key = key_of(entry);
-            let hash = entry["content"].as_str().map_or_else(|| text(entry, &["md5"]), |it| md5(it.as_bytes()));
-            self.listed.lock().insert(key.clone(), hash);
-            key
-        };
-        // Tandem pages an accurate search by walking all rows before the page, and a blur search in the index of names.
-        // Official nodes would take the namespace of a blur search for a pattern.
-        let mut keys = self.config_list(namespace, if self.is_tandem { "blur" } else { "accurate" }, pick).await?;
-        if namespace.is_empty() && !self.is_tandem && self.dialect != Dialect::V3 && self.dialect != Dialect::Basic {
-            let apart = self.config_list("public", "accurate", key_of).await?;
-            let apart: Vec<_> = apart.into_iter().filter(|key| keys.binary_search(key).is_err()).collect();
-            self.under_public.lock().extend(apart.iter().cloned());
-            keys.extend(apart);
-        }
-        Ok(keys)
-    }
-
     /// The tenant of the row of a configuration.
     fn tenant<'a>(&self, key: &'a Key) -> &'a str {
         if self.under_public.lock().contains(key) { "public" } else { &key.namespace }
     }
 
-    /// The request of an HTTP client, or of an operator with a further parameter.
-    fn v1_call(&self, key: &Key, more: &[(&str, &str)]) -> Result<Call> {
-        let names = [("tenant", &*key.namespace), ("group", &key.group), ("dataId", &key.name)];
-        self.call("/v1/cs/configs", &[&names[..], more].concat())
+    /// The request of an HTTP client.
+    fn client_call(&self, key: &Key) -> Result<Call> {
+        match self.has_v1() {
+            true => self.call("/v1/cs/configs", &v1_names(key)),
+            false => self.call("/v3/client/cs/config", &v3_names(key)),
+        }
     }
 
     /// Reads a row, by a parameter of `/v1` or a path of `/v3`.
@@ -113,43 +75,84 @@ impl Reader {
         .await
     }
 
-    async fn by_grpc(&self, key: &Key) -> Result<Reply> {
-        let query = json!({"tenant": self.tenant(key), "group": key.group, "dataId": key.name});
+    async fn by_grpc(&self, key: &Key, tag: Option<&str>) -> Result<Reply> {
+        let query = json!({"tenant": self.tenant(key), "group": key.group, "dataId": key.name, "tag": tag});
         self.send(Call::grpc(Message::new("ConfigQueryRequest", query.to_string()))).await
     }
 
-    /// The content that a client gets, if any.
-    async fn served(&self, key: &Key) -> Result<Option<bytes::Bytes>> {
+    /// What a response gives to a client, if anything.
+    fn understood(&self, key: &Key, reply: Reply, is_grpc: bool) -> Result<Option<Served>> {
+        let is_of_v3 = !is_grpc && !self.has_v1();
+        let json = if is_grpc || is_of_v3 { reply.json().unwrap_or_default() } else { Value::Null };
+        match (reply.status, json["code"].as_u64()) {
+            (_, Some(NOT_FOUND)) if is_of_v3 => Ok(None),
+            (200, Some(0)) if is_of_v3 => Ok(Some(Served::of_fields(&json["data"]))),
+            (200, _) if is_grpc => Ok(Some(Served::of_fields(&json))),
+            (200, _) if !is_of_v3 => Ok(Some(Served::of_headers(reply))),
+            (404, _) if !is_of_v3 => Ok(None),
+            (status, _) => bail!("{key} gets the status {status}: {}", excerpt(&String::from_utf8_lossy(&reply.body))),
+        }
+    }
+
+    /// What an HTTP client at this address gets.
+    async fn served_to(&self, key: &Key, address: IpAddr) -> Result<Option<Served>> {
+        let mut connection = Connection::to(&self.node.address, &self.node.access, 0)?.forwarding_for(address);
+        let reply = connection.send(&self.client_call(key)?.with_any_status(), CALL_LIMIT).await?;
+        self.understood(key, reply, false)
+    }
+
+    /// What a client outside all releases gets.
+    async fn served(&self, key: &Key) -> Result<Option<Served>> {
         // Only gRPC clients get a row under `public`.
-        let is_grpc = self.node.access.api().protocol == Protocol::Grpc || self.tenant(key) != key.namespace;
-        let reply = if is_grpc { self.by_grpc(key).await? } else { self.send(self.v1_call(key, &[])?).await? };
-        match reply.status {
-            200 if is_grpc => Ok(Some(text(&reply.json().unwrap_or_default(), &["content"]).into())),
-            200 => Ok(Some(reply.body)),
-            404 => Ok(None),
-            status => bail!("{key} gets the status {status}: {}", excerpt(&String::from_utf8_lossy(&reply.body))),
+        let is_apart = self.tenant(key) != key.namespace;
+        let is_grpc = self.node.access.api().protocol == Protocol::Grpc || is_apart;
+        let reply = if is_grpc { self.by_grpc(key, None).await? } else { self.send(self.client_call(key)?).await? };
+        match self.understood(key, reply, is_grpc)? {
+            Some(served) if served.is_beta && is_apart => {
+                bail!("{key} has a beta release for this host, which hides its content")
+            }
+            Some(served) if served.is_beta => self.served_to(key, OUTSIDER).await,
+            served => Ok(served),
         }
     }
 
     /// Compares a configuration with the hash in the node's list, or if `thorough` with its present row.
     pub(super) async fn config(&self, key: &Key, thorough: bool) -> Result<Reading> {
         let (served, mut reading) = (self.served(key).await?, Reading::default());
-        let value = served.as_ref().map(|content| self.describe(content));
+        let value = served.as_ref().map(|it| self.describe(&it.content));
         if !thorough {
-            let is_listed = |hash: &String| value.as_ref().is_some_and(|it| it.contains(hash));
-            reading.stored = self.listed.lock().remove(key).filter(|it| !is_listed(it)).map(|_| Stored::default());
+            let is_as_listed = match (&value, self.listed.lock().remove(key)) {
+                (Some(value), Some(hash)) => value.contains(&hash),
+                (value, hash) => value.is_none() && hash.is_none(),
+            };
+            reading.stored = (!is_as_listed).then(Stored::default);
         } else if self.dialect != Dialect::Basic {
-            let describe = |row: &Value| row["content"].as_str().map(|it| self.describe(it.as_bytes()));
             let row = self.row(key, ("show", "all"), "/v3/admin/cs/config").await?;
-            // This host may be among the clients of a beta release.
-            if describe(&row) != value && (value.is_none() || describe(&self.beta_row(key).await?) != value) {
-                let copy = if self.node.version.starts_with("1.") { None } else { self.by_grpc(key).await.ok() };
+            let stored = row["content"].as_str().map(|it| self.describe(it.as_bytes()));
+            if stored != value {
+                let copy = if self.is_from(2, 0) { self.by_grpc(key, None).await.ok() } else { None };
                 let copy_ms = copy.and_then(|it| it.json()?["lastModified"].as_i64());
-                reading.stored =
-                    Some(Stored { value: describe(&row), modified_ms: row["modifyTime"].as_i64(), copy_ms });
+                reading.stored = Some(Stored { value: stored, modified_ms: row["modifyTime"].as_i64(), copy_ms });
             }
         }
-        value.into_iter().for_each(|value| reading.add(Kind::Configuration, key, value));
+        if let Some((Served { kind, data_key, .. }, value)) = served.zip(value) {
+            reading.add(Kind::Configuration, key, value);
+            reading.add(Kind::Attribute, format_args!("type of {key}"), if kind.is_empty() { "text" } else { &kind });
+            let data_key = if data_key.is_empty() { "none".to_owned() } else { self.describe(data_key.as_bytes()) };
+            reading.add(Kind::Attribute, format_args!("encryptedDataKey of {key}"), data_key);
+        }
+        Ok(reading)
+    }
+
+    pub(super) async fn tag_release(&self, key: &Key, tag: &str) -> Result<Reading> {
+        let reply = match self.has_v1() {
+            true => self.send(self.call("/v1/cs/configs", &[&v1_names(key)[..], &[("tag", tag)]].concat())?).await?,
+            false => self.by_grpc(key, Some(tag)).await?,
+        };
+        let mut reading = Reading::default();
+        if let Some(served) = self.understood(key, reply, !self.has_v1())? {
+            reading.add(Kind::GrayRelease, format_args!("tag {tag} of {key}"), self.describe(&served.content));
+        }
         Ok(reading)
     }
 
@@ -165,10 +168,9 @@ impl Reader {
             let addresses = rule["expr"].as_str().map_or_else(|| text(&beta, &["betaIps"]), str::to_owned);
             let mut value = format!("for {addresses}, {}", self.describe(content.as_bytes()));
             if let Some(address) = addresses.split(',').find_map(|it| it.trim().parse::<IpAddr>().ok()) {
-                let mut connection = Connection::to(&self.node.address, &self.node.access, 0)?.forwarding_for(address);
-                let reply = connection.send(&self.v1_call(key, &[])?.with_any_status(), CALL_LIMIT).await?;
-                if reply.body != content.as_bytes() {
-                    value += &format!(", but they get status {} and {}", reply.status, self.describe(&reply.body));
+                let got = self.served_to(key, address).await?.map(|it| it.content);
+                if got.as_deref() != Some(content.as_bytes()) {
+                    value += &format!(", but they get {}", got.map_or("nothing".to_owned(), |it| self.describe(&it)));
                 }
             }
             reading.add(Kind::GrayRelease, format_args!("beta of {key}"), value);
@@ -182,6 +184,10 @@ impl Reader {
         }
         Ok(reading)
     }
+}
+
+fn v1_names(key: &Key) -> [(&str, &str); 3] {
+    [("tenant", &key.namespace), ("group", &key.group), ("dataId", &key.name)]
 }
 
 fn v3_names(key: &Key) -> [(&str, &str); 3] {

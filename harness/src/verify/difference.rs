@@ -7,9 +7,12 @@ use std::fmt;
 use indexmap::IndexMap;
 use jiff::{SignedDuration, Timestamp};
 
-use super::item::{Item, Kind};
+use super::item::{Item, Kind, NO_LEADER};
 use super::reader::Reader;
 use super::suspect::Track;
+
+const WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail there. A majority of the Raft group is down or cut \
+    off (port 7848), or the group still has former addresses.";
 
 /// An item that nodes serve differently.
 #[derive(Debug)]
@@ -40,6 +43,10 @@ impl Difference {
         let state = |who: String, value: &Option<String>| format!("{who}: {}", value.as_deref().unwrap_or(missing));
         let names = |nodes: &[usize]| Vec::from_iter(nodes.iter().map(address));
         let mut states = Vec::from_iter(groups.iter().map(|(value, nodes)| state(names(nodes).join(", "), value)));
+        let leaderless = groups.get(&Some(NO_LEADER.to_owned())).filter(|_| item.kind == Kind::Leader);
+        if let Some(nodes) = leaderless {
+            return Difference { item, at: names(nodes), since: None, states, cause: WITHOUT_LEADER.to_owned() };
+        }
         let Some(row) = stored.values().next() else {
             let at = groups.values().skip(1).flat_map(|nodes| names(nodes)).collect();
             let cause = if is_between_clusters { between_clusters(item.kind) } else { within_cluster(item.kind) };
@@ -49,12 +56,15 @@ impl Difference {
         let back_ms = row.copy_ms.zip(row.modified_ms).map(|(copy, row)| copy.saturating_sub(row)).filter(|it| *it > 0);
         let cause = match back_ms {
             Some(ms) => format!(
-                "The row is dated {:#} before the node's copy, so the node ignores it. Give all nodes one clock and time zone, \
-                 then restart this one.",
+                "The row is dated {:#} before the node's copy, so the node ignores it. The database was restored, or the nodes' \
+                 clocks or time zones differ. Restart the node.",
                 SignedDuration::from_secs((ms + 999) / 1000)
             ),
+            None if row.value.is_none() => {
+                "The row is gone: the database was restored or edited, or the node has missed a deletion. Restart the node.".to_owned()
+            }
             None => {
-                "The node has missed a change, or the row was edited by SQL. Publish it again, or restart the node."
+                "The node has missed a change, or the database was restored or edited. Publish it again, or restart the node."
                     .to_owned()
             }
         };
@@ -93,16 +103,22 @@ fn within_cluster(kind: Kind) -> &'static str {
         Kind::GrpcPort => {
             "The node is starting, or its port is blocked. If that is not the HTTP port + 1000, add ?grpc=PORT to its URL."
         }
-        Kind::Namespace | Kind::Configuration | Kind::User | Kind::Password | Kind::Role | Kind::Permission => {
+        Kind::Namespace
+        | Kind::Configuration
+        | Kind::Attribute
+        | Kind::User
+        | Kind::Password
+        | Kind::Role
+        | Kind::Permission => {
             "The nodes have different databases, or an embedded one is behind. Compare db.url, and look for a Raft leader."
         }
         Kind::GrayRelease => {
             "The node has missed the release, or is an official one, which has none by labels. Publish it again, or end it."
         }
-        Kind::Service | Kind::ServiceSetting | Kind::PersistentInstance => {
+        Kind::Switch | Kind::Service | Kind::ServiceSetting | Kind::PersistentInstance => {
             "The node has missed an entry of the Raft log, or a change of health. Repeat the change, or restart the node."
         }
-        Kind::EphemeralInstance => {
+        Kind::EphemeralInstance | Kind::Availability => {
             "Replication to or from the node fails. Open its ports to the other members (8848, 9849); if they are open, restart it."
         }
         Kind::Request => {
@@ -116,6 +132,7 @@ fn between_clusters(kind: Kind) -> &'static str {
         Kind::User | Kind::Role | Kind::Permission => {
             "`tandem-server migrate` cannot copy users, roles and permissions. Create them again."
         }
+        Kind::Switch | Kind::Availability => "An operator has set it in one cluster only. Set it in the other, too.",
         Kind::Request => within_cluster(kind),
         _ => "It was not copied, or has changed since. Run `tandem-server migrate` again.",
     }

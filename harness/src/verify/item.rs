@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+/// The state of a leader at a node that knows none. It is wrong even where all nodes agree on it.
+pub(super) const NO_LEADER: &str = "none";
+
 named! {
     /// The parts of a comparison that can be left out.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,6 +14,7 @@ named! {
         Namespaces = "namespaces",
         Configurations = "configurations",
         GrayReleases = "gray-releases",
+        Listeners = "listeners",
         Services = "services",
         Instances = "instances",
         Users = "users",
@@ -25,13 +29,16 @@ named! {
         Member = "member",
         Leader = "leader",
         GrpcPort = "port",
+        Switch = "switch",
         Namespace = "namespace",
         Configuration = "configuration",
+        Attribute = "attribute",
         GrayRelease = "gray release",
         Service = "service",
         ServiceSetting = "setting",
         PersistentInstance = "persistent instance",
         EphemeralInstance = "ephemeral instance",
+        Availability = "availability",
         User = "user",
         Password = "password",
         Role = "role",
@@ -43,12 +50,12 @@ named! {
 impl Kind {
     pub(super) fn topic(self) -> Topic {
         match self {
-            Self::Member | Self::Leader | Self::GrpcPort => Topic::Members,
+            Self::Member | Self::Leader | Self::GrpcPort | Self::Switch => Topic::Members,
             Self::Namespace => Topic::Namespaces,
-            Self::Configuration => Topic::Configurations,
+            Self::Configuration | Self::Attribute => Topic::Configurations,
             Self::GrayRelease => Topic::GrayReleases,
             Self::Service | Self::ServiceSetting => Topic::Services,
-            Self::PersistentInstance | Self::EphemeralInstance => Topic::Instances,
+            Self::PersistentInstance | Self::EphemeralInstance | Self::Availability => Topic::Instances,
             Self::User | Self::Password | Self::Role | Self::Permission => Topic::Users,
             Self::Request => Topic::Requests,
         }
@@ -61,12 +68,15 @@ impl Kind {
 
     /// Whether a node without such an item just does not tell it.
     pub(super) fn is_optional(self) -> bool {
-        matches!(self, Self::Leader | Self::GrpcPort | Self::Password)
+        matches!(
+            self,
+            Self::Leader | Self::GrpcPort | Self::Switch | Self::Attribute | Self::Availability | Self::Password
+        )
     }
 
     /// A number of such items in words, unless they are parts of others.
     pub(super) fn counted(self, count: u64) -> Option<String> {
-        let is_part = matches!(self, Self::GrpcPort | Self::ServiceSetting | Self::Password);
+        let is_part = self == Self::ServiceSetting || self.is_optional() && self != Self::Leader;
         (!is_part).then(|| format!("{count} {}{}", self.name(), if count == 1 { "" } else { "s" }))
     }
 }
@@ -100,10 +110,13 @@ pub(super) enum Unit {
     Members,
     Leaders,
     GrpcPort,
+    Switches,
     Namespaces,
     Config(Key),
     /// The beta release of a configuration, and those by labels.
     Gray(Key),
+    /// The release of a configuration for a tag.
+    Tag(Key, String),
     /// The settings of a service, and its instances.
     Service(Key),
     Users,
@@ -116,10 +129,10 @@ pub(super) enum Unit {
 impl Unit {
     pub(super) fn topics(&self) -> &'static [Topic] {
         match self {
-            Self::Members | Self::Leaders | Self::GrpcPort => &[Topic::Members],
+            Self::Members | Self::Leaders | Self::GrpcPort | Self::Switches => &[Topic::Members],
             Self::Namespaces => &[Topic::Namespaces],
             Self::Config(_) => &[Topic::Configurations],
-            Self::Gray(_) => &[Topic::GrayReleases],
+            Self::Gray(_) | Self::Tag(..) => &[Topic::GrayReleases],
             Self::Service(_) => &[Topic::Services, Topic::Instances],
             Self::Users | Self::Roles | Self::Permissions => &[Topic::Users],
             Self::Request(_) => &[Topic::Requests],
@@ -163,4 +176,14 @@ pub(super) struct Stored {
     /// The time of the row, and that of the node's copy, ms since the epoch.
     pub(super) modified_ms: Option<i64>,
     pub(super) copy_ms: Option<i64>,
+}
+
+/// Marks the failure to read something that the server hides by design, with the reason.
+#[derive(Debug)]
+pub(super) struct Hidden(pub(super) &'static str);
+
+impl fmt::Display for Hidden {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
+    }
 }

@@ -5,7 +5,7 @@
 //!
 //! # Layout
 //! - `item`: what is compared
-//! - `reader`: the requests to one node; `configs`, `services` and `cluster` read their units with it
+//! - `roll`: who the nodes are; `reader`: the requests to one node; `lists`, `configs`, `services` and `cluster` read their units with it
 //! - `access_log`: the requests in a log; `replay` compares their responses
 //! - `suspect`: follows a difference until it has ended or lasted; `difference`: the result, with its likely cause
 
@@ -14,8 +14,10 @@ mod cluster;
 mod configs;
 mod difference;
 mod item;
+mod lists;
 mod reader;
 mod replay;
+mod roll;
 mod services;
 mod suspect;
 
@@ -30,11 +32,11 @@ use tokio::time::{Instant, sleep};
 pub(crate) use self::access_log::AccessLog;
 pub(crate) use self::difference::Difference;
 pub(crate) use self::item::Topic;
-use self::item::{Key, Kind, Reading, Unit};
-use self::reader::Reader;
+use self::item::{Hidden, Key, Kind, Reading, Unit};
+use self::reader::{Dialect, Reader};
 use self::suspect::Suspect;
 use crate::cluster::{Node, Progress};
-use crate::results::{Agreement, Outcome, Skipped};
+use crate::results::{Agreement, Examination, Outcome, Skipped};
 
 /// Units that are read at a time.
 const AT_ONCE: usize = 16;
@@ -66,39 +68,36 @@ pub(crate) struct Verification {
     pub(crate) clusters: Vec<Vec<Node>>,
     pub(crate) differences: Vec<Difference>,
     /// How many units were not read, by topic and node, with the first reason.
-    unread: BTreeMap<(Topic, String), (usize, String)>,
-    /// The items that differed at every read, while they changed at every node.
-    busy: BTreeSet<String>,
+    unread: BTreeMap<String, (usize, String)>,
+    /// What the servers hide by design, with the reason.
+    hidden: BTreeSet<String>,
     counts: BTreeMap<Kind, u64>,
 }
 
 impl Verification {
     /// A difference weighs more than what was not read.
     pub(crate) fn outcome(&self) -> Outcome {
-        match (self.differences.is_empty(), self.unread.is_empty()) {
-            (false, _) => Outcome::Fail,
-            (true, false) => Outcome::Error,
-            (true, true) => Outcome::Pass,
-        }
+        let mut examination = Examination { examined: self.counts.values().sum(), ..Examination::default() };
+        examination.unknown.extend(self.unread.keys().cloned());
+        self.hidden.iter().for_each(|reason| examination.exempt(1, reason));
+        examination.outcome(self.differences.len() as u64)
     }
 
     /// What could not be read.
     pub(crate) fn unread(&self) -> Vec<Skipped> {
-        let skipped = |((topic, node), (count, reason)): (&(Topic, String), &(usize, String))| {
+        let skipped = |(what, (count, reason)): (&String, &(usize, String))| {
             let more = if *count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
-            Skipped { what: format!("{} at {node}", topic.name()), reason: format!("{reason}{more}") }
+            Skipped { what: what.clone(), reason: format!("{reason}{more}") }
         };
         self.unread.iter().map(skipped).collect()
     }
 
-    /// What was compared, and what changed too often for that.
+    /// What was compared, and what the servers do not show.
     pub(crate) fn notes(&self) -> Vec<String> {
         let counts = Vec::from_iter(self.counts.iter().filter_map(|(kind, count)| kind.counted(*count)));
         let compared = if counts.is_empty() { "nothing".to_owned() } else { counts.join(", ") };
-        let busy = self.busy.first().map(|first| {
-            format!("Not compared, because they changed at every read: {} items, such as {first}", self.busy.len())
-        });
-        [format!("Compared: {compared}")].into_iter().chain(busy).collect()
+        let hidden = self.hidden.iter().map(|it| format!("Not compared: {it}"));
+        [format!("Compared: {compared}")].into_iter().chain(hidden).collect()
     }
 
     /// The result for the record of a run.
@@ -118,7 +117,7 @@ impl Verification {
     }
 
     fn not_read(&mut self, topic: Topic, node: &str, reason: String) {
-        self.unread.entry((topic, node.to_owned())).or_insert((0, reason)).0 += 1;
+        self.unread.entry(format!("{} at {node}", topic.name())).or_insert((0, reason)).0 += 1;
     }
 }
 
@@ -132,11 +131,9 @@ struct Comparison<'a> {
 /// Compares the nodes of one cluster, or of two.
 ///
 /// # Errors
-/// When no node can be read.
+/// When no node can be read, or one is named twice.
 pub(crate) async fn verify(clusters: &[Vec<Node>], options: &Options, progress: &dyn Progress) -> Result<Verification> {
-    let nodes = clusters.iter().enumerate().flat_map(|(cluster, nodes)| nodes.iter().map(move |it| (cluster, it)));
-    let readers =
-        join_all(nodes.map(|(cluster, node)| Reader::connect(cluster, node.clone(), options.shows_contents))).await;
+    let readers = roll::call(clusters, options).await?;
     if let Some(reasons) = readers.iter().map(Reader::lost).collect::<Option<BTreeSet<_>>>() {
         bail!(Vec::from_iter(reasons).join("; "));
     }
@@ -146,6 +143,10 @@ pub(crate) async fn verify(clusters: &[Vec<Node>], options: &Options, progress: 
     let units = comparison.units(&mut found).await;
     let suspects = comparison.read_once(units, &mut found).await;
     comparison.follow(suspects, &mut found).await;
+    for reader in &comparison.readers {
+        found.unread.extend(reader.lost().map(|reason| (format!("the node {}", reader.node.address), (1, reason))));
+        found.hidden.extend(comparison.without_api(reader).map(str::to_owned));
+    }
     Ok(found)
 }
 
@@ -154,38 +155,82 @@ impl Comparison<'_> {
         !self.options.skipped.contains(&topic)
     }
 
-    /// All that any node lists.
+    /// What no API of this node lists.
+    fn without_api(&self, reader: &Reader) -> impl Iterator<Item = &'static str> {
+        let is_basic = reader.dialect == Dialect::Basic;
+        let parts = [
+            (Topic::GrayReleases, !reader.is_tandem, "tag releases that no Tandem node has: no API lists them"),
+            (
+                Topic::Listeners,
+                !reader.is_tandem,
+                "configurations without a row and a gRPC listener: no API lists them",
+            ),
+            (Topic::Instances, is_basic, "offline instances at r-nacos: no API lists them"),
+        ];
+        let is_there = reader.lost().is_none();
+        parts.into_iter().filter(move |(topic, applies, _)| is_there && *applies && self.wants(*topic)).map(|it| it.2)
+    }
+
+    /// All that any node tells of.
     async fn units(&self, found: &mut Verification) -> Vec<Unit> {
-        let mut units = vec![Unit::Members, Unit::Leaders, Unit::GrpcPort, Unit::Users, Unit::Roles, Unit::Permissions];
+        let mut units = vec![
+            Unit::Members,
+            Unit::Leaders,
+            Unit::GrpcPort,
+            Unit::Switches,
+            Unit::Users,
+            Unit::Roles,
+            Unit::Permissions,
+        ];
+        let wants_configs = self.wants(Topic::Configurations) || self.wants(Topic::GrayReleases);
+        let wants_services = self.wants(Topic::Services) || self.wants(Topic::Instances);
+        let listened = match wants_configs && self.wants(Topic::Listeners) {
+            true => self.listed(Topic::Listeners, found, Reader::listened_keys).await,
+            false => BTreeSet::new(),
+        };
+        let is_chosen = !self.options.namespaces.is_empty();
         let mut namespaces = BTreeSet::from_iter(self.options.namespaces.iter().map(|id| item::namespace(id)));
-        if namespaces.is_empty() {
+        if !is_chosen {
             units.push(Unit::Namespaces);
-            namespaces = self.listed(Topic::Namespaces, found, async |it| it.namespace_ids().await).await;
-            namespaces.insert(String::new());
+            namespaces = self.listed(Topic::Namespaces, found, Reader::namespace_ids).await;
+            namespaces.extend(listened.iter().map(|it| it.namespace.clone()).chain([String::new()]));
         }
-        let is_kept = |key: &Key| self.options.ignored_prefix.as_ref().is_none_or(|it| !key.name.starts_with(it));
         for namespace in &namespaces {
-            self.progress.status(&format!("listing the namespace {}", item::shown_namespace(namespace)));
-            if self.wants(Topic::Configurations) || self.wants(Topic::GrayReleases) {
-                let keys = self.listed(Topic::Configurations, found, async |it| it.config_keys(namespace).await).await;
-                units
-                    .extend(keys.into_iter().filter(is_kept).flat_map(|it| [Unit::Config(it.clone()), Unit::Gray(it)]));
+            let (shown, before) = (item::shown_namespace(namespace), units.len());
+            self.progress.status(&format!("listing the namespace {shown}"));
+            if wants_configs {
+                units.extend(self.config_units(namespace, &listened, found).await);
             }
-            if self.wants(Topic::Services) || self.wants(Topic::Instances) {
+            if wants_services {
                 let keys = self.listed(Topic::Services, found, async |it| it.service_keys(namespace).await).await;
-                units.extend(keys.into_iter().filter(is_kept).map(Unit::Service));
+                units.extend(keys.into_iter().filter(|it| self.is_kept(it)).map(Unit::Service));
+            }
+            if is_chosen && units.len() == before {
+                found.not_read(Topic::Namespaces, "all nodes", format!("no node has anything to compare in {shown:?}"));
             }
         }
         units.extend(self.options.access_log.iter().flat_map(AccessLog::reads).cloned().map(Unit::Request));
         units.retain(|unit| unit.topics().iter().any(|topic| self.wants(*topic)));
-        if let (true, [_], Some(reader)) = (self.wants(Topic::Members), &*found.clusters, self.readers.first()) {
-            let (members, named) = (reader.members().await.map_or(0, |it| it.values.len()), self.readers.len());
-            if members > named {
-                let reason = format!("the cluster has {members} members, and the command names {named}");
-                found.not_read(Topic::Members, "other nodes", reason);
-            }
-        }
         units
+    }
+
+    /// The configurations of a namespace that any node lists, holds or has listeners for, with their releases.
+    async fn config_units(&self, namespace: &str, listened: &BTreeSet<Key>, found: &mut Verification) -> Vec<Unit> {
+        let mut keys = self.listed(Topic::Configurations, found, async |it| it.config_keys(namespace).await).await;
+        keys.extend(listened.iter().filter(|it| it.namespace == namespace).cloned());
+        let mut tags = BTreeSet::new();
+        for (key, its_tags) in self.listed(Topic::Configurations, found, async |it| it.held_keys(namespace).await).await
+        {
+            tags.extend(its_tags.into_iter().map(|tag| (key.clone(), tag)));
+            keys.insert(key);
+        }
+        let configs =
+            keys.into_iter().filter(|it| self.is_kept(it)).flat_map(|it| [Unit::Config(it.clone()), Unit::Gray(it)]);
+        configs.chain(tags.into_iter().filter(|it| self.is_kept(&it.0)).map(|(key, tag)| Unit::Tag(key, tag))).collect()
+    }
+
+    fn is_kept(&self, key: &Key) -> bool {
+        self.options.ignored_prefix.as_ref().is_none_or(|it| !key.name.starts_with(it))
     }
 
     /// The union of a list at all nodes.
@@ -199,6 +244,7 @@ impl Comparison<'_> {
         for (reader, listed) in self.readers.iter().zip(join_all(self.readers.iter().map(|it| list(it))).await) {
             match listed {
                 Ok(entries) => all.extend(entries),
+                Err(_) if reader.lost().is_some() => {}
                 Err(error) => found.not_read(topic, &reader.node.address, format!("{error:#}")),
             }
         }
@@ -211,6 +257,7 @@ impl Comparison<'_> {
             Unit::Namespaces => reader.namespaces().await,
             Unit::Config(key) => reader.config(key, thorough).await,
             Unit::Gray(key) => reader.gray_releases(key).await,
+            Unit::Tag(key, tag) => reader.tag_release(key, tag).await,
             Unit::Service(key) => reader.service(key).await,
             Unit::Users => reader.users().await,
             Unit::Roles => reader.roles().await,
@@ -218,13 +265,17 @@ impl Comparison<'_> {
             Unit::Members => reader.members().await,
             Unit::Leaders => reader.leaders().await,
             Unit::GrpcPort => reader.grpc_port().await,
+            Unit::Switches => reader.switches().await,
             Unit::Request(_) => Ok(Reading::default()),
         };
         let mut readings = match unit {
             Unit::Request(target) => replay::read(&self.readers, target).await,
             _ => join_all(self.readers.iter().map(read)).await,
         };
-        readings.iter_mut().flatten().for_each(|it| it.values.retain(|item, _| self.wants(item.kind.topic())));
+        // Within one cluster, the instance itself shows whether it is offline.
+        let has_two_clusters = self.readers.iter().any(|it| it.cluster > 0);
+        let counts = |kind: Kind| self.wants(kind.topic()) && (kind != Kind::Availability || has_two_clusters);
+        readings.iter_mut().flatten().for_each(|it| it.values.retain(|item, _| counts(item.kind)));
         readings
     }
 
@@ -239,6 +290,8 @@ impl Comparison<'_> {
             if matches!(unit, Unit::Service(_)) && self.wants(Topic::Services) {
                 *found.counts.entry(Kind::Service).or_default() += 1;
             }
+            let hidden = readings.iter().filter_map(|it| it.as_ref().err()?.downcast_ref::<Hidden>());
+            found.hidden.extend(hidden.map(|reason| format!("{}: {reason}", unit.topics()[0].name())));
             suspects.extend(Suspect::of(unit, &readings, &self.readers));
             if shown.elapsed() > Duration::from_millis(500) {
                 self.progress.status(&format!("read {done} of {total}; {} to read again", suspects.len()));

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::item::Key;
+use super::item::{Hidden, Key};
 use crate::client::text::{excerpt, md5};
 use crate::client::{Call, ClientError, NacosClient, Reply};
 use crate::cluster::{Node, remote};
@@ -42,6 +42,8 @@ pub(super) struct Reader {
     pub(super) node: Node,
     pub(super) dialect: Dialect,
     pub(super) is_tandem: bool,
+    /// Whether the node says that nobody has to log in.
+    is_open: bool,
     /// The hash of each content, as the node's list has it.
     pub(super) listed: Mutex<BTreeMap<Key, String>>,
     /// The configurations of the default namespace that Nacos before 3.0 has only under the tenant `public`.
@@ -84,6 +86,7 @@ impl Reader {
             node,
             dialect,
             is_tandem,
+            is_open: dialect == Dialect::V1 && state["auth_enabled"] == "false",
             listed,
             under_public: Mutex::default(),
             client,
@@ -101,6 +104,17 @@ impl Reader {
     /// Why the node is asked no more.
     pub(super) fn lost(&self) -> Option<String> {
         self.lost.lock().clone()
+    }
+
+    /// Whether the node states a version from this one on.
+    pub(super) fn is_from(&self, major: u32, minor: u32) -> bool {
+        let numbers = self.node.version.split('.').take(2).map_while(|it| it.parse::<u32>().ok());
+        numbers.ge([major, minor])
+    }
+
+    /// Nacos has no `/v1` from 3.2 on.
+    pub(super) fn has_v1(&self) -> bool {
+        !self.is_from(3, 2)
     }
 
     pub(super) fn path(&self, v1: &'static str, v3: &'static str) -> &'static str {
@@ -134,7 +148,13 @@ impl Reader {
             let (name, user) = (call.name(), self.node.access.user());
             let remedy =
                 user.map_or("name a user with --user".to_owned(), |it| format!("the user {it:?} may not read it"));
-            bail!("{} is forbidden: {remedy}", name.split('?').next().unwrap_or_default());
+            let error = anyhow!("{} is forbidden: {remedy}", name.split('?').next().unwrap_or_default());
+            let is_hidden = self.is_tandem && self.is_open && name.contains("/v1/auth/");
+            return Err(if is_hidden {
+                error.context(Hidden("without logins, Tandem shows them only to its own host"))
+            } else {
+                error
+            });
         }
         Ok(reply)
     }
@@ -164,13 +184,23 @@ impl Reader {
 
     /// As [`Self::find`], for something that every node has.
     pub(super) async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Value> {
-        Some(self.find(path, query).await?)
-            .filter(|it| !it.is_null())
-            .with_context(|| format!("the node has no {path}"))
+        match self.find(path, query).await? {
+            Value::Null => bail!("the node has no {path}"),
+            found => Ok(found),
+        }
+    }
+
+    /// Fails for a part that r-nacos does not show.
+    pub(super) fn shows_administration(&self) -> Result<()> {
+        ensure!(
+            self.dialect != Dialect::Basic,
+            Hidden("a server that states no version, such as r-nacos, has no API for them")
+        );
+        Ok(())
     }
 
     /// Reads a list by pages of this size, and keeps what `pick` makes of each entry. A list that changes meanwhile is read
-    /// twice, because a removal moves an entry to a page that was read already.
+    /// twice, because a removal moves an entry to a page that was read already. So is one whose pages overlap.
     pub(super) async fn list<T: Ord>(
         &self,
         (path, query): (&str, &[(&str, &str)]),
@@ -195,11 +225,12 @@ impl Reader {
                     break;
                 }
             }
-            if let (Some(total), 1) = (totals.first(), totals.len()) {
-                ensure!(count >= *total, "{path} counts {total} entries, and lists {count}");
+            if totals.len() == 1 && totals.first() <= Some(&all.len()) {
                 break;
             }
         }
+        let fewest = totals.first().copied().unwrap_or_default();
+        ensure!(all.len() >= fewest, "{path} counts {fewest} entries, and lists {} distinct ones", all.len());
         Ok(all.into_iter().collect())
     }
 }

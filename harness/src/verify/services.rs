@@ -26,8 +26,15 @@ impl Reader {
     pub(super) async fn service(&self, key: &Key) -> Result<Reading> {
         let (grouped, mut reading) = (format!("{}@@{}", key.group, key.name), Reading::default());
         let namespace = ("namespaceId", shown_namespace(&key.namespace));
-        let served = self.find("/v1/ns/instance/list", &[namespace, ("serviceName", &grouped)]).await?;
-        entries(&served["hosts"]).for_each(|it| self.add_instance(&mut reading, key, it));
+        let served = if self.has_v1() {
+            // Without the last parameter, r-nacos lists only healthy instances.
+            let query = [namespace, ("serviceName", &grouped), ("healthyOnly", "false")];
+            self.find("/v1/ns/instance/list", &query).await?["hosts"].clone()
+        } else {
+            let query = [namespace, ("groupName", &key.group), ("serviceName", &key.name)];
+            self.get("/v3/client/ns/instance/list", &query).await?
+        };
+        entries(&served).for_each(|it| self.add_instance(&mut reading, key, it));
 
         let (path, name) = match self.dialect {
             Dialect::V1 => ("/v1/ns/catalog/service", &grouped),
@@ -68,8 +75,13 @@ impl Reader {
             self.describe_fields(&instance["metadata"])
                 .map_or("no metadata".to_owned(), |it| format!("metadata with {it}")),
         );
+        let name = format!("{ip}:{port}@{cluster} of {key}");
+        if kind == Kind::EphemeralInstance {
+            let availability = if instance["enabled"] == false { "offline" } else { "enabled" };
+            reading.add(Kind::Availability, format_args!("of {name}"), availability);
+        }
         // Several clients may register one address, and nodes list them in any order.
-        let known = reading.values.entry(Item { kind, name: format!("{ip}:{port}@{cluster} of {key}") }).or_default();
+        let known = reading.values.entry(Item { kind, name }).or_default();
         let all = BTreeSet::from_iter(known.split_terminator("; ").chain([&*value]));
         *known = Vec::from_iter(all).join("; ");
     }

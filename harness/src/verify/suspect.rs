@@ -9,7 +9,7 @@ use anyhow::Result;
 
 use super::Verification;
 use super::difference::Difference;
-use super::item::{Item, Kind, Reading, Stored, Unit};
+use super::item::{Hidden, Item, Kind, NO_LEADER, Reading, Stored, Unit};
 use super::reader::Reader;
 
 /// Fewest reads that must show a difference.
@@ -45,8 +45,11 @@ impl Track {
         let scope = |node: usize| readers.get(node).map(|it| it.cluster).filter(|_| item.kind.is_per_cluster());
         let differs =
             |(node, value): &(usize, Option<&String>)| states().any(|it| scope(it.0) == scope(*node) && it.1 != *value);
-        let stored = BTreeMap::from_iter(read().filter_map(|(node, it)| Some((node, it.stored.clone()?))));
-        let counting = states().filter(|it| !stored.is_empty() || differs(it));
+        let rows = read().filter(|_| item.kind == Kind::Configuration);
+        let stored = BTreeMap::from_iter(rows.filter_map(|(node, it)| Some((node, it.stored.clone()?))));
+        let lacks_leader =
+            |value: Option<&String>| item.kind == Kind::Leader && value.is_some_and(|it| it == NO_LEADER);
+        let counting = states().filter(|it| !stored.is_empty() || differs(it) || lacks_leader(it.1));
         let values = BTreeMap::from_iter(counting.map(|(node, value)| (node, value.cloned())));
         (!values.is_empty()).then(|| Track {
             item: item.clone(),
@@ -74,7 +77,11 @@ impl Suspect {
         };
         let items = BTreeSet::from_iter(readings.iter().flatten().flat_map(|it| it.values.keys()).chain(&own));
         let tracks = items.into_iter().filter_map(|item| Track::of(item, readings, readers)).collect();
-        let error = |(node, it): (usize, &Result<Reading>)| Some((node, format!("{:#}", it.as_ref().err()?)));
+        // A further read changes nothing for a lost node, or for what a node hides.
+        let error = |(node, it): (usize, &Result<Reading>)| {
+            let error = it.as_ref().err().filter(|it| !it.is::<Hidden>())?;
+            readers.get(node)?.lost().is_none().then(|| (node, format!("{error:#}")))
+        };
         Suspect { unit, tracks, errors: readings.iter().enumerate().filter_map(error).collect() }.if_open()
     }
 
@@ -108,7 +115,13 @@ impl Suspect {
                     "some nodes",
                     format!("{} differs, but too few reads have succeeded", track.item),
                 ),
-                (true, true) => drop(found.busy.insert(track.item.to_string())),
+                (true, true) => {
+                    found.not_read(
+                        topic,
+                        "all nodes",
+                        format!("{} differs at every read, and keeps changing", track.item),
+                    );
+                }
                 (true, false) => found.differences.push(Difference::of(track, readers)),
             }
         }

@@ -259,7 +259,10 @@ pub(crate) async fn churn_raises_no_alarm_and_nothing_is_written(cluster: &Clust
             for (code, said, _) in
                 futures::future::join_all(four.iter().map(async |run| verify(&line(*run)).await)).await
             {
-                assert!(code == 0 && said.contains("ephemeral instances"), "{said:.1500}");
+                // Official nodes may lag behind the item that always changes at every read. It then has no verdict.
+                let is_busy = |line: &str| line.contains("/hot differs at every read") && !line.contains(" more)");
+                let is_only_busy = code == 2 && said.lines().filter(|it| it.starts_with("Not read")).all(is_busy);
+                assert!((code == 0 || is_only_busy) && said.contains("ephemeral instances"), "{said:.1500}");
             }
         }
     };

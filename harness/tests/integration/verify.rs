@@ -5,6 +5,7 @@ use std::io::Write as _;
 use tandem::cluster::launch;
 use tandem_test_support::process::ports;
 use tandem_test_support::sweep;
+use tandem_test_support::wait::{PATIENCE, eventually_ok};
 
 use crate::verifying::{self, SECRET, Tap, two_apart, urls, verify, write};
 
@@ -24,11 +25,14 @@ async fn churn_raises_no_alarm_and_nothing_is_written() {
     let (all, [closed]) = (urls(&cluster.nodes), ports());
     for (words, code, named) in [
         (all.clone(), 2, "is forbidden: name a user with --user"),
+        (format!("{} --user nacos", cluster.nodes[1].address), 0, "3 nodes serve the same"),
         (
-            format!("{} --user nacos", urls(&cluster.nodes[1..])),
+            format!("{all},{} --user nacos", urls(&cluster.nodes[..1]).replace("127.0.0.1", "localhost")),
             2,
-            "the cluster has 3 members, and the command names 2",
+            "are one node",
         ),
+        (format!("{} {} --user nacos", cluster.nodes[0].address, cluster.nodes[1].address), 2, "are one node"),
+        (format!("{all} --user nacos --namespace absent"), 2, "no node has anything to compare in \"absent\""),
         (format!("{all},http://127.0.0.1:{closed}/nacos --user nacos"), 2, "nothing answers at"),
         (format!("{all}?grpc={closed} --user nacos"), 1, "port for gRPC clients differs at"),
         (format!("{all} --user nobody"), 2, "check name and password"),
@@ -69,7 +73,7 @@ async fn an_access_log_gives_the_same_however_it_is_saved_and_only_its_reads_are
         let file = folder.path().join(name);
         std::fs::write(&file, bytes).unwrap();
         let urls = format!("http://127.0.0.1:{} http://127.0.0.1:{}", taps[0].port, taps[1].port);
-        verify(&format!("{urls} --user nacos --lasting 1s --access-log {}", file.display())).await
+        verify(&format!("{urls} --user nacos --lasting 1s --skip gray-releases --access-log {}", file.display())).await
     };
     for (name, bytes) in [
         ("plain.log", log.clone().into_bytes()),
@@ -96,4 +100,51 @@ async fn an_access_log_gives_the_same_however_it_is_saved_and_only_its_reads_are
     assert!(
         matches!(replay("unmarked.log", unmarked).await, (2, said, None) if said.contains("save the file as UTF-8"))
     );
+}
+
+#[tokio::test]
+async fn a_cluster_without_a_leader_is_a_finding() {
+    let mut cluster = launch(&"3xtandem".parse().unwrap(), &crate::options()).await.unwrap();
+    for node in [1, 2] {
+        cluster.stop_node(node).await.unwrap();
+    }
+    let line = format!("{} --lasting 1s --skip configurations,gray-releases,users", cluster.nodes[0].address);
+    eventually_ok(PATIENCE, async || match verify(&line).await {
+        (1, said, _) if said.contains("knows no leader") && said.matches("Not read: the node").count() == 2 => Ok(()),
+        (code, said, _) => Err(format!("{code}: {said:.1500}")),
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn what_clients_get_beside_the_content_is_compared() {
+    let servers = two_apart("tandem").await;
+    for (server, value) in servers.iter().zip(["yaml", "json"]) {
+        let node = server.node(0).unwrap();
+        for (line, form) in [
+            ("POST /v1/cs/configs", format!("dataId=typed&content=1&type={value}")),
+            ("POST /v1/cs/configs", format!("dataId=cipher-a&content=1&encryptedDataKey={value}")),
+            ("POST /v1/cs/configs", format!("dataId=tagged&content={value}&tag=blue")),
+            ("POST /v1/cs/configs", format!("dataId=__behind__&content={value}")),
+            ("POST /v1/cs/configs betaIps:127.0.0.1", "dataId=__behind__&content=same".to_owned()),
+            ("PUT /v1/ns/operator/switches", format!("entry=pushEnabled&value={}", value == "yaml")),
+        ] {
+            write(node, line, &format!("{form}&group=G")).await;
+        }
+    }
+    let [one, other] = servers.each_ref().map(|it| urls(&it.nodes));
+    for protocol in ["v1", "grpc"] {
+        let (code, said, results) =
+            verify(&format!("{one} {other} --user nacos --lasting 1s --protocol {protocol}")).await;
+        let found = results.unwrap().agreements.remove(0).differences;
+        let right = [
+            "switch pushEnabled",
+            "configuration public/G/__behind__",
+            "attribute encryptedDataKey of public/G/cipher-a",
+            "attribute type of public/G/typed",
+            "gray release tag blue of public/G/tagged",
+        ];
+        assert_eq!(Vec::from_iter(found.iter().map(|it| it.split_once(" differs at").unwrap().0)), right);
+        assert!(code == 1 && said.contains(r"\_\_behind\_\_"), "{said:.1500}");
+    }
 }

@@ -68,6 +68,7 @@ static READS: LazyLock<RegexSet> = LazyLock::new(|| {
         "^GET /(v1|v2|v3/admin|v3/client|v3/console)/(ns|cs|ai)/",
         "^GET /(prometheus|v3/(admin|console)/core/namespace/(list|check|exist)$)",
         "^POST /v1/cs/configs/listener$",
+        "^GET /v1/core/ops/tandem/configs$",
     ];
     RegexSet::new(reads).unwrap()
 });

@@ -231,7 +231,7 @@ impl Reader {
         parse: impl Fn(&[u8]) -> serde_json::Result<T>,
     ) -> Result<T, ReadError> {
         let call = Call::get(self.0.context(), path, query)?.with_any_status();
-        let Reply { status, body } = self.0.send_within(&call, LIMIT).await?;
+        let Reply { status, body, .. } = self.0.send_within(&call, LIMIT).await?;
         let (address, target) = (self.address().to_owned(), call.name());
         let what = match status {
             200 => match parse(&body) {

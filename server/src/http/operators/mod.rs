@@ -7,7 +7,7 @@
 //! - [`core_cluster`]: the member list, and commands for the consensus group
 //! - [`config_ops`]: upkeep of configurations
 //! - [`backup`]: all persistent data in one file
-//! - [`report`]: the state of the node for its commands
+//! - [`report`]: the state of the node for its commands; [`served`]: its configurations for `tandem verify`
 //! - [`status_page`]: a read-only page, for nodes without a console
 //! - [`actuator`]: health for probes, metrics for Prometheus
 
@@ -20,6 +20,7 @@ pub(crate) mod core_cluster;
 pub(crate) mod host_load;
 pub(crate) mod operator;
 pub(crate) mod report;
+pub(crate) mod served;
 pub(crate) mod status_page;
 
 /// The endpoints.
@@ -31,6 +32,7 @@ pub(crate) fn routes() -> Vec<Route> {
             core_cluster::routes(),
             backup::routes(),
             report::routes(),
+            served::routes(),
             status_page::routes(),
             actuator::routes(),
         ]),
