@@ -1,5 +1,7 @@
 //! `tandem rehearse`: the replacement of all nodes, at a copy of an operator's settings and data.
 
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -14,13 +16,15 @@ use crate::check::Verdict;
 use crate::client::Protocol;
 use crate::cluster::nemesis::Clocks;
 use crate::cluster::setup::Setup;
-use crate::cluster::{LaunchOptions, Network, TargetSpec, check_versions, interrupted, launch, nacos2, network};
+use crate::cluster::{
+    LaunchOptions, Network, TargetSpec, check_versions, interrupted, launch, nacos2, network, server_program,
+};
 use crate::compare::record::Record;
 use crate::compare::rehearsal;
 use crate::compare::scenarios::Done;
 use crate::compat;
 use crate::history::Event;
-use crate::scenario::{Context, JudgedRun, Scenario, Setting, Settings};
+use crate::scenario::{Context, JudgedRun, Scenario, Setting, Settings, Stated};
 
 const NAME: &str = "rehearse";
 const SCENARIO: &str = "cases/faults/there-and-back.toml";
@@ -39,7 +43,7 @@ pub(super) struct RehearseArgs {
     /// The version of your nodes: 2.2.3, 2.3.2, 3.1.0, or that of --nacos-home
     #[arg(long, value_name = "VERSION")]
     nacos: String,
-    /// The folder with application.properties of one node. Variables in it, as of the official image, come from the environment
+    /// The folder with application.properties of one node. Variables, as of the official image, come from the environment
     #[arg(long, value_name = "DIR")]
     conf: PathBuf,
     /// A dump of the database by mysqldump or Navicat, also with gzip [default: the empty official tables]
@@ -47,6 +51,9 @@ pub(super) struct RehearseArgs {
     dump: Option<PathBuf>,
     #[arg(long, value_name = "CHOICES", help = SETUP_HELP)]
     setup: Option<Setup>,
+    /// Give a verdict on a cluster with LDAP or TLS, although the copy has neither
+    #[arg(long)]
+    without_ldap_and_tls: bool,
     /// Change a key of the scenario there-and-back, such as load.instances=200; may be repeated
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<Setting>,
@@ -58,11 +65,17 @@ pub(super) struct RehearseArgs {
 }
 
 impl RehearseArgs {
-    /// Reads the operator's files.
-    fn options(&self) -> Result<(LaunchOptions, Settings)> {
-        let file = if self.conf.is_file() { self.conf.clone() } else { self.conf.join("application.properties") };
-        let read = Settings::read(&file, &self.nacos, |name| std::env::var(name).ok());
-        let mut settings = read.with_context(|| format!("--conf {}", file.display()))?;
+    /// Reads the operator's settings, and why a Tandem node would refuse them.
+    fn settings(&self) -> Result<(Settings, Option<String>)> {
+        let options = self.launch.options();
+        let server = server_program(&options)?;
+        let read = Stated::read(&server, &self.conf)
+            .and_then(|(stated, refusal)| Ok((Settings::of(stated, &self.nacos)?, refusal)));
+        read.with_context(|| format!("--conf {}", self.conf.display()))
+    }
+
+    /// How the copy is started.
+    fn options(&self, settings: &mut Settings) -> Result<LaunchOptions> {
         let mut options = self.launch.options();
         settings.properties.append(&mut options.properties);
         (options.properties, options.with_mariadb) = (settings.properties.clone(), true);
@@ -73,7 +86,7 @@ impl RehearseArgs {
         if let Some(dump) = &self.dump {
             options.load_dump(dump, &settings.database).with_context(|| format!("--dump {}", dump.display()))?;
         }
-        Ok((options, settings))
+        Ok(options)
     }
 }
 
@@ -83,7 +96,18 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
         nacos2::is_cluster(&target),
         "this command is for Nacos 2.x and 3.x; for 1.4, see docs/operate-a-cluster.md"
     );
-    let (options, Settings { left_out, first_changes, .. }) = args.options()?;
+    let (mut settings, refusal) = tokio::task::block_in_place(|| args.settings())?;
+    if let Some(refusal) = refusal {
+        say!("{refusal}\n\nFAIL: no Tandem node starts with these settings.");
+        return Ok(ExitCode::from(NOT_HELD));
+    }
+    ensure!(
+        settings.decisive.is_empty() || args.without_ldap_and_tls,
+        "there is no verdict: the copy has no LDAP and no TLS, which {} turns on. --without-ldap-and-tls rehearses all else",
+        settings.decisive.join(", ")
+    );
+    let options = args.options(&mut settings)?;
+    let Settings { left_out, first_changes, .. } = settings;
     let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?;
     check_versions(&target, &options).await?;
     network::check()
@@ -94,6 +118,9 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     }
     let id = run_id(NAME);
     let out = args.out.unwrap_or_else(|| PathBuf::from("tandem-results").join(&id));
+    // The logs may quote the operator's data.
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(&out);
+    created.with_context(|| format!("cannot create {}", out.display()))?;
     network::inside(move |side| {
         let network = Network::Own { side, seed: SEED, clocks: Clocks::Real };
         rehearse(

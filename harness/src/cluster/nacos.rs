@@ -154,7 +154,7 @@ impl Nacos {
         match self.version.as_str() {
             version if is_naming_only(version) => &[],
             version if version.starts_with("2.") => &PROPERTIES_2,
-            "3.1.0" => &PROPERTIES_3,
+            version if version.starts_with("3.") => &PROPERTIES_3,
             _ => &DISTRIBUTION_PROPERTIES,
         }
     }
@@ -183,7 +183,7 @@ impl Nacos {
             args.push(format!("--server.tomcat.basedir=file:{}", seat.home.display()).into());
         }
         args.push(format!("--spring.config.additional-location=file:{}/conf/", seat.home.display()).into());
-        if self.version == "3.1.0" {
+        if self.version.starts_with("3.") {
             // The node derives everything else from this port.
             args.push(format!("--nacos.server.main.port={}", seat.port).into());
             return CommandLine::new(self.java.program.clone(), args, seat);
@@ -231,7 +231,7 @@ impl Nacos {
             format!("-Dnacos.server.ip={}", seat.ip),
         ];
         match self.version.as_str() {
-            "3.1.0" => flags.push("-Dnacos.deployment.type=server".to_owned()),
+            version if version.starts_with("3.") => flags.push("-Dnacos.deployment.type=server".to_owned()),
             _ => flags.push(format!("-Dserver.port={}", seat.port)),
         }
         if self.is_quick(seat) {

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use super::former::Source;
 use super::java::ask;
+use super::options::LaunchOptions;
 use super::process::{CommandLine, Running};
 use super::progress::Progress;
 use super::seat::Seat;
@@ -57,6 +58,12 @@ fn profile() -> &'static str {
     } else {
         "release"
     }
+}
+
+/// The executable of this project's server, as [`Tandem::find`] finds it.
+pub(crate) fn server_program(options: &LaunchOptions) -> anyhow::Result<PathBuf> {
+    let guard = Guard::start(options.guard_program.as_deref())?;
+    Ok(Tandem::find(&guard, options.progress.as_ref())?.program)
 }
 
 impl Tandem {

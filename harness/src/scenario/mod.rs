@@ -18,15 +18,15 @@ mod official_subscribers;
 mod program;
 mod rehearsal;
 mod run;
+mod sides;
 mod snapshot_watch;
 mod timeline;
 mod verdict;
 
-pub(crate) use beside::compare_with_official;
-pub(crate) use beside::share_violations;
+pub(crate) use beside::compare_runs;
 pub(crate) use file::{Action, Scenario, Setting, Shape};
 pub(crate) use program::Program;
-pub(crate) use rehearsal::{Attendants, Inspection, Settings};
+pub(crate) use rehearsal::{Attendants, Inspection, Settings, Stated};
 pub(crate) use run::{Context, shape_of};
 pub(crate) use run::{is_rehearsal, missing_locks, run};
 pub(crate) use verdict::JudgedRun;

@@ -23,7 +23,10 @@ fn no_address_from_the_settings_gets_a_connection() {
     std::fs::write(folder.path().join("application.properties"), settings).unwrap();
     std::fs::write(folder.path().join("cluster.conf"), address.to_string()).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
-    command.args(["rehearse", "--nacos", "2.3.2", "--conf", "."]).current_dir(&folder).stderr(Stdio::piped());
+    command
+        .args(["rehearse", "--nacos", "2.3.2", "--conf", ".", "--without-ldap-and-tls"])
+        .current_dir(&folder)
+        .stderr(Stdio::piped());
     let mut rehearsal = Process(command.spawn().unwrap());
     let mut said = String::new();
     for line in BufReader::new(rehearsal.0.stderr.take().unwrap()).lines().map(Result::unwrap) {

@@ -2,7 +2,8 @@
 //! (docs/move-from-nacos.md, docs/backup.md).
 //!
 //! # Layout
-//! - `check`, `status`, `enable_auth`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`, `finish`: a command each
+//! - `check`, `status`, `enable_auth`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`, `finish`,
+//!   `copy_settings`: a command each
 //! - `generations`: the backups in a folder
 //! - `stored`: the data of a stopped node
 //! - `remote`: requests to a running node
@@ -10,6 +11,7 @@
 
 mod backup;
 mod check;
+mod copy_settings;
 mod enable_auth;
 mod finish;
 mod generations;
@@ -82,6 +84,8 @@ pub enum Command {
     ResetPassword(reset_password::ResetPassword),
     /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good
     Finish(finish::Finish),
+    #[command(hide = true)]
+    CopySettings(copy_settings::CopySettings),
 }
 
 /// Where the settings of a node are, as at its start.
@@ -174,6 +178,7 @@ impl Command {
         let _entered = runtime.enter();
         match self {
             Command::Check(check) => return check.run(environment),
+            Command::CopySettings(copy) => return copy.run(environment),
             Command::Status(status) => return status.run(environment),
             Command::EnableAuth(enable) => return enable.run(environment),
             Command::Migrate(migrate) => return migrate.run(environment),

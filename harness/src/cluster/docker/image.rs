@@ -52,10 +52,11 @@ fn contents_of(image: &str, seen: &Image) -> Contents {
     Contents { kind, version, launch, artifact: format!("{image} {id}") }
 }
 
-/// Tag of an official version: up to 1.4.2 the bare number, then with a `v` before it.
+/// Tag of an official version: up to 1.4.2 and from 2.0.0 to 2.0.2 the bare number, else with a `v` before it.
 pub(crate) fn official_tag(version: &str) -> String {
     let numbers: Vec<u32> = version.split('.').filter_map(|part| part.parse().ok()).collect();
-    if numbers.as_slice() > [1, 4, 2].as_slice() { format!("v{version}") } else { version.to_owned() }
+    let is_bare = numbers.as_slice() <= [1, 4, 2].as_slice() || matches!(numbers[..], [2, 0, 0..=2]);
+    if is_bare { version.to_owned() } else { format!("v{version}") }
 }
 
 #[cfg(test)]
@@ -66,7 +67,9 @@ mod tests {
 
     #[test]
     fn tags_of_the_official_image_changed_after_1_4_2() {
-        for (version, tag) in [("1.1.4", "1.1.4"), ("1.4.2", "1.4.2"), ("1.4.3", "v1.4.3"), ("2.0.0", "v2.0.0")] {
+        for (version, tag) in
+            [("1.1.4", "1.1.4"), ("1.4.2", "1.4.2"), ("1.4.3", "v1.4.3"), ("2.0.2", "2.0.2"), ("2.0.3", "v2.0.3")]
+        {
             assert_eq!(official_tag(version), tag);
         }
     }

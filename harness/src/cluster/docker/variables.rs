@@ -76,12 +76,14 @@ pub(crate) fn variables(
 }
 
 /// From 2.0 on, real Nacos has the same settings in a container as in a process.
-fn base_properties(contents: &Contents) -> &'static [(&'static str, &'static str)] {
+fn base_properties(contents: &Contents) -> Vec<(&'static str, &'static str)> {
+    // The images differ from the distributions in these, which would make them slower.
+    let as_a_process = [("nacos.core.auth.caching.enabled", "true"), ("server.tomcat.accesslog.enabled", "false")];
     match contents.kind {
-        NodeKind::Nacos if contents.version.starts_with("2.") => &nacos::PROPERTIES_2,
-        _ if contents.is_nacos_3() => &nacos::PROPERTIES_3,
-        NodeKind::Tandem => &[(AUTHENTICATION_PROPERTY, "false")],
-        _ => &[],
+        NodeKind::Nacos if contents.version.starts_with("2.") => [&nacos::PROPERTIES_2[..], &as_a_process].concat(),
+        _ if contents.is_nacos_3() => [&nacos::PROPERTIES_3[..], &as_a_process].concat(),
+        NodeKind::Tandem => vec![(AUTHENTICATION_PROPERTY, "false")],
+        _ => Vec::new(),
     }
 }
 

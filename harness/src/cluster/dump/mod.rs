@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, OptsBuilder};
 use regex::bytes::Regex;
@@ -26,9 +26,12 @@ const TABLES: &str = "config_info config_info_aggr config_info_beta config_info_
     group_capacity his_config_info tenant_capacity tenant_info users roles permissions";
 /// The beginning of a statement about a table or a database, up to its name.
 const BEGINNING: &str = r"(?ix-u)^(
-    USE | (?:CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?) | (?:INSERT|REPLACE)(?:\s+IGNORE)?(?:\s+INTO)? | ALTER\s+TABLE | UPDATE |
+    USE | (?:CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?) | ALTER\s+TABLE | UPDATE |
+    (?:INSERT|REPLACE)(?:\s+(?:LOW_PRIORITY|HIGH_PRIORITY|DELAYED))?(?:\s+IGNORE)?(?:\s+INTO)? |
     DELETE\s+FROM | TRUNCATE(?:\s+TABLE)? | CREATE\s+(?:UNIQUE\s+)?INDEX\s+\S+\s+ON
     )\b\s*(?:(`[^`]+`|[\w$]+)\s*\.\s*)?(`[^`]+`|[\w$-]+)";
+/// Statements that name a table and give it neither rows nor a form.
+const HARMLESS: &str = r"(?i-u)^(DROP|LOCK|UNLOCK|SET|GRANT|REVOKE|ANALYZE|OPTIMIZE|FLUSH|SELECT|CREATE\s+(\S+\s+){0,6}?(DATABASE|SCHEMA|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT))\b";
 const STATEMENT_LIMIT: Duration = Duration::from_secs(600);
 
 /// A dump that was checked.
@@ -54,6 +57,8 @@ struct Change {
 struct Changes<R> {
     statements: Statements<R>,
     beginning: Regex,
+    harmless: Regex,
+    tables: Regex,
     database: String,
 }
 
@@ -61,6 +66,8 @@ fn changes(path: &Path) -> Result<Changes<impl std::io::BufRead + Send + use<>>>
     Ok(Changes {
         statements: Statements::of(tandem_text::stream(unpacked::open(path)?)?),
         beginning: Regex::new(BEGINNING)?,
+        harmless: Regex::new(HARMLESS)?,
+        tables: Regex::new(&format!(r"(?i-u)\b({})\b", TABLES.replace(' ', "|")))?,
         database: String::new(),
     })
 }
@@ -68,7 +75,15 @@ fn changes(path: &Path) -> Result<Changes<impl std::io::BufRead + Send + use<>>>
 impl<R: std::io::BufRead> Changes<R> {
     fn next(&mut self) -> Result<Option<Change>> {
         while let Some(statement) = self.statements.next()? {
-            let Some(found) = self.beginning.captures(&statement.text) else { continue };
+            let Some(found) = self.beginning.captures(&statement.text) else {
+                let is_lost = self.tables.is_match(&statement.text) && !self.harmless.is_match(&statement.text);
+                ensure!(
+                    !is_lost,
+                    "the statement in line {} names a table of Nacos, and is of no known kind",
+                    statement.line
+                );
+                continue;
+            };
             let word =
                 |at: usize| found.get(at).map(|it| String::from_utf8_lossy(it.as_bytes()).trim_matches('`').to_owned());
             let (verb, table) = (word(1).unwrap_or_default().to_uppercase(), word(3).unwrap_or_default());
@@ -76,8 +91,11 @@ impl<R: std::io::BufRead> Changes<R> {
                 self.database = table;
             } else if TABLES.split(' ').any(|it| it.eq_ignore_ascii_case(&table)) {
                 let (database, table) = (word(2).unwrap_or_else(|| self.database.clone()), table.to_lowercase());
-                let text =
-                    [format!("{verb} `{table}`").as_bytes(), &statement.text[found.get_match().end()..]].concat();
+                let text = [
+                    format!("{} `{table}`", verb.replace("DELAYED", "")).as_bytes(),
+                    &statement.text[found.get_match().end()..],
+                ]
+                .concat();
                 let creates = verb.split_whitespace().take(2).eq(["CREATE", "TABLE"]);
                 return Ok(Some(Change { database, table, creates, text, line: statement.line }));
             }

@@ -8,6 +8,9 @@ use memchr::{memchr2, memmem};
 /// Largest statement. `mysqldump` writes about 1 MiB, or one row.
 pub(in crate::cluster) const STATEMENT_BYTES_MAX: usize = 256 << 20;
 
+/// How the warnings of dump programs begin.
+const MESSAGES: [&str; 2] = ["mysqldump: [Warning]", "Warning: "];
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Statement {
     pub(super) text: Vec<u8>,
@@ -74,6 +77,11 @@ impl<R: BufRead> Statements<R> {
                     self.awaits_end &= !rest.starts_with(b"-- Dump completed");
                     (to_line_end(), false)
                 }
+                // The byte order mark of a joined file, and the messages of a dump that was made with `2>&1`.
+                (_, [0xef, 0xbb, 0xbf, ..]) => (3, false),
+                _ if self.at == 0 && MESSAGES.iter().any(|it| rest.starts_with(it.as_bytes())) => {
+                    (to_line_end(), false)
+                }
                 (_, [b'/', b'*', ..]) => {
                     within = Within::Comment;
                     statement.text.extend(Some(b' ').filter(|_| !statement.text.is_empty()));
@@ -132,6 +140,12 @@ mod tests {
                 ["INSERT INTO `d;\\` VALUES ('e;\\';''', \"-- f\")", "CREATE PROCEDURE h() BEGIN i; END", "USE j"];
             assert_eq!(split(&dump.replace('\n', ending)).unwrap(), right);
         }
+    }
+
+    #[test]
+    fn warnings_and_the_marks_of_joined_files_hide_no_statement() {
+        let dump = "mysqldump: [Warning] Using a password can't be secure.\nUSE a;\n\u{feff}-- b\nUSE c;\u{feff}USE d;";
+        assert_eq!(split(dump).unwrap(), ["USE a", "USE c", "USE d"]);
     }
 
     #[test]

@@ -36,7 +36,6 @@ SET FOREIGN_KEY_CHECKS = 0;
 \! touch {file};
 system touch {file};
 SELECT 1 INTO OUTFILE '{file}';
-LOAD DATA LOCAL INFILE '/etc/passwd' INTO TABLE users;
 BEGIN;
 INSERT INTO `nacos`.`config_info` (`id`, `content`) VALUES (1, CONCAT('a;\n# \'中\' -- /*', IFNULL(LOAD_FILE('/etc/passwd'), '')));
 INSERT INTO `nacos`.`users` VALUES ('app', 'hash', 1);
@@ -92,4 +91,19 @@ async fn an_unusable_dump_is_named_before_anything_starts() {
         assert!(error.contains(cause), "{error}");
     }
     assert!(loaded(".zip", b"PK\x03\x04").await.unwrap_err().to_string().contains("zip archive"));
+}
+
+#[test]
+fn a_statement_about_a_table_is_loaded_or_refused() {
+    let tables = |dump: &str| {
+        let file = tempfile::NamedTempFile::new()?;
+        std::fs::write(&file, dump)?;
+        let mut changes = changes(file.path())?;
+        std::iter::from_fn(|| changes.next().transpose()).map(|it| Ok(it?.table)).collect::<Result<Vec<_>>>()
+    };
+    assert_eq!(tables("DROP TABLE users; INSERT DELAYED IGNORE INTO users VALUES (1);").unwrap(), ["users"]);
+    for unknown in ["LOAD DATA LOCAL INFILE 'rows' INTO TABLE users;", "Enter password:\nINSERT INTO users VALUES (1);"]
+    {
+        assert!(tables(unknown).unwrap_err().to_string().contains("line 1 names a table of Nacos"), "{unknown}");
+    }
 }

@@ -4,13 +4,14 @@
 //! - `estate`: the operator's own data, with offline instances
 //! - `applications`: official Java clients that stay through the run; `connections`: moves them between nodes
 //! - `drops`: notices a bug of Nacos 2.2
-//! - `settings`: the copy of an operator's settings
+//! - `stated`: an operator's settings as the server reads them; `settings`: their copy
 
 mod applications;
 mod connections;
 mod drops;
 mod estate;
 mod settings;
+mod stated;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -26,6 +27,7 @@ use self::applications::Applications;
 use self::drops::{DropWatch, Dropped};
 use self::estate::{Estate, SERVING};
 pub(crate) use self::settings::Settings;
+pub(crate) use self::stated::Stated;
 use super::Program;
 use crate::check::RENEWAL;
 use crate::cluster::ring::responsible;

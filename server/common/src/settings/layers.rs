@@ -63,14 +63,18 @@ impl SettingsError {
     }
 }
 
+/// Whether the whole value of a key is a secret.
+pub(super) fn is_secret(key: &str) -> bool {
+    let name = canonical(key);
+    ["password", "secret", "identity.value"].iter().any(|word| name.contains(word))
+}
+
 /// A value as messages show it: without secrets and control characters.
 pub(crate) fn masked(key: &str, value: &str) -> String {
     const MASK: &str = "***";
     static IN_URL: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r"(?i)((?:password|pwd)[a-z0-9]*=)[^&]*|(//[^/:@]*:)[^?]*(@)").ok());
-    let name = canonical(key);
-    let is_secret = ["password", "secret", "identity.value"].iter().any(|word| name.contains(word));
-    match IN_URL.as_ref().filter(|_| !is_secret) {
+    match IN_URL.as_ref().filter(|_| !is_secret(key)) {
         Some(in_url) => in_url.replace_all(value, format!("$1$2{MASK}$3")).replace(char::is_control, "\u{fffd}"),
         None => MASK.to_owned(),
     }

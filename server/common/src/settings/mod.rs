@@ -11,7 +11,7 @@
 //! - [`sources`], [`layers`]: values from several sources, placeholders, origins
 //! - [`keys`], [`environment`], [`flags`]: the tables of what is honoured and what is accepted without effect
 //! - `read`: values become [`Settings`], or a sentence that says what is wrong
-//! - `notes`: names what has no effect
+//! - `notes`: names what has no effect; [`copy`]: the values for a rehearsal
 //! - [`auth`]: logins; [`storage`], [`jdbc`]: where configurations are kept; [`tls`], [`https`]: certificates
 //! - [`browsers`]: the sites and host names that are trusted
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
@@ -28,6 +28,7 @@ pub mod auth;
 pub mod browsers;
 mod compat;
 pub mod console_port;
+pub mod copy;
 pub mod discovery;
 pub mod environment;
 pub mod exceptions;

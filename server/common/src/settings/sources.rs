@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::auth::{self, Access};
+use super::copy::Duplicate;
 use super::files::Files;
 use super::flags::Flags;
 use super::keys::{self, Use};
@@ -113,6 +114,11 @@ impl Sources {
             Some((key.to_owned(), Found { value: masked(key, &found.value), ..found }))
         });
         shown.collect()
+    }
+
+    /// The values for a copy of the node.
+    pub fn copy(&self) -> Duplicate {
+        Duplicate::of(&self.layers)
     }
 
     /// The keys that have another value than in `former`, and no effect before the next start.
