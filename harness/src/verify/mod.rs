@@ -20,6 +20,8 @@ mod replay;
 mod roll;
 mod services;
 mod suspect;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

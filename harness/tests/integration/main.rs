@@ -15,6 +15,7 @@ mod generated;
 mod give_back;
 mod layers;
 mod official_clients;
+mod rehearse;
 mod released;
 mod running;
 mod selftest;

@@ -9,6 +9,7 @@ use tandem::client::grpc::address_of;
 use tandem::cluster::{Cluster, Node, launch};
 use tandem::results::{Level, Outcome};
 use tandem_test_support::process::{Signal, send_signal};
+use tandem_test_support::wait::{PATIENCE, eventually_ok};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -414,4 +415,28 @@ async fn switches_come_back_after_an_interrupted_or_killed_run() {
     let after = state(&cluster).await;
     assert!(code == Some(0) && after[0] == before[0] && !after.concat().contains("h6.q"), "{said}");
     cluster.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_in_any_namespace_or_a_connected_client_is_spared() {
+    let (cluster, user) = (launch(&"tandem".parse().unwrap(), &crate::options()).await.unwrap(), User::new());
+    let address = &cluster.nodes[0].address;
+    let is_spared = async |sign: &str| {
+        let (code, said) = user.run(&format!("bench calls {address}")).await;
+        assert!(code == Some(2) && said.contains(&format!("{sign}, so --max-rate is 200")), "{said}");
+        let (code, said) = user.run(&format!("conform {address} --area grpc")).await;
+        assert!(code == Some(2) && said.contains("would disturb its users"), "{said}");
+    };
+    ask(&cluster, "POST /v1/cs/configs?tenant=never-created&group=G&dataId=a&content=b").await;
+    is_spared("holds configurations").await;
+    ask(&cluster, "DELETE /v1/cs/configs?tenant=never-created&group=G&dataId=a").await;
+    let _client = tandem::client::grpc::GrpcClient::connect(address, true).await.unwrap();
+    eventually_ok(PATIENCE, async || {
+        let listed = ask(&cluster, "GET /v2/core/loader/current").await;
+        listed.contains("sdk").then_some(()).ok_or(listed)
+    })
+    .await;
+    is_spared("has connected clients").await;
+    ask(&cluster, "POST /v1/ns/instance?namespaceId=prod&serviceName=s&ip=127.0.0.9&port=80&ephemeral=false").await;
+    is_spared("holds instances").await;
 }

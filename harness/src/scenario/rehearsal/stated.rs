@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
@@ -53,14 +53,14 @@ impl Stated {
         let ask = |flags: &[&str]| {
             Command::new(server).arg("copy-settings").arg("--home").arg(home.path()).args(flags).output()
         };
-        let said = |output: &Output| {
-            String::from_utf8_lossy(&output.stderr)
-                .trim()
-                .replace(&*own_conf.to_string_lossy(), &folder.to_string_lossy())
+        let with_real_paths = |said: &[u8]| {
+            String::from_utf8_lossy(said).trim().replace(&*own_conf.to_string_lossy(), &folder.to_string_lossy())
         };
         let read = ask(&[])?;
-        let stated = serde_json::from_slice(&read.stdout).ok().with_context(|| said(&read))?;
+        let mut stated: Self =
+            serde_json::from_slice(&read.stdout).ok().with_context(|| with_real_paths(&read.stderr))?;
+        stated.unresolved.values_mut().for_each(|it| *it = with_real_paths(it.as_bytes()));
         let judged = ask(&OF_THE_COPY)?;
-        Ok((stated, (!judged.status.success()).then(|| said(&judged))))
+        Ok((stated, (!judged.status.success()).then(|| with_real_paths(&judged.stderr))))
     }
 }

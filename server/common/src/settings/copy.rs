@@ -53,3 +53,26 @@ fn of_same_shape(secret: &str) -> String {
     let mut random = rand::rng();
     secret.chars().map(|it| if it.is_alphanumeric() { random.sample(Alphanumeric).into() } else { it }).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::settings::flags::Flags;
+    use crate::settings::sources::Sources;
+
+    #[test]
+    fn a_copy_has_other_secrets_of_the_same_length() {
+        let home = tempfile::tempdir().unwrap();
+        let (key, identity) = ("U2VjcmV0T2ZUaGVSZWFsQ2x1c3RlcjAxMjM0NTY3ODk=", "identity-of-the-real-cluster");
+        let variables = [
+            ("NACOS_HOME", home.path().to_str().unwrap()),
+            ("NACOS_CORE_AUTH_PLUGIN_NACOS_TOKEN_SECRET_KEY", key),
+            ("NACOS_CORE_AUTH_SERVER_IDENTITY_VALUE", identity),
+        ];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let values = Sources::read(&Flags::default(), variables.into()).unwrap().copy().values;
+        for secret in [key, identity] {
+            assert!(values.values().all(|it| it != secret), "{values:?}");
+            assert!(values.values().any(|it| it.len() == secret.len()), "{values:?}");
+        }
+    }
+}
