@@ -13,7 +13,7 @@ mod choose;
 mod costs;
 pub(crate) mod file;
 mod inject;
-mod leader;
+pub(crate) mod leader;
 mod official_subscribers;
 mod program;
 mod rehearsal;

@@ -1,6 +1,6 @@
 //! A bug of the majority during each kind of partition. The checks must not take the partition for its excuse.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::Complaint;
@@ -12,6 +12,7 @@ use crate::check::Check;
 use crate::client::Protocol;
 use crate::cluster::nemesis::Clocks;
 use crate::cluster::{LaunchOptions, Network, launch, network};
+use crate::scenario::leader;
 
 /// Clusters that run at the same time.
 const AT_ONCE: usize = 4;
@@ -36,7 +37,7 @@ pub(super) static BUGS: [(Bug, &str); 6] = during! {
     "a partition": "",
     "an outbound partition": "direction = 'outbound'",
     "an inbound partition": "direction = 'inbound'",
-    "a partition from the leader alone": "from = ['leader']",
+    "a partition from the leader alone": "from = [LEADER]",
     "a partition of the HTTP port": "port = 'http'",
     "a partition of the Raft port": "port = 'raft'",
 };
@@ -55,9 +56,12 @@ pub(super) async fn complaints(protocol: Protocol, options: &LaunchOptions) -> R
 }
 
 async fn of_run(number: u8, bug: Option<&'static Bug>, keys: &str, options: &LaunchOptions) -> Result<Vec<Complaint>> {
-    let mut scenario = Part::Registers.scenario()?;
-    scenario.steps = vec![toml::from_str(&format!("do = 'partition'\nnodes = ['follower']\nfor = 10\n{keys}"))?];
     let mut cluster = launch(&"3xtandem".parse()?, options).await?;
+    // Behind relays, the nodes have other addresses than the one by which they name their leader.
+    let leader = leader::find(&cluster).await.context("no node tells of a leader")?;
+    let (follower, keys) = ((leader + 1) % cluster.nodes.len(), keys.replace("LEADER", &leader.to_string()));
+    let mut scenario = Part::Registers.scenario()?;
+    scenario.steps = vec![toml::from_str(&format!("do = 'partition'\nnodes = [{follower}]\nfor = 10\n{keys}"))?];
     let _relays = relay::in_place(&mut cluster, number, bug).await?;
     let mut complaints = histories::play(&mut cluster, &scenario, Part::Registers, number.into(), options).await?;
     cluster.shutdown().await?;
