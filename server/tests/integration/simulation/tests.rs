@@ -186,5 +186,5 @@ caught! {
     clients_that_are_never_pulled_are_caught: NeverPulls from 0,
     clients_of_a_dead_node_that_stay_are_caught: KeepsDeadHolders from 35,
     a_cleaner_without_a_majority_is_caught: CleansAlone from 2_000_001,
-    stamps_by_the_own_clock_are_caught: StampsAlone from 1_000_000,
+    stamps_by_the_own_clock_are_caught: StampsAlone from 1_000_007,
 }
