@@ -115,6 +115,18 @@ lint_scripts() {
   shellcheck --external-sources "${scripts[@]}"
 }
 
+# Has Compose read each of its files. That needs no engine.
+lint_compose() {
+  local file said compose=(docker-compose)
+  if docker compose version >/dev/null 2>&1; then compose=(docker compose); fi
+  for file in docker-compose.yml docker-compose.{embedded,nacos,nacos1,nacos2,tandem}.yml; do
+    if ! said=$("${compose[@]}" --file "$file" --file docker-compose.metrics.yml config --quiet 2>&1) || [[ -n $said ]]; then
+      echo "$file is not valid, or causes a warning: $said" >&2
+      return 1
+    fi
+  done
+}
+
 # Lints the scripts of the console and checks their types, with the versions of .ci/js/package-lock.json.
 lint_javascript() {
   mkdir -p "$cache/js" && cp .ci/js/package*.json "$cache/js" &&
@@ -166,4 +178,4 @@ nothing_left() {
   fi
 }
 export -f every_crate_has_groups install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript lint_python
-export -f no_unlinted_language nothing_left
+export -f lint_compose no_unlinted_language nothing_left

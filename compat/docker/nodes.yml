@@ -114,21 +114,18 @@ services:
         keep() {
           if [[ -s /secrets/$$1 ]]; then return; fi
           if [[ -s /schema/nacos.sql ]]; then usual=$$3; else usual=$$(random); fi
-          printf '%s
-' "$${2:-$$usual}" >"/secrets/$$1"
+          printf '%s\n' "$${2:-$$usual}" >"/secrets/$$1"
         }
         keep database-password "$$DATABASE_PASSWORD" nacos
         keep password "$$PASSWORD" tandem
         if [[ -s /secrets/variables ]]; then source /secrets/variables; fi
         key=$${NACOS_AUTH_TOKEN:-$$(random)$$(random)$$(random)} identity=$${NACOS_AUTH_IDENTITY_VALUE:-$$(random)}
         database=$$(</secrets/database-password) password=$$(</secrets/password)
-        printf '%s=%q
-' NACOS_AUTH_TOKEN "$$key" NACOS_AUTH_IDENTITY_KEY serverIdentity NACOS_AUTH_IDENTITY_VALUE "$$identity" \
+        printf '%s=%q\n' NACOS_AUTH_TOKEN "$$key" NACOS_AUTH_IDENTITY_KEY serverIdentity NACOS_AUTH_IDENTITY_VALUE "$$identity" \
           MYSQL_SERVICE_PASSWORD "$$database" >/secrets/variables
-        printf '%s=%s
-' nacos.core.auth.default.token.secret.key "$$key" nacos.core.auth.server.identity.key serverIdentity \
-          nacos.core.auth.server.identity.value "$$identity" db.password "$${database//\/\\}" \
-          tandem.auth.password "$${password//\/\\}" >/secrets/custom.properties
+        printf '%s=%s\n' nacos.core.auth.default.token.secret.key "$$key" nacos.core.auth.server.identity.key serverIdentity \
+          nacos.core.auth.server.identity.value "$$identity" db.password "$${database//\\/\\\\}" \
+          tandem.auth.password "$${password//\\/\\\\}" >/secrets/custom.properties
 
         tables=/home/nacos/conf/mysql-schema.sql
         # The image of 1.4 has them only in its jars.
@@ -140,5 +137,4 @@ services:
           config=(/home/nacos/lib/nacos-config-*.jar BOOT-INF/lib/nacos-config-*.jar)
           jar xf "$${config[0]}" "$$tables"
         fi
-        printf '%s
-' "$$(<"$$tables")" >/schema/nacos.sql
+        printf '%s\n' "$$(<"$$tables")" >/schema/nacos.sql
