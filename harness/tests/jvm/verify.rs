@@ -109,14 +109,15 @@ async fn all_that_a_restore_has_left_stale_is_named() {
     publish("reverted", "new").await;
     publish("removed", "new").await;
     write(node, "DELETE /v1/cs/configs", "dataId=returned&group=G").await;
-    let (application, _pushes) = GrpcClient::connect_by(&node.address, &node.access, true).await.unwrap();
-    let listen = r#"{"listen":true,"configListenContexts":[{"dataId":"removed","group":"G","tenant":"","md5":""}]}"#;
-    application.ask(&Message::new("ConfigBatchListenRequest", listen)).await.unwrap();
     // The node looks for changes of the last half minute by itself.
     tokio::time::sleep(Duration::from_secs(65)).await;
     let restore = "DELETE FROM nacos.config_info; INSERT INTO nacos.config_info SELECT * FROM nacos.dump; \
         UPDATE nacos.config_info SET content = 'by hand' WHERE data_id = 'edited'";
     database.command(restore).await;
+    let (application, _pushes) = GrpcClient::connect_by(&node.address, &node.access, true).await.unwrap();
+    let listen = r#"{"listen":true,"configListenContexts":[{"dataId":"removed","group":"G","tenant":"","md5":""}]}"#;
+    let answer = application.ask(&Message::new("ConfigBatchListenRequest", listen)).await.unwrap();
+    assert!(!answer.is_refusal(), "{answer:?}");
     let (code, said, results) = verify(&format!("{} --user nacos --lasting 4s", node.address)).await;
     let found = results.unwrap().agreements.remove(0).differences;
     let right = ["edited", "removed", "returned", "reverted"].map(|it| format!("configuration public/G/{it}"));
