@@ -40,8 +40,8 @@ use crate::spelling;
 
 /// Compare every recorded API request with real Nacos, byte by byte.
 ///
-/// Exits with 1 when an answer differs and the difference is not listed, and with 2 when a case could not be judged. Real Nacos of another version than
-/// `--as` shows what an upgrade breaks, and does not affect the exit code.
+/// Exits with 1 when an answer differs and the difference is not listed, and with 2 without a verdict. Real Nacos of
+/// another version than `--as` shows what an upgrade breaks, and does not affect the exit code.
 ///
 /// A running server gets its switches back, and the data of the cases is removed. If it holds data or has clients, it gets
 /// only the cases that concern their own services and configurations, at a gentle rate.

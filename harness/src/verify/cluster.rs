@@ -9,6 +9,8 @@ use crate::client::grpc::{GrpcClient, Message};
 use crate::client::text::md5;
 
 const PAGE_SIZE: usize = 500;
+/// The group of locks. Nacos 2.x has none, so beside such members that of a Tandem node has no leader.
+const LOCKS: &str = "lock_acquire_service_v2";
 
 impl Reader {
     /// What the node says of itself as a member.
@@ -32,7 +34,9 @@ impl Reader {
         let (own, mut reading) = (self.own_report().await?, Reading::default());
         for (group, state) in own["extendInfo"]["raftMetaData"]["metaDataMap"].as_object().into_iter().flatten() {
             let leader = state["leader"].as_str().filter(|it| !it.is_empty());
-            reading.add(Kind::Leader, format_args!("of {group}"), leader.unwrap_or(NO_LEADER));
+            if leader.is_some() || group != LOCKS || self.is_from(3, 0) {
+                reading.add(Kind::Leader, format_args!("of {group}"), leader.unwrap_or(NO_LEADER));
+            }
         }
         // From 2.0 on, every official node has Raft groups, and tells of one only after it has known a leader.
         if reading.values.is_empty() && !self.is_tandem && self.is_from(2, 0) {

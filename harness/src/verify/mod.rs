@@ -5,7 +5,8 @@
 //!
 //! # Layout
 //! - `item`: what is compared
-//! - `roll`: who the nodes are; `reader`: the requests to one node; `lists`, `configs`, `services` and `cluster` read their units with it
+//! - `roll`: who the nodes are; `reader`: the requests to one node
+//! - `lists` finds units with it; `configs`, `services` and `cluster` read them
 //! - `access_log`: the requests in a log; `replay` compares their responses
 //! - `suspect`: follows a difference until it has ended or lasted; `difference`: the result, with its likely cause
 
