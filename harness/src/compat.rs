@@ -4,7 +4,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use include_dir::{Dir, DirEntry, include_dir};
 
 use crate::cluster::reference::cache_dir;
@@ -32,29 +32,6 @@ pub(crate) fn folder(given: Option<&Path>) -> Result<PathBuf> {
         None if of_checkout.join("cases/faults").is_dir() => Ok(of_checkout.to_owned()),
         None => unpacked(&cache_dir()?),
     }
-}
-
-/// Paths of all `.toml` files below a folder, sorted.
-///
-/// # Errors
-/// When a folder cannot be read, or when there is no such file.
-pub(crate) fn toml_files(dir: &Path) -> Result<Vec<PathBuf>> {
-    fn collect(dir: &Path, out: &mut Vec<PathBuf>) -> std::io::Result<()> {
-        for entry in std::fs::read_dir(dir)? {
-            let path = entry?.path();
-            if path.is_dir() {
-                collect(&path, out)?;
-            } else if path.extension().is_some_and(|it| it == "toml") {
-                out.push(path);
-            }
-        }
-        Ok(())
-    }
-    let mut paths = Vec::new();
-    collect(dir, &mut paths).with_context(|| format!("cannot read the files in {}", dir.display()))?;
-    ensure!(!paths.is_empty(), "no TOML files in {}", dir.display());
-    paths.sort();
-    Ok(paths)
 }
 
 /// Unpacks the copy into the cache, once for each content.

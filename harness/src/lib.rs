@@ -36,7 +36,5 @@ pub mod history;
 pub mod report;
 pub mod results;
 pub(crate) mod scenario;
-pub(crate) mod spelling;
-mod unpacked;
 mod verify;
 pub mod workload;

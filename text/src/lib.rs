@@ -9,13 +9,18 @@
 //! | TOML | `Text::read(path)?.into_toml()?` |
 //! | without comments: JSON, a password | `Text::read(path)?.into_string()?` |
 //! | another syntax | parse [`Text::as_str`], and [`Text::check`] each key and value |
-//! | compressed, or with another limit | `Text::decode(&read_at_most(source, bytes_max)?)?` |
+//! | compressed, or with another limit | `Text::decode(&read_at_most(open_unpacked(path)?, bytes_max)?)?` |
 //! | too large for memory: a dump, an access log | [`stream`] |
+//!
+//! For messages about such files, [`typos`] suggests the word that was meant, and [`visible()`] makes their text safe to show.
 
 pub mod properties;
 mod source;
 pub mod spelling;
 mod text;
+pub mod typos;
+mod visible;
 
-pub use source::{read_at_most, read_bytes, stream};
+pub use source::{open_unpacked, read_at_most, read_bytes, stream, toml_files};
 pub use text::{SyntaxError, Text, is_invisible};
+pub use visible::visible;

@@ -1,10 +1,12 @@
 //! Gets the bytes of a text: all of them up to a limit, or as a stream.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
+use flate2::read::MultiGzDecoder;
 
 use crate::SyntaxError;
 
@@ -17,6 +19,46 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 /// If it is larger, or cannot be read.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     read_at_most(File::open(path)?, FILE_BYTES_MAX)
+}
+
+/// Opens a file, and unpacks it if its name ends in `.gz`.
+///
+/// # Errors
+/// If it cannot be opened, or is a zip archive.
+pub fn open_unpacked(path: &Path) -> io::Result<Box<dyn Read + Send>> {
+    let file = File::open(path)?;
+    match path.extension().and_then(OsStr::to_str) {
+        Some("gz") => Ok(Box::new(MultiGzDecoder::new(file))),
+        Some("zip") => Err(io::Error::other("it is a zip archive: unpack it")),
+        _ => Ok(Box::new(file)),
+    }
+}
+
+/// The sorted paths of all `.toml` files in a folder and below it.
+///
+/// # Errors
+/// If a folder cannot be read, or there is no such file. The message names the folder.
+pub fn toml_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    collect_toml_files(folder, &mut paths)
+        .map_err(|error| io::Error::other(format!("cannot read the files in {}: {error}", folder.display())))?;
+    if paths.is_empty() {
+        return Err(io::Error::other(format!("no TOML files in {}", folder.display())));
+    }
+    paths.sort();
+    Ok(paths)
+}
+
+fn collect_toml_files(folder: &Path, paths: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            collect_toml_files(&path, paths)?;
+        } else if path.extension() == Some(OsStr::new("toml")) {
+            paths.push(path);
+        }
+    }
+    Ok(())
 }
 
 /// Reads a source to its end.

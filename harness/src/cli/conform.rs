@@ -36,7 +36,7 @@ use crate::conformance::verdict::NO_EXPECTATION;
 use crate::doctor::is_reference_required;
 use crate::report;
 use crate::results::{CaseResult, Conformance, Counts, Examination, Level, Outcome, Skipped};
-use crate::spelling;
+use tandem_text::typos;
 
 /// Compare every recorded API request with real Nacos, byte by byte.
 ///
@@ -391,7 +391,7 @@ fn check_area(wanted: &str, areas: &BTreeSet<&str>) -> Result<()> {
     if areas.iter().any(|area| area.contains(wanted)) {
         return Ok(());
     }
-    match spelling::nearest(wanted, areas.iter().copied()) {
+    match typos::nearest(wanted, areas.iter().copied()) {
         Some(area) => bail!("no area has {wanted:?} in its name; did you mean {area:?}?"),
         None => {
             bail!("no area has {wanted:?} in its name; there are {}", Vec::from_iter(areas.iter().copied()).join(", "))

@@ -20,7 +20,7 @@ use crate::compare::scenarios::{self, Done};
 use crate::compat;
 use crate::results::{Examination, Outcome, unseen_bugs};
 use crate::scenario::{Action, Scenario, Setting};
-use crate::spelling;
+use tandem_text::typos;
 
 /// Break clusters the same way under load, and judge what each of them keeps.
 ///
@@ -61,7 +61,7 @@ pub(super) struct FaultArgs {
 impl FaultArgs {
     /// The scenarios and targets of the command line.
     pub(super) fn chosen(&self) -> Result<(Vec<Scenario>, Vec<TargetSpec>)> {
-        let known = compat::toml_files(&compat::folder(self.run.compat.as_deref())?.join("cases/faults"))?;
+        let known = tandem_text::toml_files(&compat::folder(self.run.compat.as_deref())?.join("cases/faults"))?;
         let names = || known.iter().filter_map(|file| file.file_stem()?.to_str());
         let (mut files, mut targets) = (Vec::new(), Vec::new());
         for word in &self.words {
@@ -72,7 +72,7 @@ impl FaultArgs {
                 _ if word.ends_with(".toml") => files.push(word.into()),
                 (_, Ok(target)) => targets.push(target),
                 _ if Path::new(word).is_file() => files.push(word.into()),
-                (_, Err(error)) => match spelling::nearest(word, names()) {
+                (_, Err(error)) => match typos::nearest(word, names()) {
                     Some(name) => bail!("there is no scenario {word:?}; did you mean {name:?}?"),
                     None => bail!("{word:?} is no scenario (--list shows them), and {error}"),
                 },

@@ -206,6 +206,26 @@ mod tests {
     }
 
     #[test]
+    fn a_wrong_command_line_is_told_in_one_sentence() {
+        let command = || {
+            clap::Command::new("x")
+                .subcommand(clap::Command::new("compare"))
+                .arg(clap::Arg::new("profile").long("profile").value_parser(["quick", "full"]))
+                .arg(clap::Arg::new("dir").required(true))
+        };
+        let told = |words: &[&str]| tandem_cli::sentence(&command().try_get_matches_from(words).unwrap_err());
+        assert_eq!(
+            told(&["x", "--profil", "quick"]),
+            "unexpected argument '--profil' found; did you mean '--profile'?"
+        );
+        assert_eq!(
+            told(&["x", "--profile", "qiuck", "d"]),
+            "invalid value 'qiuck' for '--profile <profile>' [possible values: quick, full]; did you mean 'quick'?"
+        );
+        assert_eq!(told(&["x"]), "the following required arguments were not provided: <dir>");
+    }
+
+    #[test]
     fn the_help_names_every_measurement() {
         let program = Cli::command();
         let bench = program.find_subcommand("bench").unwrap();

@@ -10,7 +10,7 @@ use super::LaunchOptions;
 use super::mariadb::PLATFORM;
 use super::reference::Artifact;
 use super::spec::is_first_generation;
-use crate::spelling;
+use tandem_text::typos;
 
 /// The time zone of the official image.
 const IMAGE_ZONE: &str = "Asia/Shanghai";
@@ -78,7 +78,7 @@ impl FromStr for Setup {
                     ensure!(is_known, "the schema is that of a reference from 2.0 on, such as 2.3.2, not {value:?}");
                     setup.schema = Some(value.to_owned());
                 }
-                _ => bail!("there is no choice {key:?}{}", spelling::hint(key, CHOICES.into_iter())),
+                _ => bail!("there is no choice {key:?}{}", typos::hint(key, CHOICES.into_iter())),
             }
         }
         Ok(setup)

@@ -19,7 +19,7 @@ use thiserror::Error;
 
 use super::reference::DEFAULT_VERSION;
 use crate::client::Protocol;
-use crate::spelling;
+use tandem_text::typos;
 
 /// Most nodes of one group: more would not fit a machine, and a typing slip must not start a thousand servers.
 pub(crate) const GROUP_NODES_MAX: usize = 64;
@@ -119,7 +119,7 @@ fn nearest_kind(text: &str) -> String {
     if let (Some(count), true) = (count, ["tandem", "nacos", "rnacos"].contains(&kind)) {
         return format!("; did you mean \"{count}x{kind}{rest}\"?");
     }
-    match spelling::nearest(word, ["tandem", "nacos", "docker", "rnacos", "url"]) {
+    match typos::nearest(word, ["tandem", "nacos", "docker", "rnacos", "url"]) {
         Some(kind) => format!("; did you mean \"{kind}{rest}\"?"),
         None => String::new(),
     }

@@ -12,7 +12,7 @@ use tandem_text::Text;
 
 use crate::conformance::difference::is_open;
 use crate::results::{Agreement, CaseResult, Level, Outcome, Results};
-use crate::spelling;
+use tandem_text::typos;
 
 /// A file of expectations.
 #[derive(Debug, Clone, Deserialize)]
@@ -121,7 +121,7 @@ impl Expectations {
             .with_context(|| format!("cannot read expectations {}", path.display()))?;
         check_keys(&text).with_context(|| format!("{} is not a file of expectations", path.display()))?;
         let all: Expectations = toml::from_str(&text)
-            .map_err(spelling::with_hint)
+            .map_err(|error| anyhow::Error::msg(tandem_text::typos::with_hint(error)))
             .with_context(|| format!("{} is not a file of expectations", path.display()))?;
         for one in &all.expect {
             if one.at_most.is_none() && one.at_least.is_none() {
@@ -145,7 +145,7 @@ fn check_keys(text: &str) -> anyhow::Result<()> {
     let all = table.get("expect").and_then(toml::Value::as_array);
     for key in all.into_iter().flatten().filter_map(toml::Value::as_table).flat_map(toml::Table::keys) {
         if !KEYS.contains(&key.as_str()) {
-            bail!("{key:?} is no key of an expectation{}", spelling::hint(key, KEYS));
+            bail!("{key:?} is no key of an expectation{}", typos::hint(key, KEYS));
         }
     }
     Ok(())
@@ -178,7 +178,7 @@ impl Figure {
     fn missing(&self, results: &Results) -> String {
         let unknown = |what: &str, wanted: &str, known: BTreeSet<&str>| {
             let absent = !known.is_empty() && !known.contains(wanted);
-            absent.then(|| format!("no {what} {wanted:?} in this run{}", spelling::hint(wanted, known)))
+            absent.then(|| format!("no {what} {wanted:?} in this run{}", typos::hint(wanted, known)))
         };
         let experiments = || results.measurements.iter().map(|it| it.experiment.as_str()).collect();
         let measured = || results.measurements.iter().map(|it| it.target.as_str()).collect();

@@ -16,7 +16,6 @@ use super::logins::AUTH;
 use super::members::case::{Scripted, WireRule};
 use super::raw::Step;
 use crate::cluster::spec::is_first_generation;
-use crate::compat;
 
 /// Folders of `compat/cases` with the sequences of every version. Every sequence starts with fresh servers.
 pub(crate) const SEQUENCES: [&str; 4] = ["naming", FIELD, CONFIG, AUTH];
@@ -399,7 +398,7 @@ impl CaseSet {
     /// the file and, if possible, the case.
     pub fn load(dir: &Path) -> Result<Self> {
         let mut files = BTreeMap::new();
-        for path in compat::toml_files(dir)? {
+        for path in tandem_text::toml_files(dir)? {
             let file: CaseFile = read_file(&path)?;
             if let Some((_, other)) = files.insert(file.order, (file, path.clone())) {
                 bail!("{} has the same order as {}", path.display(), other.display());
@@ -445,7 +444,7 @@ impl CaseSet {
 /// Reads a file of cases.
 pub(super) fn read_file<T: DeserializeOwned>(path: &Path) -> Result<T> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let file = toml::from_str(&text).map_err(crate::spelling::with_hint);
+    let file = toml::from_str(&text).map_err(|error| anyhow::Error::msg(tandem_text::typos::with_hint(error)));
     file.with_context(|| format!("{} is not a case file", path.display()))
 }
 

@@ -8,7 +8,6 @@ use serde::Deserialize;
 use tandem_text::Text;
 
 use crate::results::{Results, SCHEMA};
-use crate::unpacked;
 
 /// Name of the file inside a run's folder.
 pub(crate) const RESULTS_FILE: &str = "results.json";
@@ -36,7 +35,7 @@ pub(crate) fn write_results(results: &Results, out: &Path) -> anyhow::Result<Pat
 /// When the file is missing, is not JSON, or does not match the schema. The message names the file and the problem.
 pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let path = if dir.is_file() { dir.to_path_buf() } else { dir.join(RESULTS_FILE) };
-    let file = unpacked::open(&path).with_context(|| format!("no results at {}", path.display()))?;
+    let file = tandem_text::open_unpacked(&path).with_context(|| format!("no results at {}", path.display()))?;
     let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
     parse(&text).with_context(|| format!("{} is not usable", path.display()))
 }

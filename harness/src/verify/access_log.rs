@@ -10,7 +10,6 @@ use regex::bytes::Regex;
 use serde_json::Value;
 
 use super::reader::entries;
-use crate::unpacked;
 
 /// The routes that only read, and whose responses do not depend on the node.
 const READS: [&str; 32] = [
@@ -77,7 +76,7 @@ impl AccessLog {
     /// # Errors
     /// When the file cannot be read, or has no request.
     pub(crate) fn read(path: &Path) -> Result<Self> {
-        Self::parse(tandem_text::stream(unpacked::open(path)?)?)
+        Self::parse(tandem_text::stream(tandem_text::open_unpacked(path)?)?)
     }
 
     fn parse(mut text: impl BufRead) -> Result<Self> {

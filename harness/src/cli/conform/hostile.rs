@@ -13,7 +13,7 @@ use crate::conformance::hostile::attack::Attack;
 use crate::conformance::hostile::catalogue::ATTACKS;
 use crate::conformance::hostile::session::{Done, HostileSession, is_failure};
 use crate::report;
-use crate::spelling;
+use tandem_text::typos;
 
 /// Name of the area.
 pub(super) const AREA: &str = "hostile";
@@ -86,7 +86,7 @@ pub(super) async fn run(args: &Conform) -> Result<ExitCode> {
 fn chosen(wanted: &[String]) -> Result<Vec<Attack>> {
     for text in wanted {
         if !ATTACKS.iter().any(|attack| attack.name.contains(text.as_str())) {
-            let nearest = spelling::nearest(text, ATTACKS.iter().map(|attack| attack.name));
+            let nearest = typos::nearest(text, ATTACKS.iter().map(|attack| attack.name));
             bail!("no attack has {text:?} in its name; did you mean {:?}?", nearest.unwrap_or("form-names"));
         }
     }

@@ -20,7 +20,6 @@ use self::statements::Statements;
 use super::LaunchOptions;
 use super::setup::DatabaseServer;
 use crate::client::text::excerpt;
-use crate::unpacked;
 
 const TABLES: &str = "config_info config_info_aggr config_info_beta config_info_gray config_info_tag config_tags_relation \
     group_capacity his_config_info tenant_capacity tenant_info users roles permissions";
@@ -64,7 +63,7 @@ struct Changes<R> {
 
 fn changes(path: &Path) -> Result<Changes<impl std::io::BufRead + Send + use<>>> {
     Ok(Changes {
-        statements: Statements::of(tandem_text::stream(unpacked::open(path)?)?),
+        statements: Statements::of(tandem_text::stream(tandem_text::open_unpacked(path)?)?),
         beginning: Regex::new(BEGINNING)?,
         harmless: Regex::new(HARMLESS)?,
         tables: Regex::new(&format!(r"(?i-u)\b({})\b", TABLES.replace(' ', "|")))?,

@@ -8,7 +8,6 @@ use indexmap::IndexMap;
 use serde::Deserialize;
 
 use super::roles::{Role, SubjectRoles};
-use crate::compat;
 use crate::conformance::case::{Case, read_file};
 
 /// A case file: one area of the traffic between members.
@@ -114,7 +113,7 @@ fn json() -> String {
 /// When a file cannot be read, or when a case is invalid.
 pub fn load(dir: &Path) -> Result<Vec<WireFile>> {
     let mut files = Vec::new();
-    for path in compat::toml_files(dir)? {
+    for path in tandem_text::toml_files(dir)? {
         let mut file: WireFile = read_file(&path)?;
         for case in &mut file.cases {
             case.inherit(&file.area, &file.since);

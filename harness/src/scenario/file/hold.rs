@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Seconds;
 use crate::check::{Check, FURTHER_NAMES, MUTUAL_EXCLUSION, NO_LOST_SETTING, NO_STALE_LIST};
 use crate::cluster::NodeKind;
-use crate::spelling;
+use tandem_text::typos;
 
 /// Names of the checks.
 pub(crate) fn checks() -> impl Iterator<Item = &'static str> {
@@ -134,7 +134,7 @@ impl Hold {
     pub(super) fn check(&self) -> Result<()> {
         ensure!(!self.checks.is_empty(), "`checks` is empty, so the scenario could not fail");
         for check in &self.checks {
-            ensure!(checks().any(|it| it == check), "there is no check {check:?}{}", spelling::hint(check, checks()));
+            ensure!(checks().any(|it| it == check), "there is no check {check:?}{}", typos::hint(check, checks()));
         }
         let names = |check: Check| self.checks.iter().any(|it| it == check.name());
         ensure!(

@@ -28,8 +28,7 @@ pub(super) use step::READY_WITHIN;
 pub(crate) use step::{Action, Direction, Step};
 
 use crate::check::Check;
-use crate::compat;
-use crate::spelling;
+use tandem_text::typos;
 
 /// The longest time that a file may contain: a day. A typo must not occupy a machine for a year.
 const SECONDS_MAX: f64 = 86_400.0;
@@ -169,7 +168,9 @@ impl Scenario {
         let changed = || {
             let mut file = toml::Value::Table(text.parse()?);
             settings.iter().try_for_each(|it| it.apply(&mut file))?;
-            file.try_into::<Self>().map_err(|error| spelling::with_hint(error.message()))?.finished(&name)
+            file.try_into::<Self>()
+                .map_err(|error| anyhow::Error::msg(typos::with_hint(error.message())))?
+                .finished(&name)
         };
         changed().with_context(|| format!("the settings do not fit the scenario {name}"))
     }
@@ -199,7 +200,7 @@ impl Scenario {
     /// # Errors
     /// When the folder cannot be read, or a file is invalid.
     pub(crate) fn all(dir: &Path) -> Result<Vec<Self>> {
-        compat::toml_files(dir)?.iter().map(|it| Self::read(it, &[])).collect()
+        tandem_text::toml_files(dir)?.iter().map(|it| Self::read(it, &[])).collect()
     }
 
     /// Selects scenarios by name, in the order of `names`.
@@ -210,7 +211,7 @@ impl Scenario {
         let mut chosen = Vec::with_capacity(names.len());
         for &name in names {
             let Some(scenario) = all.iter().find(|it| it.name == name) else {
-                let hint = spelling::hint(name, all.iter().map(|it| it.name.as_str()));
+                let hint = typos::hint(name, all.iter().map(|it| it.name.as_str()));
                 bail!("there is no scenario {name:?}{hint}");
             };
             chosen.push(scenario.clone());
@@ -322,7 +323,7 @@ impl Scenario {
 fn sentence(error: &toml::de::Error, text: &str) -> anyhow::Error {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let told = format!("line {}\n{}", before.matches('\n').count() + 1, error.message());
-    anyhow::anyhow!("{}", spelling::with_hint(told).to_string().replace('\n', ": "))
+    anyhow::anyhow!("{}", typos::with_hint(told).replace('\n', ": "))
 }
 
 #[cfg(test)]

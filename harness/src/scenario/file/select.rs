@@ -8,7 +8,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use crate::cluster::NodeKind;
-use crate::spelling;
+use tandem_text::typos;
 
 /// The nodes of a step. Selectors are resolved when the step is due, so `leader` is the leader at that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl FromStr for Selector {
         }
         if let Some(kind) = text.strip_prefix("kind:") {
             let kinds = NodeKind::ALL.map(NodeKind::name);
-            ensure!(kinds.contains(&kind), "{text:?} is no kind of node{}", spelling::hint(kind, kinds));
+            ensure!(kinds.contains(&kind), "{text:?} is no kind of node{}", typos::hint(kind, kinds));
             return Ok(Self::Kind(kind.to_owned()));
         }
         if let Ok(number) = text.parse() {
@@ -70,7 +70,7 @@ impl FromStr for Selector {
         let word = WORDS.iter().find(|it| it.0 == text).map(|it| it.1.clone());
         word.with_context(|| {
             let known = WORDS.iter().map(|it| it.0).chain(["owner-of:0", "kind:tandem"]);
-            format!("{text:?} selects no node{}", spelling::hint(text, known))
+            format!("{text:?} selects no node{}", typos::hint(text, known))
         })
     }
 }
