@@ -1,7 +1,7 @@
 //! A Nacos client written from scratch, without types of the server.
 //!
-//! The client is a separate crate because it generates load: this crate is compiled with all optimisations, the rest of
-//! the harness is not. The compiler generates the code of an `async fn` in the crate that awaits it, so functions on
+//! The client is a separate crate because it generates load: this crate is compiled with more optimisations than most of
+//! the harness. The compiler generates the code of an `async fn` in the crate that awaits it, so functions on
 //! the hot path return a boxed future ([`Exchange`]).
 //!
 //! - [`api`]: the requests of each protocol: HTTP v1, v2, v3 and gRPC
@@ -12,7 +12,7 @@
 //! - [`connection`]: sends calls to a node, by `http` or over the gRPC connections of `holders`
 //! - [`nacos`]: a convenient client with named calls and a small connection pool
 //! - [`fleet`]: many instances that send heartbeats, at the lowest cost; `load`: the open and the closed loop
-//! - `applications`: thousands of gRPC clients that subscribe to each other
+//! - `simulated`: an application with an official SDK; `applications`: thousands of them that subscribe to each other
 //! - [`grpc`]: a client of Nacos 2.x and 3.x, message by message
 //! - [`wire`]: raw requests and answers, exact to the byte, for conformance cases
 //! - [`raft`]: requests to the Raft port, as another member sends them
@@ -39,6 +39,8 @@ pub mod nacos;
 pub mod persistent;
 pub mod portable;
 pub mod raft;
+#[doc(hidden)]
+pub mod simulated;
 pub mod text;
 pub mod tls;
 pub mod wire;

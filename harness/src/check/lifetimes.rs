@@ -2,7 +2,8 @@
 //!
 //! An instance is *owed* from an acknowledged registration or heartbeat on, while its client goes on sending
 //! heartbeats. This ends when the client begins to deregister the instance, does its last operation, or has had no
-//! heartbeat acknowledged for [`KEPT_FOR`]. An instance is *departed* from the acknowledgement of its deregistration
+//! heartbeat acknowledged for [`KEPT_FOR`]. Where clients fall silent, the last operation counts as a heartbeat.
+//! An instance is *departed* from the acknowledgement of its deregistration
 //! until its client registers it again or sends a heartbeat. It is *abandoned* when its client ends without an
 //! acknowledged deregistration.
 //!
@@ -102,7 +103,13 @@ pub(super) fn lifetimes(events: &[Event], header: &Header, faults: &[Spell<'_>],
     ops.into_iter()
         .map(|mut ops| {
             ops.sort_by_key(|it| it.1.sent);
-            let mut course = Course { gone_within: header.gone_within_us, settled, faults, ..Course::default() };
+            let mut course = Course {
+                gone_within: header.gone_within_us,
+                falls_silent: header.clients_fall_silent,
+                settled,
+                faults,
+                ..Course::default()
+            };
             ops.iter().for_each(|(line, op)| course.step(*line, op));
             course.finish(end)
         })
@@ -113,6 +120,7 @@ pub(super) fn lifetimes(events: &[Event], header: &Header, faults: &[Spell<'_>],
 #[derive(Default)]
 struct Course<'a> {
     gone_within: Us,
+    falls_silent: bool,
     settled: Us,
     faults: &'a [Spell<'a>],
     lifetime: Lifetime,
@@ -149,7 +157,7 @@ impl Course<'_> {
                     self.open = Some((owed, op.done));
                 }
                 if op.last {
-                    self.close(op.sent);
+                    self.close(if self.falls_silent { Us::MAX } else { op.sent });
                     self.lifetime.abandoned = Some(Abandoned { at: op.done.max(self.may_come), line });
                 }
             }

@@ -1,11 +1,9 @@
 //! `tandem bench`: one measurement alone.
 
-mod agreement;
 mod burst;
 mod calls;
 mod capacity;
 mod config;
-mod expiry;
 mod fleet;
 mod latency;
 mod load;
@@ -37,10 +35,6 @@ pub(super) enum Bench {
     Scaling(scaling::ScalingArgs),
     /// Persistent writes under load, and the time until nodes show them
     Persistent(persistent::PersistentArgs),
-    /// Time until every node shows that heartbeats stopped, or that a checked port closed
-    Expiry(expiry::ExpiryArgs),
-    /// Time until all nodes hold the same after random operations, and whether they stay equal
-    Agreement(agreement::AgreementArgs),
     /// Time until listeners at every node have a published configuration
     Config(config::ConfigArgs),
     /// CPU time, pushes and staleness while thousands of applications start, see a deployment, and lose a node
@@ -63,8 +57,6 @@ pub(super) async fn run(bench: Bench) -> Result<ExitCode> {
         Bench::Capacity(args) => capacity::run(args).await,
         Bench::Scaling(args) => scaling::run(args).await,
         Bench::Persistent(args) => persistent::run(args).await,
-        Bench::Expiry(args) => expiry::run(args).await,
-        Bench::Agreement(args) => agreement::run(args).await,
         Bench::Config(args) => config::run(args).await,
         Bench::Fleet(args) => fleet::run(args).await,
     }

@@ -13,11 +13,11 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::client::{Call, Instance, NacosClient};
-use crate::cluster::{Cluster, NodeKind};
+use crate::client::{Instance, NacosClient};
+use crate::cluster::inventory::Inventory;
+use crate::cluster::{Cluster, Node, NodeKind};
 use crate::experiment::visibility::{Wanted, seen_everywhere};
 use crate::report::format;
-use crate::workload::replicas::members::parse;
 
 /// Between two looks.
 const LOOK_PERIOD: Duration = Duration::from_secs(2);
@@ -76,7 +76,7 @@ pub(super) async fn watch(cluster: &Cluster, sample: bool) {
     };
     let mut screen = Screen::new();
     for number in 0_u64.. {
-        state.looks = join_all(clients.iter().map(|it| look(it))).await;
+        state.looks = join_all(clients.iter().zip(&cluster.nodes).map(|(client, node)| look(client, node))).await;
         if state.unsampled.is_none() && number % LOOKS_PER_SAMPLE == 1 {
             let writer = usize::try_from(number / LOOKS_PER_SAMPLE).unwrap_or(0) % clients.len();
             state.sampled(sample_change(&clients, writer, number).await);
@@ -86,19 +86,15 @@ pub(super) async fn watch(cluster: &Cluster, sample: bool) {
     }
 }
 
-async fn look(client: &NacosClient) -> Look {
-    let (metrics, members) = tokio::join!(client.metrics(), members(client));
+async fn look(client: &NacosClient, node: &Node) -> Look {
+    // An inventory gives up a node that was away, so each look has a new one.
+    let inventory = Inventory::connect(node.clone()).await;
+    let (metrics, members) = tokio::join!(client.metrics(), inventory.member_list());
+    let members = members.ok().map(|all| (all.iter().filter(|member| member.state == "UP").count(), all.len()));
     match metrics {
         Ok(it) => Look { status: Some(it.status), members, services: it.service_count, instances: it.instance_count },
         Err(_) => Look::default(),
     }
-}
-
-/// `GET /v1/core/cluster/nodes` (compat/spec/membership.md); absent in versions before 1.3.
-async fn members(client: &NacosClient) -> Option<(usize, usize)> {
-    let call = Call::get(client.context(), "/v1/core/cluster/nodes", &[]).ok()?;
-    let members = parse(&client.send(&call).await.ok()?.body).ok()?;
-    Some((members.iter().filter(|it| it.state == "UP").count(), members.len()))
 }
 
 /// Registers an instance at one node, waits until every node shows it, and takes it away again. The time counts from

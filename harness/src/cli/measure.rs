@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use clap::Args;
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -48,20 +48,6 @@ impl MeasureArgs {
     pub(super) fn only_v1(&self, bench: &str) -> Result<()> {
         ensure!(matches!(self.run.protocol, None | Some(ProtocolName::V1)), "bench {bench} cannot run: {NEEDS_V1}");
         Ok(())
-    }
-
-    /// Whether the benchmark of this name runs over gRPC. Its default is HTTP v1, except beside a mixed cluster of
-    /// Nacos 2.x or 3.x.
-    ///
-    /// # Errors
-    /// For any other protocol.
-    pub(super) fn takes_grpc(&self, bench: &str) -> Result<bool> {
-        match self.run.protocol {
-            None => Ok(self.targets.iter().any(|it| nacos2::is_cluster(it) && !it.is_all_nacos())
-                || self.targets.iter().all(|it| it.protocol == Some(Protocol::Grpc))),
-            Some(ProtocolName::V2 | ProtocolName::V3) => bail!("bench {bench} speaks gRPC or HTTP v1"),
-            Some(protocol) => Ok(protocol == ProtocolName::Grpc),
-        }
     }
 }
 
@@ -257,8 +243,7 @@ impl Begun {
         let Profile { uniform, mixed, .. } = &self.plan.profile;
         // An experiment may have figures besides the main one, whose names begin like its own.
         let is_planned = |name: &str| uniform.iter().chain(mixed).any(|it| name.starts_with(it.name()));
-        let has_verdict = results.conformance.is_some()
-            || !(results.faults.is_empty() && results.agreements.is_empty() && results.windows.is_empty());
+        let has_verdict = results.conformance.is_some() || !results.faults.is_empty();
         has_verdict || results.measurements.iter().any(|it| is_planned(&it.experiment))
     }
 

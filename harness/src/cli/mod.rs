@@ -78,7 +78,7 @@ enum Command {
     Up(up::Up),
     /// Compare Tandem with Nacos 2.3.2, or any targets with each other, and write a report
     Compare(compare::CompareArgs),
-    /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, expiry, agreement, config or fleet
+    /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, config or fleet
     #[command(subcommand)]
     Bench(bench::Bench),
     /// Compare every recorded API request with real Nacos, byte for byte

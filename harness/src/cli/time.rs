@@ -5,16 +5,14 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 
+use crate::scenario::file::duration_of;
+
 /// The times that a flag takes. A slip must not occupy a machine for a year.
 const ALLOWED: RangeInclusive<SignedDuration> = SignedDuration::from_millis(1)..=SignedDuration::from_hours(24);
 
 /// Reads a duration. A number without a unit is in seconds.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    let time = match text.parse() {
-        Ok(seconds) => SignedDuration::try_from_secs_f64(seconds),
-        Err(_) => text.parse(),
-    };
-    let time = time.map_err(|_| format!("{text:?} is no time; write for example 30s, 500ms or 1m30s"))?;
+    let time = duration_of(text)?;
     if !ALLOWED.contains(&time) {
         return Err(format!("{text:?} is not between 1ms and 24h"));
     }

@@ -58,8 +58,6 @@ pub struct AccessOptions {
     pub(super) authenticates: bool,
     /// Whether every second client of a scenario over gRPC speaks HTTP v1 instead.
     pub(crate) has_http_clients: bool,
-    /// Whether a gRPC client that dies in a scenario leaves its connection open, like a frozen process.
-    pub(crate) clients_hang: bool,
     /// Name and password hash of an administrator that is added to the database of a started cluster. Its name is its password.
     pub(super) administrator: Option<(&'static str, &'static str)>,
 }

@@ -4,8 +4,8 @@
 //! when it is shut down or dropped. If the harness is killed, its guard process does it.
 //!
 //! - [`spec`]: the grammar; `options`: launch options; [`launch()`]: starts a cluster from both
-//! - `remote`: clusters that run already; `access`: protocol and credentials; `guest`: finds and removes the
-//!   harness' data at a cluster that lives on; `users`: whether others use it; `secrets`: keeps passwords of a command line out of all output
+//! - `remote`: clusters that run already; `access`: protocol and credentials; `inventory`: reads what a node holds;
+//!   `guest`: removes the harness' data at a cluster that lives on; `users`: whether others use it; `secrets`: keeps passwords of a command line out of all output
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
 //! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database
@@ -34,6 +34,7 @@ pub(crate) mod guard;
 pub(crate) mod guest;
 mod hang;
 mod interrupt;
+pub(crate) mod inventory;
 pub(crate) mod java;
 pub mod kubernetes;
 mod launch;
@@ -54,7 +55,7 @@ mod reconfigure;
 pub(crate) mod recorder;
 pub(crate) mod reference;
 pub(crate) mod remote;
-pub(crate) mod ring;
+pub mod ring;
 mod rnacos;
 mod runtime;
 mod seat;
@@ -89,7 +90,6 @@ use crate::cluster::recorder::Recorder;
 use crate::results::{Target, TargetNode};
 use ports::Ports;
 use process::Running;
-pub(crate) use procfs::age;
 use ready::Prober;
 use runtime::{Remote, Runtime};
 

@@ -63,11 +63,6 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
     Ok(state)
 }
 
-/// The version that a node states, if any. Fails when it refuses the credentials.
-pub(crate) async fn version(node: &Node) -> Result<Option<String>> {
-    Ok(state(node).await?["version"].as_str().map(excerpt))
-}
-
 /// The state of a node, or `null` if it tells none with a version.
 async fn state(node: &Node) -> Result<Value> {
     let client = node.client();

@@ -15,11 +15,11 @@ use std::str::FromStr;
 
 use http::Uri;
 use http::uri::Authority;
+use tandem_text::typos;
 use thiserror::Error;
 
 use super::reference::DEFAULT_VERSION;
 use crate::client::Protocol;
-use tandem_text::typos;
 
 /// Most nodes of one group: more would not fit a machine, and a typing slip must not start a thousand servers.
 pub(crate) const GROUP_NODES_MAX: usize = 64;
@@ -171,11 +171,6 @@ impl TargetSpec {
     /// Whether every node is this project's own.
     pub(crate) fn is_all_tandem(&self) -> bool {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Tandem | Kind::Former(_)))
-    }
-
-    /// Whether a node runs the server of a former commit.
-    pub(crate) fn has_former(&self) -> bool {
-        self.node_kinds().any(|kind| matches!(kind, Kind::Former(_)))
     }
 
     /// Whether every node can be started as a process of this machine.

@@ -9,10 +9,11 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use serde::Deserialize;
 use tandem_text::Text;
-
-use crate::conformance::difference::is_open;
-use crate::results::{Agreement, CaseResult, Level, Outcome, Results};
 use tandem_text::typos;
+
+use crate::check::Check;
+use crate::conformance::difference::is_open;
+use crate::results::{CaseResult, Level, Outcome, Results};
 
 /// A file of expectations.
 #[derive(Debug, Clone, Deserialize)]
@@ -67,8 +68,7 @@ pub(crate) enum Figure {
         /// Target below the line.
         denominator: String,
     },
-    /// Agreement of the nodes after random operations: the number of errors over all verdicts (differences, broken
-    /// agreements, member lists, changes that did not arrive along a pair). A target without a verdict has no figure.
+    /// The violations of the check `agreement` in all scenarios at a target. Without a verdict, there is no figure.
     Agreement {
         /// Target as written on the command line.
         target: String,
@@ -193,7 +193,7 @@ impl Figure {
                     .or_else(|| unknown("target", denominator, measured()))
             }
             Figure::Agreement { target } => {
-                unknown("target", target, results.agreements.iter().map(|it| it.target.as_str()).collect())
+                unknown("target", target, results.faults.iter().map(|it| it.target.as_str()).collect())
             }
             Figure::Conformance(Cases { target, areas, .. }) | Figure::Unexplained(Cases { target, areas, .. }) => {
                 unknown("target", target, judged().map(|it| it.target.as_str()).collect()).or_else(|| {
@@ -237,9 +237,11 @@ impl Figure {
                 })
                 .map(|ratio| ratio.value),
             Figure::Agreement { target } => {
-                let all: Vec<_> = results.agreements.iter().filter(|it| it.target == *target).collect();
-                let judged = !all.is_empty() && all.iter().all(|it| it.outcome != Outcome::Error);
-                judged.then(|| all.iter().map(|it| disagreements(it) as f64).sum())
+                let scenarios = results.faults.iter().filter(|fault| fault.target == *target);
+                let checks = scenarios.flat_map(|fault| &fault.checks);
+                let agreements: Vec<_> = checks.filter(|check| check.check == Check::Agreement.name()).collect();
+                let is_judged = !agreements.is_empty() && agreements.iter().all(|it| it.outcome != Outcome::Error);
+                is_judged.then(|| agreements.iter().map(|check| check.count as f64).sum())
             }
             Figure::Conformance(cases) => {
                 let (alike, other): (Vec<_>, Vec<_>) = cases.tried(results).partition(|it| it.is_alike(cases.level));
@@ -272,13 +274,6 @@ impl Cases {
     }
 }
 
-/// How many things were wrong.
-fn disagreements(it: &Agreement) -> u64 {
-    let late = it.agreed_after_ms.is_none_or(|ms| ms > it.limit_ms);
-    let pairs: u64 = it.pairs.iter().map(|it| it.failed).sum();
-    u64::from(late) + it.differing.max(it.breaks) + it.members.len() as u64 + pairs
-}
-
 /// Whether a row is the one meant: with the wanted parts, or, when nothing is wanted, the row without a variant, which
 /// is the one about the whole target.
 fn contains(row: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -> bool {
@@ -291,6 +286,7 @@ fn contains(row: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::results::{Fault, FaultCheck};
 
     fn parse(text: &str) -> Expectations {
         toml::from_str(text).expect("valid expectations")
@@ -325,19 +321,14 @@ mod tests {
     #[test]
     fn nodes_that_agree_hold_and_nodes_that_do_not_or_were_not_judged_do_not() {
         let gate = parse("[[expect]]\nwhat = \"agree\"\nat_most = 0\nagreement = { target = \"a\" }");
-        let with = |outcome: &str, after: Option<f64>, breaks: u64| {
-            let agreement = serde_json::from_value(serde_json::json!({
-                "target": "a", "outcome": outcome, "seed": 1, "planned": 1, "acknowledged": 1, "retried": 0,
-                "indefinite": 0, "refused": 0, "left_out": 0, "deletions_refused": 0, "services": 1, "instances": 1,
-                "agreed_after_ms": after, "limit_ms": 10_000.0, "watched_ms": 0.0, "breaks": breaks, "differing": 0,
-            }));
-            Results { agreements: vec![agreement.expect("a verdict")], ..run() }
+        let held = |outcome, count| {
+            let check = FaultCheck { check: "agreement".to_owned(), outcome, count, ..FaultCheck::default() };
+            let fault = Fault { target: "a".to_owned(), checks: vec![check], ..Fault::default() };
+            gate.judge(&Results { faults: vec![fault], ..run() })[0].held
         };
-        assert_eq!(gate.judge(&with("pass", Some(2000.0), 0))[0].held, Some(true));
-        assert_eq!(gate.judge(&with("fail", Some(12_000.0), 0))[0].held, Some(false));
-        assert_eq!(gate.judge(&with("fail", None, 0))[0].held, Some(false));
-        assert_eq!(gate.judge(&with("fail", Some(1.0), 1))[0].held, Some(false));
-        assert_eq!(gate.judge(&with("error", Some(1.0), 0))[0].held, None);
+        assert_eq!(held(Outcome::Pass, 0), Some(true));
+        assert_eq!(held(Outcome::Fail, 1), Some(false));
+        assert_eq!(held(Outcome::Error, 0), None);
         assert_eq!(gate.judge(&run())[0].held, None);
     }
 

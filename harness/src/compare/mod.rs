@@ -25,6 +25,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use allowance::{Limits, RoundTime};
 use anyhow::{Result, anyhow, bail, ensure};
 use futures::future::join_all;
 use tokio::time::Instant;
@@ -34,13 +35,11 @@ use crate::client::NacosClient;
 use crate::cluster::guest::sweep_runs;
 use crate::cluster::{Cluster, Progress, TargetSpec};
 use crate::compare::profile::{Planned, Profile};
-use crate::experiment::expiry::{Seen, verdicts};
 use crate::experiment::fixture::Fixture;
 use crate::experiment::{Session, bulk, census, is_mixed, memory, startup};
 use crate::report;
 use crate::results::Results;
 use crate::scenario::Scenario;
-use allowance::{Limits, RoundTime};
 pub(crate) use parts::Parts;
 use record::Record;
 
@@ -89,8 +88,8 @@ pub(crate) async fn run(
     let record = Record::begin_settled(&plan.id, &plan.profile.name, plan.seed).await;
     let began = Instant::now();
     // A 403 also stops the stages.
-    let (stages_stop, clusters, health) = (&stop.child_token(), Vec::new(), Vec::new());
-    let mut run = Runner { plan, parts, stop: stages_stop, progress, began, record, clusters, health, denial: None };
+    let (stages_stop, clusters) = (&stop.child_token(), Vec::new());
+    let mut run = Runner { plan, parts, stop: stages_stop, progress, began, record, clusters, denial: None };
     let mut outcome = run.stages(version).await;
     run.give_back().await;
     if let Some(denial) = run.denial.take() {
@@ -140,8 +139,6 @@ struct Runner<'a> {
     record: Record,
     /// The clusters that run now.
     clusters: Vec<Running>,
-    /// The times of changes of health at each target so far.
-    health: Vec<Seen>,
     /// The first request that a server forbade, in words.
     denial: Option<String>,
 }
@@ -356,7 +353,6 @@ impl Runner<'_> {
             seed: self.plan.seed,
             deadline,
             stop: self.stop,
-            out: Some(&self.plan.out),
             progress: self.progress,
         }
     }
@@ -381,18 +377,12 @@ impl Runner<'_> {
         let profile = &self.plan.profile;
         let plan = running.plan(profile);
         let session = self.session(running, round, &format!("r{round}"), Instant::now());
-        let seen = visit::run(session, &plan, time, self.is_last(round), self.parts.keeps_all(&running.cluster)).await;
+        let seen = visit::run(session, &plan, time, self.is_last(round)).await;
         if let Some(running) = self.clusters.get_mut(position) {
             running.resident = seen.left_behind.and_then(|left| running.resident.map(|it| it + left));
         }
         for row in seen.observations {
             self.record.rows.add(&target, round, row);
-        }
-        self.record.found.agreements.extend(seen.agreement);
-        if let Some(seen) = seen.health {
-            // All targets are judged again, because the official cluster may come last.
-            self.health.push(seen);
-            self.record.found.windows = verdicts::verdicts(&self.health);
         }
         for skipped in seen.skipped {
             self.record.skip(&format!("{} at {target}", skipped.what), &skipped.reason);

@@ -55,8 +55,8 @@ impl Parts {
     pub(crate) fn keeps_all(&self, cluster: &Cluster) -> Option<&'static str> {
         let has_one_time = cluster.nodes.iter().any(|it| it.kind == NodeKind::Rnacos);
         (has_one_time && self.options.keep_instances.is_some()).then_some(
-            "the server has one expiry time for all instances, which is long while latencies are measured; `tandem bench \
-             expiry` and `tandem fault` start it with the usual time",
+            "the server has one expiry time for all instances, which is long while latencies are measured; `tandem fault` \
+             starts it with the usual time",
         )
     }
 

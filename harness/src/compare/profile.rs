@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::experiment::Experiment;
-use crate::experiment::agreement::AgreementPlan;
 use crate::experiment::burst_convergence::Burst;
-use crate::experiment::expiry::ExpiryPlan;
 use crate::experiment::latency::{Change, Latency};
 use crate::experiment::load::{Calls, Load, LoadPlan};
 use crate::experiment::persistent::LoadPersistent;
@@ -129,16 +127,6 @@ const QUERY_RATE: u32 = 300;
 /// The usual burst.
 pub(crate) const BURST: Burst = Burst { instances: 5000, services: 500, connections: 48 };
 
-/// Random operations, watched for two verify rounds (`compat/spec/distro.md` §6.2) and a little.
-fn agreement(operations: usize, rate: u32) -> AgreementPlan {
-    AgreementPlan { operations, rate, watch: seconds(11), pairs: true, all: false }
-}
-
-/// Beats that stop. Where nodes have just started, official ones do not report health to each other for a minute.
-fn expiry() -> Planned {
-    Planned::last(ExpiryPlan::USUAL, seconds(300))
-}
-
 /// A target with official nodes takes some ten minutes.
 const SCENARIOS: &[&str] = &["join-10000", "leader-transfer", "leader-killed", "restart-under-load"];
 
@@ -183,10 +171,7 @@ impl Profile {
                 Planned::new(Load(Calls::Register, load_plan(REGISTER_RATE, 1250, 750)), seconds(5)),
                 Planned::last(Burst { instances: 2000, ..BURST }, seconds(12)),
             ],
-            mixed: vec![
-                Planned::new(Latency(Change::Register, 5), seconds(12)),
-                Planned::last(agreement(150, 25), seconds(25)),
-            ],
+            mixed: vec![Planned::new(Latency(Change::Register, 5), seconds(12))],
             quick_mixed: true,
             scenarios: &["dead-owner"],
         }
@@ -224,9 +209,7 @@ impl Profile {
             Planned::new(Load(Calls::Register, load_plan(REGISTER_RATE, 4000, 10_000)), seconds(27)),
             Planned::new(Latency(Change::Persist, 10), seconds(20)),
             Planned::new(LoadPersistent(load_plan(PERSISTENT_RATE, 4000, 10_000)), seconds(45)),
-            Planned::last(agreement(1000, 50), seconds(75)),
             Planned::new(BURST, seconds(30)),
-            expiry(),
         ];
         Self {
             name: "standard".into(),
@@ -251,9 +234,7 @@ impl Profile {
             Planned::new(Load(Calls::Register, load_plan(REGISTER_RATE, 30_000, 10_000)), seconds(60)),
             Planned::new(Latency(Change::Persist, 50), seconds(60)),
             Planned::new(LoadPersistent(load_plan(PERSISTENT_RATE, 30_000, 10_000)), seconds(100)),
-            Planned::last(agreement(1000, 50), seconds(75)),
             Planned::new(BURST, seconds(40)),
-            expiry(),
         ];
         Self {
             name: "full".into(),

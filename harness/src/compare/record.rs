@@ -151,7 +151,6 @@ impl Record {
     pub(crate) fn went_wrong(&self, target: &str) -> bool {
         let at = format!(" at {target}");
         self.rows.errors_at(target) > 0
-            || self.found.windows.iter().any(|it| it.target == target && it.outcome != Outcome::Pass)
             || self.found.faults.iter().any(|it| it.target == target && it.outcome != Outcome::Pass)
             || self.found.skipped.iter().any(|it| it.what.ends_with(&at) && it.reason != crate::results::NOT_PLANNED)
     }

@@ -6,7 +6,7 @@ use indexmap::IndexMap;
 
 use crate::experiment::Observation;
 use crate::experiment::keep_first;
-use crate::experiment::load::MEASURE;
+use crate::results::experiments::load::MEASURE;
 use crate::results::stats::{Distribution, Round, Variant};
 use crate::results::{Measurement, NO_VALUE, Skipped};
 

@@ -205,7 +205,7 @@ fn kinds(cluster: &Cluster) -> Vec<(NodeKind, bool)> {
 async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenario::Context<'_>) -> Done {
     let (name, target) = (scenario.name.clone(), seat.target.to_string());
     let skipped = |is_unsuitable, reason| Done::Skipped { scenario: name, target, is_unsuitable, reason };
-    if let Some(reason) = seat.cluster.as_ref().and_then(|it| unsuitable(&seat.target, it, parts, scenario)) {
+    if let Some(reason) = seat.cluster.as_ref().and_then(|it| unsuitable(it, parts, scenario)) {
         return skipped(true, reason);
     }
     let (stop, progress) = (context.stop, context.progress);
@@ -228,7 +228,7 @@ pub(super) async fn at_running(
 ) -> Vec<Done> {
     let (options, progress) = (&parts.options, parts.options.progress.as_ref());
     let one = async |(target, cluster): (&TargetSpec, &mut Cluster)| {
-        if let Some(reason) = unsuitable(target, cluster, parts, scenario) {
+        if let Some(reason) = unsuitable(cluster, parts, scenario) {
             let (scenario, target) = (scenario.name.clone(), target.to_string());
             return Done::Skipped { scenario, target, is_unsuitable: true, reason };
         }
@@ -252,14 +252,12 @@ pub(crate) fn access_refusal(access: &AccessOptions) -> Option<&'static str> {
 }
 
 /// Why a scenario cannot run at a cluster, if so.
-fn unsuitable(target: &TargetSpec, cluster: &Cluster, parts: &Parts, scenario: &Scenario) -> Option<String> {
+fn unsuitable(cluster: &Cluster, parts: &Parts, scenario: &Scenario) -> Option<String> {
     let limit = protocol_refusal(cluster.access().api().protocol)
         .or_else(|| access_refusal(&parts.options.access))
         .or_else(|| parts.keeps_all(cluster))
-        .or_else(|| scenario::missing_locks(cluster, scenario))
         .or_else(|| (scenario.replaces() && lacks_database(cluster, scenario)).then_some(NO_DATABASE));
-    let shape = scenario::shape_of(cluster);
-    scenario.unsuitable(shape, cluster.nodes.len(), target.has_former()).or(limit.map(str::to_owned))
+    scenario::unsuitable(cluster, scenario, &parts.options.access).or(limit.map(str::to_owned))
 }
 
 /// Whether a node of another kind could not take over from a member.

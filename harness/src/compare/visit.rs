@@ -5,10 +5,9 @@ use tokio::time::Instant;
 use super::allowance::{Limits, RoundTime};
 use crate::client::Protocol;
 use crate::compare::profile::Planned;
-use crate::experiment::expiry::Seen;
 use crate::experiment::foreign_cpu::CpuClocks;
 use crate::experiment::{NEEDS_V1, NotMeasured, Observation, Session, memory};
-use crate::results::{Agreement, NO_VALUE, Skipped};
+use crate::results::{NO_VALUE, Skipped};
 
 /// The results of a visit.
 #[derive(Debug)]
@@ -16,8 +15,6 @@ pub(super) struct Visit {
     /// Number of instances that remain in the cluster; `None` if unknown.
     pub(super) left_behind: Option<u64>,
     pub(super) observations: Vec<Observation>,
-    pub(super) agreement: Option<Agreement>,
-    pub(super) health: Option<Seen>,
     pub(super) skipped: Vec<Skipped>,
 }
 
@@ -35,25 +32,19 @@ pub(super) fn limits(plan: &[Planned], is_last_round: bool) -> Limits {
     due(plan, is_last_round).map(limits_of).fold(Limits::default(), |sum, it| sum + it)
 }
 
-/// Runs the planned experiments in their order. `keeps_all` is the reason why no instance expires at the cluster, if so.
+/// Runs the planned experiments in their order.
 pub(super) async fn run(
     mut session: Session<'_>,
     plan: &[Planned],
     time: &mut RoundTime,
     is_last_round: bool,
-    keeps_all: Option<&str>,
 ) -> Visit {
-    let mut visit =
-        Visit { left_behind: Some(0), observations: Vec::new(), agreement: None, health: None, skipped: Vec::new() };
+    let mut visit = Visit { left_behind: Some(0), observations: Vec::new(), skipped: Vec::new() };
     let skipped = |what: &str, reason: &str| Skipped { what: what.to_owned(), reason: reason.to_owned() };
     let clocks = CpuClocks::read(session.cluster);
     for part in due(plan, is_last_round) {
         if session.stop.is_cancelled() {
             break;
-        }
-        if let Some(reason) = keeps_all.filter(|_| part.experiment.needs_expiry()) {
-            visit.skipped.push(skipped(part.name(), reason));
-            continue;
         }
         if part.experiment.needs_v1() && session.api().protocol != Protocol::V1 {
             visit.skipped.push(skipped(part.name(), NEEDS_V1));
@@ -65,11 +56,6 @@ pub(super) async fn run(
             Ok(done) => {
                 visit.left_behind = visit.left_behind.zip(done.left_behind).map(|(before, more)| before + more);
                 visit.observations.extend(done.observations);
-                visit.agreement = done.agreement.or(visit.agreement);
-                for (what, reason) in done.health.iter().flat_map(|it| &it.not_done) {
-                    visit.skipped.push(skipped(&format!("{}, {what}", part.name()), reason));
-                }
-                visit.health = done.health.or(visit.health);
             }
             Err(error) => {
                 visit.left_behind = None;

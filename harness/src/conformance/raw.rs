@@ -13,8 +13,8 @@ use super::answer::Answer;
 use super::grpc::Clients;
 use super::place::Place;
 use crate::client::Access;
+use crate::client::simulated::PushSocket;
 use crate::client::wire::{self, AUTHORIZATION, Framing, Limits, Link, Response, WireError};
-use crate::workload::push_socket::PushSocket;
 
 /// Placeholder for the length of the body.
 const LENGTH: &str = "{length}";

@@ -50,7 +50,7 @@ impl Visit {
     pub(crate) async fn begin(nodes: &[Node], cases: &[Case]) -> Result<Self> {
         let (node, file) = place(nodes)?;
         let namespaces = cases.iter().flat_map(confined::namespaces).collect();
-        let items = Guest::at(&node).everything(&namespaces).await?;
+        let items = Guest::at(&node).await.everything(&namespaces).await?;
         if file.exists() && !items.is_empty() {
             bail!("an earlier run at {0} did not end; run `tandem clean {0}` first", node.artifact);
         }
@@ -99,7 +99,7 @@ impl Visit {
             Sort::Namespace => namespaces.contains(&it.namespace) || namespaces.contains(&it.name),
             _ => names.contains(it.name.trim()),
         };
-        let guest = Guest::at(&self.node);
+        let guest = Guest::at(&self.node).await;
         let made = async || {
             let now = guest.everything(namespaces).await?;
             Ok(now.into_iter().filter(|it| is_named(it) && !items.contains(it)).collect())

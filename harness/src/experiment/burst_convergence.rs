@@ -21,25 +21,12 @@ use indexmap::IndexMap;
 use rand::seq::SliceRandom as _;
 use tokio::time::Instant;
 
-use super::about::{About, Shape};
 use super::census::{Population, counted, incomplete, settled};
 use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Instance, NacosClient};
+use crate::results::experiments::About;
+use crate::results::experiments::burst::{ABOUT, NAME};
 use crate::results::stats::Round;
-
-/// Name in the record.
-pub(crate) const NAME: &str = "burst-convergence";
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: NAME,
-    title: "Burst convergence",
-    does: "converges after a burst of registrations in",
-    shape: Shape::Bars,
-    method: "Many instances are registered at once, spread over the nodes. The value is the time from the last \
-        acknowledgement until every node shows all of them.",
-    ..About::TIME
-};
 
 /// A burst that is not visible in full after this long is an error.
 const CONVERGENCE_LIMIT: Duration = Duration::from_secs(30);
@@ -85,7 +72,7 @@ async fn run(session: &Session<'_>, burst: Burst) -> Result<Done> {
         let observations = observations?;
         let clean = observations.iter().all(|it| it.errors == 0);
         let left_behind = clean.then_some(instances.len() as u64);
-        return Ok(Done { left_behind, ..observations.into() });
+        return Ok(Done { observations, left_behind });
     }
     Ok(bulk::remove_all(session, Api::deregister, &instances, observations).await?.into())
 }

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use super::{Observation, Session, is_mixed};
 use crate::client::Instance;
+use crate::cluster::ring::responsible;
 use crate::results::stats::Round;
-use crate::workload::replicas::ring::responsible;
 
 /// Group of a service whose name contains no group.
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";

@@ -9,8 +9,6 @@ use futures::future::LocalBoxFuture;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::sleep;
 
-use super::about::{About, Shape};
-use super::load::MEASURE;
 use super::load::workers::FleetWorkers;
 use super::{Done, Experiment, Observation, Session, bulk, configs};
 use crate::client::applications::plan::{FleetPlan, LEAD, Phase};
@@ -18,50 +16,14 @@ use crate::client::applications::tally::{Step, Tally};
 use crate::client::applications::{AFTERMATH, Applications};
 use crate::client::{Api, Protocol};
 use crate::cluster::procfs;
+use crate::results::experiments::About;
+use crate::results::experiments::fleet::{
+    BYTES, CPU, GENERATOR, MEMORY, PHASE, PUSHES, QUIET, SECOND, STALENESS, TIMELINE,
+};
+use crate::results::experiments::load::MEASURE;
 use crate::results::stats::Round;
 
-/// The rows that show a phase over time, and their labels.
-pub(crate) const TIMELINE: &str = "fleet-timeline";
-pub(crate) const PHASE: &str = "phase";
-pub(crate) const SECOND: &str = "second";
-
 const PHASES: [Phase; 5] = [Phase::Start, Phase::Rest, Phase::Deployment, Phase::Configuration, Phase::Loss];
-
-/// Texts of the report.
-pub(crate) const STALENESS: About = About {
-    name: "fleet",
-    title: "Staleness in a fleet",
-    does: "brings a change to the applications of a fleet in",
-    stat: "p99",
-    method: "Applications with two gRPC connections each, an instance, subscriptions and a listener. All subscribe to one \
-        shared service. After a warm-up with a small fleet they start, rest, see that service replaced and their shared \
-        configuration changed, and lose a node. Staleness is the time from when a change is due until a subscriber has it. \
-        A phase ends when all have the right lists, and nothing was pushed for 1.5 s. CPU time and memory are those of all nodes together.",
-    ..About::TIME
-};
-pub(crate) const QUIET: About = About {
-    name: "fleet-quiet",
-    title: "Staleness of a quiet service in a fleet",
-    does: "brings a change of a quiet service to its one subscriber in",
-    stat: "p50",
-    ..STALENESS
-};
-const COST: About = About { smaller: "less", larger: "more", shape: Shape::Bars, stat: "p50", ..STALENESS };
-pub(crate) const CPU: About =
-    About { name: "fleet-cpu", title: "CPU time for a fleet", does: "takes for a fleet", ..COST };
-pub(crate) const MEMORY: About =
-    About { name: "fleet-memory", title: "Memory for a fleet", does: "holds for a fleet", ..COST };
-pub(crate) const PUSHES: About =
-    About { name: "fleet-pushes", title: "Pushes to a fleet", does: "sends to a fleet", smaller: "fewer", ..COST };
-pub(crate) const BYTES: About = About {
-    name: "fleet-bytes",
-    title: "Bytes pushed to a fleet",
-    does: "pushes to a fleet",
-    smaller: "fewer",
-    ..COST
-};
-pub(crate) const GENERATOR: About =
-    About { name: "fleet-generator", title: "CPU time of the fleet itself", does: "costs the fleet", ..COST };
 
 /// The life of a fleet.
 #[derive(Debug)]
@@ -103,7 +65,7 @@ impl Experiment for Fleet {
                 row.notes
                     .push("no node was lost: that needs several nodes that this run has started as processes".into());
             }
-            Ok(Done { left_behind: None, ..rows.into() })
+            Ok(Done { observations: rows, left_behind: None })
         })
     }
 }

@@ -5,16 +5,11 @@
 use std::time::{Duration, Instant};
 
 use super::Observation;
-use super::load::MEASURE;
 use crate::cluster::{Cluster, procfs};
+use crate::results::experiments::foreign_cpu::NAME;
+use crate::results::experiments::load::MEASURE;
 use crate::results::host;
 use crate::results::stats::Round;
-
-/// Name in the record.
-pub(crate) const NAME: &str = "foreign-cpu";
-
-/// Above this percentage in any turn, a run has a warning and is not published.
-pub(crate) const PERCENT_MAX: f64 = 10.0;
 
 /// The kernel counts in ticks of 10 ms for each process, which is too coarse for a shorter turn.
 const TURN_MIN: Duration = Duration::from_secs(1);

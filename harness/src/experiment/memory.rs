@@ -2,24 +2,9 @@
 //! at the end of every round.
 
 use super::Observation;
-use super::about::{About, Shape};
 use crate::cluster::Cluster;
+use crate::results::experiments::memory::NAME;
 use crate::results::stats::Round;
-
-/// Name in the record.
-pub(crate) const NAME: &str = "memory";
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: NAME,
-    title: "Memory",
-    does: "holds per node",
-    smaller: "less",
-    larger: "more",
-    shape: Shape::Bars,
-    method: "Resident memory of each server process, read from the operating system.",
-    ..About::TIME
-};
 
 /// One value per node; `None` if no value can be read.
 pub(crate) fn observe(cluster: &Cluster, state: &str) -> Option<Observation> {

@@ -6,27 +6,21 @@
 //! - [`load`]: latency at a fixed rate, and the highest rate the cluster sustains; `persistent`: the same for
 //!   persistent instances
 //! - `capacity`: the highest number of live instances
-//! - `expiry`: time until a missing heartbeat or a closed port shows at every node
-//! - `agreement`: random operations, then a comparison of all nodes
 //! - `configs`: time until listeners are told a published configuration
 //! - `fleet`: costs and staleness while thousands of applications subscribe to a service that is deployed
 //! - `scaling`: costs of an operation against the size of the data and the number of nodes
 //! - `fixture`: the instances that the load works on
 //! - `bulk`, `census`, `visibility`: shared by several experiments
 //!
-//! Each experiment implements [`Experiment`], and its texts for reports are listed in `about`. An experiment never
+//! Each experiment implements [`Experiment`], and its texts for reports are in the results' `experiments`. An experiment never
 //! judges and never compares. It stops early when its [`Session`] is over, and adds a note.
 
-pub(crate) mod about;
-pub(crate) mod agreement;
 pub(crate) mod bulk;
 pub(crate) mod burst_convergence;
-mod calm;
 pub(crate) mod capacity;
 pub(crate) mod census;
 pub(crate) mod configs;
 mod directions;
-pub(crate) mod expiry;
 pub(crate) mod fixture;
 pub(crate) mod fleet;
 pub(crate) mod foreign_cpu;
@@ -51,11 +45,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::client::{Api, Instance, NacosClient};
 use crate::cluster::{Cluster, Node, Progress};
-use crate::results::Agreement;
+use crate::results::experiments::About;
 use crate::results::stats::{Round, Variant, derived_seed};
-use crate::workload::replicas::read::{Reader, Source};
 pub(crate) use crate::workload::{KEEP, loopback};
-use about::About;
 use fixture::Fixture;
 
 /// Minimum number of samples of a series per round, however slow the machine. Official nodes take seconds for each
@@ -72,10 +64,6 @@ pub(crate) enum NotMeasured {
     NoTime,
     #[error("one node has nobody to agree with")]
     SingleNode,
-    #[error(
-        "the nodes answer as Nacos {0}, and over HTTP v1 the operations expect the rules of 1.x: use --protocol grpc"
-    )]
-    LaterRules(String),
     #[error("{0}, so its writes would be too cheap")]
     NoFsync(String),
 }
@@ -119,15 +107,11 @@ pub struct Done {
     pub observations: Vec<Observation>,
     /// Instances that every node now holds in addition; `None` when the number is unknown.
     pub left_behind: Option<u64>,
-    /// The verdict on whether all nodes hold the same, if the experiment gives one.
-    pub agreement: Option<Agreement>,
-    /// The times of changes of health, if the experiment measures them.
-    pub health: Option<expiry::Seen>,
 }
 
 impl From<Vec<Observation>> for Done {
     fn from(observations: Vec<Observation>) -> Self {
-        Self { observations, left_behind: Some(0), agreement: None, health: None }
+        Self { observations, left_behind: Some(0) }
     }
 }
 
@@ -155,8 +139,6 @@ pub struct Session<'a> {
     pub deadline: Instant,
     /// Cancelled when the user wants to stop.
     pub stop: &'a CancellationToken,
-    /// Folder for additional result files; `None` when they are not kept.
-    pub out: Option<&'a std::path::Path>,
     /// Receiver of progress messages.
     pub progress: &'a dyn Progress,
 }
@@ -183,27 +165,9 @@ impl Session<'_> {
         self.cluster.access().api()
     }
 
-    /// The addresses at which the content of every node is read.
-    pub fn sources(&self) -> Vec<Source> {
-        let source =
-            |it: &Arc<NacosClient>| Source { address: it.address().to_owned(), context: it.context().to_owned() };
-        self.clients.iter().map(source).collect()
-    }
-
-    /// A reader of every node's content, with the cluster's credentials.
-    pub(crate) fn readers(&self) -> Vec<Reader> {
-        self.clients.iter().cloned().map(Reader).collect()
-    }
-
     /// Creates instance number `index` of the experiment in `service`.
     pub fn instance(&self, service: &str, index: usize) -> Instance {
         Instance::kept(service, loopback(index), 8000 + (index % 1000) as u16, KEEP)
-    }
-
-    /// Lets `write` store the history of this target in a folder of the results, if they are kept.
-    fn keep(&self, folder: &str, write: impl FnOnce(&std::path::Path) -> Result<()>) -> Result<()> {
-        let file = format!("{folder}/{}.jsonl", self.cluster.target.replace(['/', ':', ','], "_"));
-        self.out.map_or(Ok(()), |out| write(&out.join(file)))
     }
 
     /// Shows the progress of an experiment.

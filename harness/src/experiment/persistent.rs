@@ -4,35 +4,24 @@
 //! concurrent changes of a service may undo each other (`compat/spec/jraft.md` §7). A comparison needs writes that take
 //! effect. The instances are registered beforehand. Every call then changes the weight of an instance, which is one
 //! entry of the log. Every answer is checked. Afterwards every node must hold all instances, each with one of the
-//! weights, and all nodes must hold the same data. Nacos 3 lacks the catalogue for this, and must only list all instances.
+//! weights, and all nodes the same one.
 
 use std::fs;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use futures::future::{LocalBoxFuture, try_join_all};
+use futures::future::{LocalBoxFuture, join_all, try_join_all};
 use rustix::fs::statfs;
 use tokio::time::{Instant, sleep};
 
-use super::about::About;
 use super::load::{self, LoadPlan};
-use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, census, keep_first};
+use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
+use crate::client::api::GROUP;
 use crate::client::{Call, Instance};
+use crate::cluster::inventory::{Inventory, Key};
 use crate::cluster::{Node, NodeKind};
-use crate::workload::replicas::content::{NodeContent, ServiceKey};
-use crate::workload::replicas::differ::between;
-use crate::workload::replicas::read::ReadError;
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: "load-persistent",
-    title: "Persistent writes under load",
-    does: "has a persistent write latency of",
-    method: "Changes of registered persistent instances, each of a service of its own and each one entry of the log, \
-        acknowledged when a Raft quorum has it on disk. Open loop and saturation as for the other loads. Afterwards \
-        every node must hold all of them, and all nodes the same.",
-    ..load::ABOUT
-};
+use crate::results::experiments::About;
+use crate::results::experiments::persistent::ABOUT;
 
 /// Changes of persistent instances under load.
 #[derive(Debug, Clone, Copy)]
@@ -85,7 +74,7 @@ async fn run(session: &Session<'_>, plan: LoadPlan) -> Result<Vec<Observation>> 
     ensure!(placed.failed == 0, "{} registrations failed: {}", placed.failed, placed.first_error());
     let rows =
         load::run(session, ABOUT.name, plan, calls(session, &pool, WEIGHTS.get(1..).unwrap_or_default())?.into()).await;
-    let wrong = problems(session, &part, &pool).await;
+    let wrong = problems(session, &pool).await;
     let mut rows = bulk::clean_up(session, Call::forget_persistent, &pool, rows).await?;
     let round = session.round + 1;
     for row in &mut rows {
@@ -134,51 +123,34 @@ fn calls(session: &Session<'_>, pool: &[Instance], weights: &[u32]) -> Result<Ve
         .collect::<Result<_, _>>()?)
 }
 
-/// Waits until all nodes hold the whole pool, and the same data. Returns the problems that remain after the limit.
-async fn problems(session: &Session<'_>, part: &str, pool: &[Instance]) -> Vec<String> {
-    let (readers, namespace) = (session.readers(), session.api().naming_namespace());
+/// Waits until all nodes hold each instance with the same written weight. Returns the problems that remain after the limit.
+async fn problems(session: &Session<'_>, pool: &[Instance]) -> Vec<String> {
+    let inventories = join_all(session.cluster.nodes.iter().cloned().map(Inventory::connect)).await;
     let begun = Instant::now();
-    loop {
-        let read = readers.iter().map(|it| async move {
-            let registry = it.registry(namespace, part).await?;
-            Ok::<_, ReadError>(NodeContent { address: it.address().to_owned(), registry, ..NodeContent::default() })
-        });
-        let wrong = match try_join_all(read).await {
-            // Each node checks its own instances, and reports their health at its own pace.
-            Ok(nodes) => {
-                let differing = between(&nodes, false).into_iter().filter(|it| it.property != "healthy");
-                let missing = nodes.first().and_then(|it| missing(it, namespace, pool));
-                missing.into_iter().chain(differing.map(|it| it.to_string())).collect()
+    let mut problems = Vec::new();
+    for instance in pool.iter().take_while(|_| !session.stop.is_cancelled()) {
+        let namespace = session.api().namespace.clone();
+        let service = Key { namespace, group: GROUP.to_owned(), name: instance.service.clone() };
+        while let Err(problem) = has_one_weight(&inventories, &service).await {
+            if begun.elapsed() > ALIKE_LIMIT {
+                problems.push(format!("{problem:#}"));
+                break;
             }
-            Err(ReadError::Absent { .. }) => return unlisted(session, pool).await,
-            Err(error) => vec![error.to_string()],
-        };
-        if wrong.is_empty() || session.stop.is_cancelled() || begun.elapsed() > ALIKE_LIMIT {
-            return wrong;
+            sleep(LOOK).await;
         }
-        sleep(LOOK).await;
     }
+    problems
 }
 
-/// Says which nodes do not list the whole pool to clients.
-async fn unlisted(session: &Session<'_>, pool: &[Instance]) -> Vec<String> {
-    let (population, mut wrong) = (census::by_service(pool), Vec::new());
-    for client in session.clients {
-        let late = census::wait_complete(session, client, &population).await.len();
-        wrong.extend((late > 0).then(|| format!("{} does not list {late} acknowledged instances", client.address())));
-    }
-    wrong
-}
-
-/// Says how many instances of the pool a node does not hold with a weight that was written, if any.
-fn missing(node: &NodeContent, namespace: &str, pool: &[Instance]) -> Option<String> {
-    let is_known = |weight: f64| WEIGHTS.iter().any(|it| f64::from(*it) == weight);
-    let holds = |it: &&Instance| {
-        let key = ServiceKey { namespace: namespace.to_owned(), name: format!("DEFAULT_GROUP@@{}", it.service) };
-        node.registry.get(&key).is_some_and(|it| it.instances.values().any(|it| is_known(it.weight)))
-    };
-    let missing = pool.len() - pool.iter().filter(holds).count();
-    (missing > 0).then(|| format!("{missing} of {} acknowledged instances are not there", pool.len()))
+async fn has_one_weight(inventories: &[Inventory], service: &Key) -> Result<()> {
+    let lists = try_join_all(inventories.iter().map(|node| node.served_instances(service))).await?;
+    let weights: Vec<Option<f64>> = lists.iter().map(|list| list.first()?["weight"].as_f64()).collect();
+    let is_everywhere = |weight: u32| weights.iter().all(|listed| *listed == Some(f64::from(weight)));
+    ensure!(
+        WEIGHTS.into_iter().any(is_everywhere),
+        "the nodes list the instance of {service} with the weights {weights:?}"
+    );
+    Ok(())
 }
 
 #[cfg(test)]

@@ -18,11 +18,13 @@ use anyhow::{Result, ensure};
 use futures::future::LocalBoxFuture;
 use tokio::time::{Instant, sleep_until};
 
-use super::about::{About, Shape};
-use super::load::{self, LoadPlan, PROCESSOR_TIME_OF, SERVERS, open_loop};
+use super::load::{self, LoadPlan, open_loop};
 use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, census};
 use crate::client::call::Expect;
 use crate::client::{Api, Call, Instance, Protocol};
+use crate::results::experiments::About;
+use crate::results::experiments::load::{MEASURE, PROCESSOR_TIME_OF, SERVERS};
+use crate::results::experiments::scaling::{BEAT, LIST, MEMORY, REGISTER, TRAFFIC};
 use crate::results::stats::Round;
 
 /// Number of curves, each of which needs a round.
@@ -42,44 +44,6 @@ const TRAFFIC_DELAY: Duration = Duration::from_secs(3);
 
 /// Time limit until every node has the instances.
 const SETTLE_LIMIT: Duration = Duration::from_secs(30);
-
-const ABOUT: About = About {
-    stat: "p99",
-    smaller: "faster",
-    larger: "slower",
-    method: "The same requests while the number of services, of instances per service, or of nodes grows: latency at a low \
-        rate, then CPU time of all nodes together per 1,000 requests at full speed, and resident memory of each \
-        node.",
-    ..About::TIME
-};
-pub(crate) const REGISTER: About =
-    About { name: "scaling-register", title: "Registration", does: "answers registrations in", ..ABOUT };
-pub(crate) const BEAT: About =
-    About { name: "scaling-beat", title: "Heartbeat", does: "answers heartbeats in", ..ABOUT };
-pub(crate) const LIST: About =
-    About { name: "scaling-list", title: "List query", does: "answers list queries in", ..ABOUT };
-pub(crate) const MEMORY: About = About {
-    name: "scaling-memory",
-    title: "Memory of a node",
-    does: "holds per node",
-    smaller: "less",
-    larger: "more",
-    shape: Shape::Bars,
-    stat: "p50",
-    ..ABOUT
-};
-
-pub(crate) const TRAFFIC: About = About {
-    name: "scaling-traffic",
-    title: "Traffic between nodes for a registration",
-    does: "sends between its nodes for a registration",
-    smaller: "less",
-    larger: "more",
-    shape: Shape::Bars,
-    method: "Bytes of all packets between the nodes, headers included, while instances are registered at a low rate, less \
-        those of an idle time of the same length, divided by the registrations.",
-    ..About::TIME
-};
 
 /// The sizes and the load of all curves.
 #[derive(Debug, Clone, Copy)]
@@ -130,7 +94,7 @@ async fn run(session: &Session<'_>, plan: Scaling) -> Result<Done> {
     let mut placed: Vec<Instance> = Vec::new();
     let rows = measure(session, plan, &mut placed).await;
     if !session.outlives_the_run {
-        return Ok(Done { left_behind: None, ..rows?.into() });
+        return Ok(Done { observations: rows?, left_behind: None });
     }
     Ok(bulk::remove_all(session, Api::deregister, &placed, rows).await?.into())
 }
@@ -235,7 +199,7 @@ async fn traffic(session: &Session<'_>, plan: LoadPlan, registrations: &[Call]) 
 
 /// Whether a row of the load belongs to the curves: the latency, and the processor time of the servers.
 fn is_wanted(row: &Observation) -> bool {
-    let is_latency = row.variant.contains_key("rate") && !row.variant.contains_key(load::MEASURE);
+    let is_latency = row.variant.contains_key("rate") && !row.variant.contains_key(MEASURE);
     is_latency || row.variant.get(PROCESSOR_TIME_OF).is_some_and(|it| it == SERVERS)
 }
 

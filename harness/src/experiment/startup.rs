@@ -2,22 +2,9 @@
 //! time each node had used by then. The launcher measures both. Processor time is comparable between machines.
 
 use super::Observation;
-use super::about::{About, Shape};
 use crate::cluster::Cluster;
+use crate::results::experiments::startup::NAME;
 use crate::results::stats::Round;
-
-/// Name in the record.
-pub(crate) const NAME: &str = "startup";
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: NAME,
-    title: "Start-up",
-    does: "has a start-up time of",
-    shape: Shape::Bars,
-    method: "From the start of the first process until every node takes writes and they show on all nodes.",
-    ..About::TIME
-};
 
 /// One value for the start of `cluster`, and one per node for its processor time. The result is empty for a cluster
 /// that the harness did not start.

@@ -11,7 +11,6 @@ mod prose;
 mod recorder;
 mod restarts;
 pub(crate) mod spans;
-pub(crate) mod updates;
 
 use serde::{Deserialize, Serialize};
 
@@ -163,6 +162,8 @@ pub struct Header {
     pub writes_within_us: Us,
     /// Whether instances may be missing for no longer than at the official cluster of the same run.
     pub as_official: bool,
+    /// Whether clients that die fall silent, so that no node can know of their end before a timeout.
+    pub clients_fall_silent: bool,
     /// Whether a Tandem node is to take the seat of another one.
     pub seats_tandem: bool,
     /// Numbers of the Nacos issues that the scenario covers.

@@ -13,7 +13,7 @@ use super::figures::{self, Group, Standing, variant_words};
 use super::score;
 use super::{catalogue, format};
 use crate::client::Protocol;
-use crate::experiment::load::{PROCESSOR_TIME_OF, SERVERS};
+use crate::results::experiments::load::{PROCESSOR_TIME_OF, SERVERS};
 use crate::results::{Answer, CaseResult, Fault, Measurement, Outcome, Results};
 
 /// Smallest relative growth of the processor time per call that counts as a regression. Runs of the same program differ

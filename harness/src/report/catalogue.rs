@@ -1,7 +1,7 @@
 //! Looks up the texts of experiments by name.
 
-use crate::experiment::about::{ALL, About, Shape};
-use crate::experiment::capacity;
+use crate::results::experiments::capacity;
+use crate::results::experiments::{ALL, About, Shape};
 
 /// Fallback for unknown experiments, which appear under their own names.
 const OTHER: About = About {

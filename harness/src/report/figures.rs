@@ -8,8 +8,8 @@ use indexmap::IndexSet;
 use super::catalogue;
 use super::format;
 use super::precision::{self, has_enough_samples, is_from_acknowledgement};
-use crate::experiment::about::{About, Shape};
-use crate::experiment::load::{MEASURE, PROCESSOR_TIME_OF};
+use crate::results::experiments::load::{MEASURE, PROCESSOR_TIME_OF};
+use crate::results::experiments::{About, Shape};
 use crate::results::stats::{Distribution, Round, Variant};
 use crate::results::{Measurement, Ratio, Results};
 

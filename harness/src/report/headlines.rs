@@ -5,7 +5,7 @@ use indexmap::IndexSet;
 use super::figures::{self, Group};
 use super::{format, score};
 use crate::cluster::spec::TUNED;
-use crate::experiment::latency::FROM_REQUEST;
+use crate::results::experiments::latency::FROM_REQUEST;
 use crate::results::{Results, Target, TargetNode};
 
 /// A headline figure: its label, the experiment, and the variant without the number of connections.

@@ -1,13 +1,13 @@
 //! What a measurement can support: the resolution of its clock, and the percentiles that its samples allow.
 
 use super::format;
-use crate::experiment::latency::{DEREGISTER, PUSH, PUSH_GRPC, READ_AFTER_WRITE, SYNC};
-use crate::experiment::{burst_convergence, startup};
+use crate::results::experiments::latency::{DEREGISTER, PUSH, PUSH_GRPC, READ_AFTER_WRITE, SYNC};
+use crate::results::experiments::{burst, startup};
 use crate::results::stats::Variant;
 
 /// Whether the clock of a row starts at the acknowledgement of a write, and not when the write is sent.
 pub(super) fn is_from_acknowledgement(experiment: &str, variant: &Variant) -> bool {
-    let changes = [SYNC.name, DEREGISTER.name, PUSH.name, PUSH_GRPC.name, burst_convergence::NAME];
+    let changes = [SYNC.name, DEREGISTER.name, PUSH.name, PUSH_GRPC.name, burst::NAME];
     changes.contains(&experiment) && !variant.contains_key("from")
 }
 

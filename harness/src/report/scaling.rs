@@ -10,8 +10,8 @@ use super::format;
 use super::growth::Growth;
 use super::plot::Point;
 use crate::cluster::TargetSpec;
-use crate::experiment::about::Shape;
 use crate::results::Results;
+use crate::results::experiments::Shape;
 
 /// Minimum number of values of a parameter.
 const POINTS_MIN: usize = 3;

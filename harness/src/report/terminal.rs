@@ -6,8 +6,8 @@ use super::scaling::{is_in, scalings};
 use super::score::Score;
 use super::verdict;
 use super::window;
-use crate::experiment::capacity;
 use crate::results::Results;
+use crate::results::experiments::capacity;
 
 /// The summary and figures of a run, without a final line break.
 pub(crate) fn summary(results: &Results) -> String {

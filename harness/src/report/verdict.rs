@@ -7,8 +7,8 @@ use super::figures::{self, Group};
 use super::format;
 use super::levels;
 use super::score::{self, Score};
-use crate::experiment::foreign_cpu;
-use crate::experiment::load::{DURABLE, LOST};
+use crate::results::experiments::foreign_cpu;
+use crate::results::experiments::load::{DURABLE, LOST};
 use crate::results::host::BUSY_SHARE_MAX;
 use crate::results::{Measurement, Outcome, Results};
 

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 mod conformance;
 mod examination;
+pub mod experiments;
 mod fault;
 pub mod host;
 mod measurement;

@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use super::file::Selector;
 use super::leader;
 use crate::cluster::Cluster;
-use crate::workload::replicas::ring::responsible;
+use crate::cluster::ring::responsible;
 
 /// Positions of the selected nodes, sorted and without duplicates. `services` are the service names of the load.
 ///

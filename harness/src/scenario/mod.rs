@@ -27,6 +27,5 @@ pub(crate) use beside::compare_runs;
 pub(crate) use file::{Action, Scenario, Setting, Shape};
 pub(crate) use program::Program;
 pub(crate) use rehearsal::{Attendants, Inspection, Settings, Stated};
-pub(crate) use run::{Context, shape_of};
-pub(crate) use run::{is_rehearsal, missing_locks, run};
+pub(crate) use run::{Context, is_rehearsal, run, unsuitable};
 pub(crate) use verdict::JudgedRun;

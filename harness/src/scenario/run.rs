@@ -23,6 +23,7 @@ use super::rehearsal::{Attendants, Rehearsal};
 use super::timeline::Timeline;
 use crate::check::Figure;
 use crate::client::Protocol;
+use crate::cluster::access::AccessOptions;
 use crate::cluster::network::Fabric;
 use crate::cluster::spec::Kind;
 use crate::cluster::{Cluster, LaunchOptions, Node, Progress, TargetSpec, obtain};
@@ -61,10 +62,27 @@ pub(crate) fn shape_of(cluster: &Cluster) -> Shape {
     Shape::of(cluster.nodes.iter().map(|it| it.kind.name()))
 }
 
-/// The reason why a scenario with locks is not for this cluster, if any.
-pub(crate) fn missing_locks(cluster: &Cluster, scenario: &Scenario) -> Option<&'static str> {
-    (scenario.hold.has_locks() && cluster.lacks_locks())
-        .then_some("only Tandem and Nacos from 3.0 on have locks, and no cluster that came from Nacos 2.x")
+/// Why a scenario is meaningless for a cluster with these clients, if it is.
+pub(crate) fn unsuitable(cluster: &Cluster, scenario: &Scenario, access: &AccessOptions) -> Option<String> {
+    let shape = shape_of(cluster);
+    let has_former = cluster.nodes.iter().any(|node| node.is_former);
+    if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len(), has_former) {
+        return Some(reason);
+    }
+    let is_all_grpc = cluster.access().api().protocol == Protocol::Grpc && !access.has_http_clients;
+    let grpc_nodes = cluster.nodes.iter().filter(|node| node.serves_grpc()).count();
+    let reason = if scenario.needs_grpc() && !is_all_grpc {
+        "it is about gRPC clients, and needs --protocol grpc without --with-http"
+    } else if scenario.load.grpc_at.is_some() && grpc_nodes < 2 {
+        "fewer than two of its nodes serve clients that speak gRPC"
+    } else if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
+        "only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration"
+    } else if scenario.hold.has_locks() && cluster.lacks_locks() {
+        "only Tandem and Nacos from 3.0 on have locks, and no cluster that came from Nacos 2.x"
+    } else {
+        return None;
+    };
+    Some(reason.to_owned())
 }
 
 /// Whether the scenario replaces nodes as `docs/operate-a-cluster.md` does for Nacos 2.x and 3.x.
@@ -85,27 +103,10 @@ pub(crate) async fn run(
     attendants: Attendants,
 ) -> Result<(Vec<Event>, Vec<Figure>)> {
     let shape = shape_of(cluster);
-    if let Some(reason) = scenario.unsuitable(shape, cluster.nodes.len(), cluster.nodes.iter().any(|it| it.is_former)) {
+    if let Some(reason) = unsuitable(cluster, scenario, &context.options.access) {
         bail!("{reason}");
     }
     if let Some(reason) = scenario.steps.iter().find_map(|step| inject::impossible(cluster, step)) {
-        bail!("{reason}");
-    }
-    if scenario.load.grpc_at.is_some() && cluster.nodes.iter().filter(|it| it.serves_grpc()).count() < 2 {
-        bail!("fewer than two of its nodes serve clients that speak gRPC");
-    }
-    if scenario.load.official_subscribers && !scenario.hold.has_lists() {
-        bail!("`official-subscribers` needs the check no-stale-list");
-    }
-    if scenario.hold.has_lists()
-        && (cluster.access().api().protocol != Protocol::Grpc || context.options.access.has_http_clients)
-    {
-        bail!("it judges the lists of gRPC clients, and needs --protocol grpc without --with-http");
-    }
-    if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
-        bail!("only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration");
-    }
-    if let Some(reason) = missing_locks(cluster, scenario) {
         bail!("{reason}");
     }
     if scenario.seats_tandem() {
@@ -208,6 +209,7 @@ fn header(cluster: &Cluster, scenario: &Scenario, shape: Shape, clients: &Client
         registers: scenario.load.registers,
         writes_within_us: scenario.hold.writes_within.map_or(0, |it| us(it.of(shape).get())),
         as_official: scenario.hold.as_official,
+        clients_fall_silent: scenario.load.silent,
         seats_tandem: scenario.seats_tandem(),
         issues: scenario.issues.clone(),
     }
@@ -268,7 +270,7 @@ impl Clients {
             has_http_clients: context.options.access.has_http_clients,
             subscribes: spec.subscribers > 0 || grpc_at.is_some(),
             grpc_at,
-            stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies, hangs: context.options.access.clients_hang },
+            stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies, hangs: spec.silent },
             seed: context.seed,
             calm: AtomicBool::new(false),
             over: CancellationToken::new(),

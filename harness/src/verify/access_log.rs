@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use regex::bytes::Regex;
 use serde_json::Value;
 
-use super::reader::entries;
+use crate::cluster::inventory::entries;
 
 /// The routes that only read, and whose responses do not depend on the node.
 const READS: [&str; 32] = [

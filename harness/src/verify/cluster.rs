@@ -4,28 +4,20 @@ use anyhow::Result;
 use serde_json::Value;
 
 use super::item::{Kind, NO_LEADER, Reading};
-use super::reader::{Reader, entries, text};
+use super::reader::Reader;
 use crate::client::grpc::{GrpcClient, Message};
 use crate::client::text::md5;
+use crate::cluster::inventory::text;
 
 const PAGE_SIZE: usize = 500;
 /// The group of locks. Nacos 2.x has none, so beside such members that of a Tandem node has no leader.
 const LOCKS: &str = "lock_acquire_service_v2";
 
 impl Reader {
-    /// What the node says of itself as a member.
-    pub(super) async fn own_report(&self) -> Result<Value> {
-        self.shows_administration()?;
-        self.get(self.path("/v1/core/cluster/self", "/v3/admin/core/cluster/node/self"), &[]).await
-    }
-
     pub(super) async fn members(&self) -> Result<Reading> {
-        self.shows_administration()?;
         let mut reading = Reading::default();
-        for member in
-            entries(&self.get(self.path("/v1/core/cluster/nodes", "/v3/admin/core/cluster/node/list"), &[]).await?)
-        {
-            reading.add(Kind::Member, text(member, &["address"]), text(member, &["state"]));
+        for member in self.member_list().await? {
+            reading.add(Kind::Member, member.address, member.state);
         }
         Ok(reading)
     }
@@ -77,7 +69,8 @@ impl Reader {
     /// These fields of all entries of a list.
     async fn rows<const N: usize>(&self, path: &str, fields: [&str; N]) -> Result<Vec<[String; N]>> {
         self.shows_administration()?;
-        self.list((path, &[("search", "accurate")]), PAGE_SIZE, |row: &Value| fields.map(|it| text(row, &[it]))).await
+        let pick = |row: &Value| fields.map(|field| text(row, &[field]));
+        self.list(path, &[("search", "accurate")], PAGE_SIZE, pick).await?.whole()
     }
 
     pub(super) async fn users(&self) -> Result<Reading> {

@@ -6,11 +6,12 @@ use anyhow::{Result, bail};
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use super::item::{Key, Kind, Reading, Stored, shown_namespace};
-use super::reader::{CALL_LIMIT, Dialect, GRAY, Reader, entries, text};
+use super::item::{Kind, Reading, Stored};
+use super::reader::Reader;
 use crate::client::grpc::Message;
 use crate::client::text::excerpt;
 use crate::client::{Call, Connection, Protocol, Reply};
+use crate::cluster::inventory::{CALL_LIMIT, Dialect, GRAY, Key, entries, shown_namespace, text};
 
 /// The address of a client that is in no beta release. It is reserved for documentation.
 const OUTSIDER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));

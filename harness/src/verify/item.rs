@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::cluster::inventory::Key;
+
 /// The state of a leader at a node that knows none. It is wrong even where all nodes agree on it.
 pub(super) const NO_LEADER: &str = "none";
 
@@ -81,29 +83,6 @@ impl Kind {
     }
 }
 
-/// The id of a namespace, which is empty for the default one.
-pub(super) fn namespace(id: &str) -> String {
-    if id == "public" { String::new() } else { id.to_owned() }
-}
-
-pub(super) fn shown_namespace(id: &str) -> &str {
-    if id.is_empty() { "public" } else { id }
-}
-
-/// The name of a configuration or a service.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Key {
-    pub(super) namespace: String,
-    pub(super) group: String,
-    pub(super) name: String,
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}/{}", shown_namespace(&self.namespace), self.group, self.name)
-    }
-}
-
 /// What is read at once.
 #[derive(Debug)]
 pub(super) enum Unit {
@@ -176,14 +155,4 @@ pub(super) struct Stored {
     /// The time of the row, and that of the node's copy, ms since the epoch.
     pub(super) modified_ms: Option<i64>,
     pub(super) copy_ms: Option<i64>,
-}
-
-/// Marks the failure to read something that the server hides by design, with the reason.
-#[derive(Debug)]
-pub(super) struct Hidden(pub(super) &'static str);
-
-impl fmt::Display for Hidden {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0)
-    }
 }

@@ -5,7 +5,7 @@
 //!
 //! # Layout
 //! - `item`: what is compared
-//! - `roll`: who the nodes are; `reader`: the requests to one node
+//! - `roll`: who the nodes are; `reader`: one of them, with its [inventory](crate::cluster::inventory)
 //! - `lists` finds units with it; `configs`, `services` and `cluster` read them
 //! - `access_log`: the requests in a log; `replay` compares their responses
 //! - `suspect`: follows a difference until it has ended or lasted; `difference`: the result, with its likely cause
@@ -35,9 +35,10 @@ use tokio::time::{Instant, sleep};
 pub(crate) use self::access_log::AccessLog;
 pub(crate) use self::difference::Difference;
 pub(crate) use self::item::Topic;
-use self::item::{Hidden, Key, Kind, Reading, Unit};
-use self::reader::{Dialect, Reader};
+use self::item::{Kind, Reading, Unit};
+use self::reader::Reader;
 use self::suspect::Suspect;
+use crate::cluster::inventory::{Dialect, Hidden, Key, namespace_id, shown_namespace};
 use crate::cluster::{Node, Progress};
 use crate::results::{Agreement, Examination, Outcome, Skipped};
 
@@ -137,7 +138,7 @@ struct Comparison<'a> {
 /// When no node can be read, or one is named twice.
 pub(crate) async fn verify(clusters: &[Vec<Node>], options: &Options, progress: &dyn Progress) -> Result<Verification> {
     let readers = roll::call(clusters, options).await?;
-    if let Some(reasons) = readers.iter().map(Reader::lost).collect::<Option<BTreeSet<_>>>() {
+    if let Some(reasons) = readers.iter().map(|reader| reader.lost()).collect::<Option<BTreeSet<_>>>() {
         bail!(Vec::from_iter(reasons).join("; "));
     }
     let of_cluster = |cluster| readers.iter().filter(|it| it.cluster == cluster).map(|it| it.node.clone()).collect();
@@ -192,20 +193,21 @@ impl Comparison<'_> {
             false => BTreeSet::new(),
         };
         let is_chosen = !self.options.namespaces.is_empty();
-        let mut namespaces = BTreeSet::from_iter(self.options.namespaces.iter().map(|id| item::namespace(id)));
+        let mut namespaces = BTreeSet::from_iter(self.options.namespaces.iter().map(|id| namespace_id(id)));
         if !is_chosen {
             units.push(Unit::Namespaces);
-            namespaces = self.listed(Topic::Namespaces, found, Reader::namespace_ids).await;
+            namespaces = self.listed(Topic::Namespaces, found, async |it| it.namespace_ids().await).await;
             namespaces.extend(listened.iter().map(|it| it.namespace.clone()).chain([String::new()]));
         }
         for namespace in &namespaces {
-            let (shown, before) = (item::shown_namespace(namespace), units.len());
+            let (shown, before) = (shown_namespace(namespace), units.len());
             self.progress.status(&format!("listing the namespace {shown}"));
             if wants_configs {
                 units.extend(self.config_units(namespace, &listened, found).await);
             }
             if wants_services {
-                let keys = self.listed(Topic::Services, found, async |it| it.service_keys(namespace).await).await;
+                let keys =
+                    self.listed(Topic::Services, found, async |it| it.service_list(namespace).await?.whole()).await;
                 units.extend(keys.into_iter().filter(|it| self.is_kept(it)).map(Unit::Service));
             }
             if is_chosen && units.len() == before {

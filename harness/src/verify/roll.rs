@@ -6,8 +6,9 @@ use serde_json::Value;
 
 use super::Options;
 use super::item::Topic;
-use super::reader::{Reader, text};
+use super::reader::Reader;
 use crate::cluster::Node;
+use crate::cluster::inventory::text;
 
 /// Most members of a cluster.
 const MEMBERS_MAX: usize = 256;

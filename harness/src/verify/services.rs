@@ -5,61 +5,21 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use serde_json::Value;
 
-use super::item::{Item, Key, Kind, Reading, shown_namespace};
-use super::reader::{Dialect, Reader, entries, text};
-
-/// Services and instances have no fixed order, so one page must hold them all.
-const PAGE_SIZE: usize = 1_000_000;
+use super::item::{Item, Kind, Reading};
+use super::reader::Reader;
+use crate::cluster::inventory::{Key, text};
 
 impl Reader {
-    pub(super) async fn service_keys(&self, namespace: &str) -> Result<Vec<Key>> {
-        let path = self.path("/v1/ns/catalog/services", "/v3/admin/ns/service/list");
-        let query = [("namespaceId", shown_namespace(namespace)), ("withInstances", "false")];
-        let key = |it: &Value| Key {
-            namespace: namespace.to_owned(),
-            group: text(it, &["groupName"]),
-            name: text(it, &["name"]),
-        };
-        self.list((path, &query), PAGE_SIZE, key).await
-    }
-
     pub(super) async fn service(&self, key: &Key) -> Result<Reading> {
-        let (grouped, mut reading) = (format!("{}@@{}", key.group, key.name), Reading::default());
-        let namespace = ("namespaceId", shown_namespace(&key.namespace));
-        let served = if self.has_v1() {
-            // Without the last parameter, r-nacos lists only healthy instances.
-            let query = [namespace, ("serviceName", &grouped), ("healthyOnly", "false")];
-            self.find("/v1/ns/instance/list", &query).await?["hosts"].clone()
-        } else {
-            let query = [namespace, ("groupName", &key.group), ("serviceName", &key.name)];
-            self.get("/v3/client/ns/instance/list", &query).await?
-        };
-        entries(&served).for_each(|it| self.add_instance(&mut reading, key, it));
-
-        let (path, name) = match self.dialect {
-            Dialect::V1 => ("/v1/ns/catalog/service", &grouped),
-            Dialect::V3 => ("/v3/admin/ns/service", &key.name),
-            Dialect::Basic => ("/v1/ns/service", &grouped),
-        };
-        let names = [namespace, ("groupName", &key.group), ("serviceName", name)];
-        let found = self.find(path, &names).await?;
-        self.add_settings(&mut reading, key, if self.dialect == Dialect::V1 { &found["service"] } else { &found });
-        let mut clusters = BTreeSet::from_iter((self.dialect == Dialect::Basic).then(String::new));
-        for cluster in
-            entries(&found["clusterMap"]).chain(entries(&found["clusters"])).filter(|_| self.dialect != Dialect::Basic)
-        {
-            let name = text(cluster, &["clusterName", "name"]);
-            self.add_cluster(&mut reading, &format!("cluster {name} of {key}"), cluster);
-            clusters.insert(name);
+        let served = self.served_instances(key).await?;
+        let detail = self.service_detail(key).await?;
+        let mut reading = Reading::default();
+        for instance in served.iter().chain(&detail.offline) {
+            self.add_instance(&mut reading, key, instance);
         }
-        // Only the catalog has the instances that are offline.
-        for cluster in clusters {
-            let page = [("clusterName", &*cluster), ("pageNo", "1"), ("pageSize", &PAGE_SIZE.to_string())];
-            let path = self.path("/v1/ns/catalog/instances", "/v3/admin/ns/instance/list");
-            let listed = self.find(path, &[&names[..], &page].concat()).await?;
-            let offline =
-                entries(if listed.is_object() { &listed["list"] } else { &listed }).filter(|it| it["enabled"] == false);
-            offline.for_each(|it| self.add_instance(&mut reading, key, it));
+        self.add_settings(&mut reading, key, &detail.settings);
+        for (name, cluster) in &detail.clusters {
+            self.add_cluster(&mut reading, &format!("cluster {name} of {key}"), cluster);
         }
         Ok(reading)
     }

@@ -9,8 +9,9 @@ use anyhow::Result;
 
 use super::Verification;
 use super::difference::Difference;
-use super::item::{Hidden, Item, Kind, NO_LEADER, Reading, Stored, Unit};
+use super::item::{Item, Kind, NO_LEADER, Reading, Stored, Unit};
 use super::reader::Reader;
+use crate::cluster::inventory::Hidden;
 
 /// Fewest reads that must show a difference.
 const READS_MIN: usize = 4;

@@ -5,8 +5,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::item::Key;
 use super::reader::Reader;
+use crate::cluster::inventory::Key;
 use crate::cluster::remote_node;
 
 /// A reader of a server that responds by the request line, and with 404 for `null`.

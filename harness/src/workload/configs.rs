@@ -157,7 +157,7 @@ impl Configs {
 }
 
 /// What a node serves; `None` if it has no such configuration.
-pub(super) async fn content(client: &NacosClient, data_id: &str) -> Result<Option<String>, ClientError> {
+async fn content(client: &NacosClient, data_id: &str) -> Result<Option<String>, ClientError> {
     match client.config(data_id).await {
         // A response without a readable content still says that the configuration exists.
         Ok(content) => Ok(Some(content.unwrap_or_default())),

@@ -1,259 +1,188 @@
-//! Simulated clients that speak gRPC. Each has one connection with one instance and mostly one subscription, and behaves like
-//! the official Java client from 2.0 on (`compat/spec/grpc.md` §3).
+//! Records a simulated application that speaks gRPC into the history. It has one instance, and mostly one subscription.
 //!
-//! A client that loses its connection goes to the next server of its list at once. It registers and subscribes there when
-//! its next regular check is due. The history has these operations with the loss as their due time, so their latency is
-//! the time for which the client was not served. A client that is due to leave meanwhile does so afterwards.
-//!
-//! A registration that has failed at every server of the list is a failed operation, as over HTTP. The client goes on
-//! trying.
+//! After a lost connection, the history has its registration and subscription with the loss as their due time. So their latency
+//! is the time for which the client was not served. A client that is due to leave meanwhile does so afterwards. A registration
+//! that has failed at every server of the list is a failed operation, as over HTTP. Health checks are its heartbeats.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use serde::Deserialize;
-use tokio::time::{Instant, sleep, sleep_until};
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::load::Load;
 use super::ring::Server;
-use crate::client::grpc::{ASK_LIMIT, Message, Stream};
-use crate::client::nacos::ListedHost;
-use crate::client::{Api, Call, ClientError, Connection, Protocol};
+use crate::client::ClientError;
+use crate::client::grpc::{ASK_LIMIT, Message};
+use crate::client::simulated::{Application, Attempt, PushedList, Request, Witness};
 use crate::history::{Ended, Event, Op, OpKind, Push, Try};
 
-/// Interval at which clients check whether something must be registered again.
-const CHECKED_EVERY: Duration = Duration::from_secs(3);
+/// Interval at which official clients check whether something must be registered again.
+const REDO_PERIOD: Duration = Duration::from_secs(3);
 
-/// Interval of health checks. Official clients leave them out while they hear of the server otherwise. Here they are the
-/// heartbeats of the history.
-const HEALTH_EVERY: Duration = Duration::from_secs(5);
-
-/// Number of failed health checks after which a client goes to another server.
-const CHECKS_MAX: u32 = 3;
-
-/// Pause after a failed connection. It grows by itself with each further one.
-const PAUSE: Duration = Duration::from_millis(100);
-
-/// The longest of these pauses, as a multiple.
-const PAUSES_MAX: u32 = 50;
-
-/// A client.
+/// The client of an instance.
 pub(super) struct Connected {
     load: Arc<Load>,
     index: u32,
     servers: Arc<[Server]>,
-    /// Position in the list of the server to connect to.
-    next: usize,
-    /// When the client began. Its regular checks count from then on.
     began: Instant,
-    api: Api,
+    /// The registration and subscription; `None` while a server serves the client.
+    operation: Mutex<Option<Operation>>,
 }
 
-/// A connection that serves the client.
-struct Served {
-    /// Position of the server in the list.
-    at: usize,
-    client: Connection,
-    stream: Stream,
+/// An operation under way.
+struct Operation {
+    /// For a registration, since when the client has no server.
+    due: Instant,
+    began: Instant,
+    /// The attempts that no operation has yet.
+    tries: Vec<Try>,
 }
 
-/// A `NotifySubscriberRequest`.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Notification {
-    service_info: ServiceInfo,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ServiceInfo {
-    hosts: Vec<ListedHost>,
-    #[serde(default)]
-    last_ref_time: u64,
+impl Operation {
+    fn since(due: Instant) -> Self {
+        Self { due, began: Instant::now(), tries: Vec::new() }
+    }
 }
 
 impl Connected {
-    /// Creates the client of an instance, which connects to the server at position `first` of its list.
-    pub(super) fn new(load: Arc<Load>, index: u32, servers: Arc<[Server]>, first: usize, due: Instant) -> Self {
-        let api = Api { protocol: Protocol::Grpc, ..servers.first().map(|it| it.1.api().clone()).unwrap_or_default() };
-        Self { load, index, servers, next: first, began: due, api }
+    /// Creates the client of an instance, which is due to register at `began`.
+    pub(super) fn new(load: Arc<Load>, index: u32, servers: Arc<[Server]>, began: Instant) -> Self {
+        Self { load, index, servers, began, operation: Mutex::default() }
     }
 
-    /// Runs the client until the load is over.
-    pub(super) async fn live(mut self, due: Instant) {
-        let (over, mut lost) = (self.load.over.clone(), due);
-        loop {
-            let served = tokio::select! {
-                served = self.serve(lost) => served,
-                () = over.cancelled() => {
-                    // The history must show a client that nobody served until the end. Its wait is no lag of the generator.
-                    return self.record(OpKind::Register, lost, lost, Vec::new(), Ended::Failed);
-                }
-            };
-            tokio::select! {
-                has_left = self.stay(served) => match has_left {
-                    true => return,
-                    false => lost = Instant::now(),
-                },
-                () = over.cancelled() => return,
-            }
-        }
-    }
-
-    /// Connects to one server after the other until one has the instance and the subscription. `lost` is the time since
-    /// when the client has none.
-    async fn serve(&mut self, lost: Instant) -> Served {
-        let sent = Instant::now();
-        let (mut tries, mut failures) = (Vec::new(), 0);
-        loop {
-            let at = self.next % self.servers.len().max(1);
-            self.next = at + 1;
-            if let Some((node, server)) = self.servers.get(at) {
-                let began = Instant::now();
-                if let Ok((mut client, stream)) = server.connect().await {
-                    self.await_check(lost).await;
-                    if self.introduce(&mut client, *node, (lost, sent), &mut tries).await {
-                        return Served { at, client, stream };
-                    }
-                } else {
-                    tries.push(Try { node: *node, took: self.us(began), status: None, unreached: true });
-                }
-            }
-            if tries.len() >= self.servers.len() {
-                self.record(OpKind::Register, lost, sent, std::mem::take(&mut tries), Ended::Failed);
-            }
-            failures = (failures + 1).min(PAUSES_MAX);
-            sleep(PAUSE * failures).await;
-        }
-    }
-
-    /// Waits for the next regular check, except at the start of the client.
-    async fn await_check(&self, lost: Instant) {
-        if lost > self.began {
-            let checks = self.began.elapsed().as_millis() / CHECKED_EVERY.as_millis() + 1;
-            sleep_until(self.began + CHECKED_EVERY * u32::try_from(checks).unwrap_or(u32::MAX)).await;
-        }
-    }
-
-    /// Registers the instance and subscribes to its service.
-    async fn introduce(
-        &self,
-        client: &mut Connection,
-        node: usize,
-        (lost, sent): (Instant, Instant),
-        tries: &mut Vec<Try>,
-    ) -> bool {
+    /// Runs the client until it leaves, or the load is over. It connects to the server at this position of its list.
+    pub(super) async fn live(self, first_server: usize) {
         let instance = self.load.population.instance(self.index);
-        let subscription = self.load.subscribes.then(|| (OpKind::Query, Ok(self.api.subscribe(&instance.service))));
-        for (kind, request) in [(OpKind::Register, self.api.register(&instance, 1))].into_iter().chain(subscription) {
-            let answered = self.ask(client, node, request).await;
-            let is_done = answered.status == Some(200);
-            tries.push(answered);
-            if !is_done {
-                return false;
-            }
-            self.record(kind, lost, sent, std::mem::take(tries), Ended::Acknowledged);
+        let application = Application {
+            servers: self.servers.iter().map(|(_, client)| client.clone()).collect(),
+            first_server,
+            subscriptions: self.load.subscribes.then(|| instance.service.clone()).into_iter().collect(),
+            instance,
+            registers_at: self.began,
+            redo_period: Some(REDO_PERIOD),
+            obeys_resets: false,
+            call_limit: ASK_LIMIT,
+            connecting: None,
+        };
+        *self.operation.lock() = Some(Operation::since(self.began));
+        self.load.over.run_until_cancelled(self.live_as(&application)).await;
+        if let Some(operation) = self.operation.lock().take() {
+            // The history must show a client that nobody served until the end. Its wait is no lag of the generator.
+            self.record(
+                OpKind::Register,
+                &Operation { began: operation.due, tries: Vec::new(), ..operation },
+                Ended::Failed,
+            );
         }
-        self.load.live.lock().insert(self.index);
-        true
     }
 
-    /// Receives what the server tells, and checks the connection. Returns true when the client has left, and false when
-    /// the connection is lost.
-    async fn stay(&self, served: Served) -> bool {
-        let Served { at, mut client, mut stream } = served;
-        let Some(node) = self.servers.get(at).map(|it| it.0) else { return false };
-        let instance = self.load.population.instance(self.index);
-        let (end, dies) = self.load.end_of(self.index, self.began);
-        // In the final phase, no client stops any more.
-        let end = || end.filter(|_| !self.load.calm.load(Ordering::Relaxed));
-        let told = async {
-            while let Some(message) = stream.next().await {
-                self.record_push(node, &message);
-            }
-        };
-        let checks = async {
-            let mut failures = 0;
-            while failures < CHECKS_MAX {
-                let due = Instant::now() + HEALTH_EVERY;
-                sleep_until(end().map_or(due, |end| end.min(due))).await;
-                let due = Instant::now();
-                if end().is_some_and(|it| it <= due) {
-                    return true;
-                }
-                let answered = self.ask(&mut client, node, self.api.heartbeat(&instance)).await;
-                if answered.status == Some(200) {
-                    failures = 0;
-                    self.record(OpKind::Beat, due, due, vec![answered], Ended::Acknowledged);
-                } else {
-                    failures += 1;
-                }
-            }
-            false
-        };
-        let leaves = tokio::select! {
-            () = told => false,
-            leaves = checks => leaves,
-        };
-        if leaves {
-            // The last request of a client that is killed is a health check.
-            let (kind, call) = match dies {
-                true => (OpKind::Beat, self.api.heartbeat(&instance)),
-                false => (OpKind::Deregister, self.api.deregister(&instance)),
-            };
-            self.load.live.lock().remove(&self.index);
-            let due = Instant::now();
-            let answered = self.ask(&mut client, node, call).await;
-            let ended = if answered.status == Some(200) { Ended::Acknowledged } else { Ended::Failed };
-            self.load.recorder.add(Event::Op(Op { last: dies, ..self.op(kind, due, due, vec![answered], ended) }));
-            if dies && self.load.stay.hangs {
-                self.load.over.cancelled().await;
-            }
+    async fn live_as(&self, application: &Application) {
+        let mut served = application.run(self).await;
+        self.load.live.lock().remove(&self.index);
+        let (_, dies) = self.load.end_of(self.index, self.began);
+        // The last request of a client that is killed is a health check.
+        let (request, kind) =
+            if dies { (Request::HealthCheck, OpKind::Beat) } else { (Request::Deregister, OpKind::Deregister) };
+        let attempt = application.leave(&mut served, request).await;
+        let ended = if attempt.answer.is_ok() { Ended::Acknowledged } else { Ended::Failed };
+        let op = self.op(kind, &self.alone(&attempt), ended);
+        self.load.recorder.add(Event::Op(Op { last: dies, ..op }));
+        if dies && self.load.stay.hangs {
+            std::future::pending::<()>().await;
         }
-        leaves
     }
 
-    async fn ask(&self, client: &mut Connection, node: usize, call: Result<Call, ClientError>) -> Try {
-        let began = Instant::now();
-        let status = match async { client.send(&call?, ASK_LIMIT).await }.await {
+    fn node(&self, server: usize) -> usize {
+        self.servers.get(server).map_or(server, |(node, _)| *node)
+    }
+
+    fn try_of(&self, attempt: &Attempt<'_>) -> Try {
+        let status = match &attempt.answer {
             Ok(reply) => Some(reply.status),
-            Err(ClientError::Refused { status, .. }) => Some(status),
+            Err(ClientError::Refused { status, .. }) => Some(*status),
             Err(_) => None,
         };
-        Try { node, took: self.us(began), status, unreached: false }
+        let took = attempt.began.elapsed().as_micros() as u64;
+        Try { node: self.node(attempt.server), took, status, unreached: attempt.request == Request::Connect }
     }
 
-    /// Records a pushed list. Every change is pushed to all clients of its service, so only the first of them record it:
-    /// as many as there are servers.
-    fn record_push(&self, node: usize, message: &Message) {
+    /// An operation that consists of one attempt.
+    fn alone(&self, attempt: &Attempt<'_>) -> Operation {
+        Operation { due: attempt.began, began: attempt.began, tries: vec![self.try_of(attempt)] }
+    }
+
+    fn record(&self, kind: OpKind, operation: &Operation, ended: Ended) {
+        self.load.recorder.add(Event::Op(self.op(kind, operation, ended)));
+    }
+
+    fn op(&self, kind: OpKind, operation: &Operation, ended: Ended) -> Op {
+        let recorder = &self.load.recorder;
+        Op {
+            kind,
+            instance: self.index,
+            due: recorder.at(operation.due),
+            sent: recorder.at(operation.began),
+            done: recorder.now(),
+            tries: operation.tries.clone(),
+            ended,
+            indefinite: false,
+            last: false,
+        }
+    }
+}
+
+impl Witness for Connected {
+    fn attempted(&self, attempt: Attempt<'_>) {
+        let mut operation = self.operation.lock();
+        let Some(operation) = operation.as_mut() else {
+            if attempt.answer.is_ok() {
+                self.record(OpKind::Beat, &self.alone(&attempt), Ended::Acknowledged);
+            }
+            return;
+        };
+        operation.tries.push(self.try_of(&attempt));
+        if attempt.answer.is_ok() {
+            let kind = if attempt.request == Request::Register { OpKind::Register } else { OpKind::Query };
+            self.record(kind, operation, Ended::Acknowledged);
+            operation.tries.clear();
+        } else if operation.tries.len() >= self.servers.len() {
+            self.record(OpKind::Register, operation, Ended::Failed);
+            operation.tries.clear();
+        }
+    }
+
+    /// Every change is pushed to all clients of its service, so only the first of them record it: as many as there are servers.
+    fn pushed(&self, server: usize, message: &Message) {
         let Load { population, recorder, .. } = &*self.load;
         let services = population.services().max(1);
         if (self.index / services) as usize >= self.servers.len() {
             return;
         }
-        let Ok(Notification { service_info }) = serde_json::from_slice(&message.json) else { return };
+        let Some(list) = PushedList::in_message(&message.json) else { return };
         recorder.add(Event::Push(Push {
             at: recorder.now(),
-            node: Some(node),
+            node: Some(self.node(server)),
             subscriber: self.index,
             service: self.index % services,
-            last_ref_time: service_info.last_ref_time,
-            present: population.read_hosts(&service_info.hosts),
+            last_ref_time: list.last_ref_time,
+            present: population.read_hosts(&list.hosts),
         }));
     }
 
-    fn record(&self, kind: OpKind, due: Instant, sent: Instant, tries: Vec<Try>, ended: Ended) {
-        self.load.recorder.add(Event::Op(self.op(kind, due, sent, tries, ended)));
+    fn lost(&self, _server: usize) {
+        *self.operation.lock() = Some(Operation::since(Instant::now()));
     }
 
-    fn op(&self, kind: OpKind, due: Instant, sent: Instant, tries: Vec<Try>, ended: Ended) -> Op {
-        let recorder = &self.load.recorder;
-        let (due, sent, done) = (recorder.at(due), recorder.at(sent), recorder.now());
-        Op { kind, instance: self.index, due, sent, done, tries, ended, indefinite: false, last: false }
+    fn served(&self) {
+        *self.operation.lock() = None;
+        self.load.live.lock().insert(self.index);
     }
 
-    fn us(&self, since: Instant) -> u64 {
-        self.load.recorder.now() - self.load.recorder.at(since)
+    /// In the final phase, no client stops any more.
+    fn leaves_at(&self) -> Option<Instant> {
+        let (end, _) = self.load.end_of(self.index, self.began);
+        end.filter(|_| !self.load.calm.load(Ordering::Relaxed))
     }
 }

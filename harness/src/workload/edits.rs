@@ -1,10 +1,10 @@
 //! Quick edits of configurations. An editor creates one, and updates it at one node after the other, while a listener waits
 //! at every node. It then records what each node and each listener has, and removes every third configuration.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use md5::{Digest as _, Md5};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -13,7 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::configs::Configs;
 use super::ring::Server;
-use crate::client::{ClientError, NacosClient, Protocol};
+use crate::client::simulated::Listener;
+use crate::client::{ClientError, NacosClient};
 use crate::history::{ConfigRead, Event, NOTICE_LIMIT, Outcome};
 
 /// Updates of each configuration.
@@ -21,9 +22,6 @@ const UPDATES: u32 = 5;
 
 /// Longest pause between two of them, ms. Most then fall into one second, which is the resolution of a row's time.
 const PAUSE_MAX: u64 = 150;
-
-/// Longer than a server holds a long poll.
-const POLL_LIMIT: Duration = Duration::from_secs(40);
 
 const RECHECK: Duration = Duration::from_millis(50);
 
@@ -106,33 +104,12 @@ impl Configs {
     }
 }
 
-/// Listens like an official client: it reads the configuration only when the node tells of a change.
-async fn listen(client: &NacosClient, id: &str, heard: &Heard) -> Result<(), ClientError> {
-    let mut connected = if client.api().protocol == Protocol::Grpc { Some(client.connect().await?) } else { None };
-    let names_it = |body: &[u8]| String::from_utf8_lossy(body).contains(id);
-    let mut content: Option<String> = None;
+async fn listen(client: &Arc<NacosClient>, data_id: &str, heard: &Heard) -> Result<(), ClientError> {
+    let mut listener = Listener::open(client.clone()).await?;
+    let mut content = None;
     loop {
         *heard.lock() = Some(content.clone());
-        let md5: String = content.iter().flat_map(Md5::digest).map(|byte| format!("{byte:02x}")).collect();
-        let call = client.api().listen(id, &md5)?;
-        let is_told = match &mut connected {
-            None => names_it(&client.send_within(&call, POLL_LIMIT).await?.body),
-            Some((connection, stream)) => {
-                let mut is_told = names_it(&connection.send(&call, POLL_LIMIT).await?.body);
-                while !is_told {
-                    let Some(pushed) = stream.next().await else { return Ok(()) };
-                    is_told = names_it(&pushed.json);
-                }
-                is_told
-            }
-        };
-        if is_told {
-            match super::configs::content(client, id).await {
-                Ok(read) => content = read,
-                // Official nodes refuse a read while they write their copy. Clients repeat it.
-                Err(ClientError::Refused { .. }) => sleep(RECHECK).await,
-                Err(error) => return Err(error),
-            }
-        }
+        listener.changed(data_id, content.as_deref()).await?;
+        content = listener.read(data_id).await?;
     }
 }

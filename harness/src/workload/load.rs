@@ -106,7 +106,7 @@ impl Load {
             if self.is_grpc && (!self.has_http_clients || column.is_multiple_of(2)) {
                 // Each service gets clients at every server.
                 let first = self.grpc_at.unwrap_or(column);
-                clients.spawn(Connected::new(self.clone(), index, self.servers_of(index), first, due).live(due));
+                clients.spawn(Connected::new(self.clone(), index, self.servers_of(index), due).live(first));
             } else {
                 clients.spawn(Client::new(self.clone(), index, due).live(due));
             }

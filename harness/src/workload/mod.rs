@@ -6,9 +6,6 @@
 //! - `Settings`: an operator's settings of the load's services and instances; `Locks`: clients that contend for locks
 //! - `Configs`: publishes of configurations; `edits`: their updates and removals, with listeners
 //! - `Observer`: repeated reads of a node's services; `Probe`: latency of single changes
-//! - `scripts`: instances whose updates, heartbeats and ports follow a script
-//! - `PushSocket`: the receiving end of pushes
-//! - [`replicas`]: reads the data of all nodes, and finds where they differ
 
 mod configs;
 mod connected;
@@ -18,11 +15,8 @@ mod locks;
 mod observer;
 mod population;
 mod probe;
-pub(crate) mod push_socket;
 mod registers;
-pub mod replicas;
 mod ring;
-pub(crate) mod scripts;
 mod settings;
 mod subscribers;
 
@@ -34,7 +28,6 @@ use observer::Shown;
 pub(crate) use observer::Observer;
 pub(crate) use population::{KEEP, Population};
 pub(crate) use probe::Probe;
-pub(crate) use push_socket::PushSocket;
 pub(crate) use registers::{RegisterPlan, Registers};
 pub(crate) use ring::Server;
 pub(crate) use settings::Settings;

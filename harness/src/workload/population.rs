@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::client::Instance;
 use crate::client::nacos::ListedHost;
+use crate::cluster::ring::service_of;
 use crate::history::addresses::{PORT, loopback};
-use crate::workload::replicas::ring::service_of;
 
 /// How long the servers keep an instance of the harness without heartbeats. The value exceeds the duration of every
 /// profile, so that nothing expires during a measurement. Instances that a killed run leaves on an external server
@@ -110,7 +110,7 @@ fn index_of(ip: &str) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workload::replicas::ring::responsible;
+    use crate::cluster::ring::responsible;
 
     #[test]
     fn a_number_survives_the_wire() {

@@ -12,9 +12,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use super::Population;
 use super::ring::{self, Server};
-use super::{Population, PushSocket};
 use crate::client::Call;
+use crate::client::simulated::PushSocket;
 use crate::history::{Ended, Event, Op, OpKind, Push, Recorder};
 use crate::results::stats::derived_seed;
 

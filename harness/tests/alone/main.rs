@@ -5,7 +5,6 @@
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-mod agreement;
 mod capacity;
 #[path = "../common/mod.rs"]
 #[allow(dead_code, reason = "the other test programs use the rest")]

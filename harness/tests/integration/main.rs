@@ -4,7 +4,6 @@
 
 use crate::common::{bench, options, results_in};
 
-mod agreement;
 #[path = "../common/mod.rs"]
 mod common;
 mod compare;

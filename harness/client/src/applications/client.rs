@@ -1,23 +1,19 @@
-//! One connection of the fleet. Like an SDK, it moves to the next node when a request fails, and sets everything up again there.
+//! One connection of the fleet, and how it is counted.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
-use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::Fleet;
 use super::application::Application;
-use crate::grpc::{Message, Stream};
-use crate::{Call, ClientError, Connection, text};
+use crate::ClientError;
+use crate::grpc::Message;
+use crate::simulated::{self, Attempt, Listener, Notice, Request, Witness};
 
-/// The SDKs check a connection that has been idle for this time.
-const IDLE: Duration = Duration::from_secs(5);
 /// Time limit of a request. That of the SDKs, with their two repetitions.
 pub(super) const CALL_LIMIT: Duration = Duration::from_secs(9);
-/// Pause before the next node is tried.
+/// Pause before a listener tries the next node.
 const RECONNECT: Duration = Duration::from_millis(100);
 
 /// What a connection is for.
@@ -32,82 +28,80 @@ pub(super) enum Role {
 
 /// Keeps a connection until dropped.
 pub(super) async fn run(fleet: Arc<Fleet>, role: Role) {
-    let port = match &role {
-        Role::Naming(application) | Role::Config(application) => application.port,
-        Role::Provider(port, _) => *port,
-    };
-    // The last instance registers while the last node is killed, so it begins at the first one.
-    let first = if port == fleet.plan.last_port() { 0 } else { usize::from(port) % fleet.addresses.len().max(1) };
-    for address in fleet.addresses.iter().cycle().skip(first) {
-        let reason = match serve(&fleet, &role, address).await {
-            Ok(()) => format!("{address} closed the connection"),
-            Err(error) => error.to_string(),
-        };
-        fleet.present.lock().tally.reconnects.add(reason);
-        if let Role::Config(application) = &role {
-            application.stop_listening();
-        }
-        sleep(RECONNECT).await;
-    }
-}
-
-async fn serve(fleet: &Fleet, role: &Role, address: &str) -> Result<(), ClientError> {
-    let turn = fleet.connecting.acquire().await;
-    let (connection, stream) = Connection::with_stream(address, &fleet.access).await?;
-    drop(turn);
-    let config_changed = Notify::new();
-    tokio::select! {
-        () = read(fleet, role, stream, &config_changed) => Ok(()),
-        Err(error) = ask(fleet, role, connection, &config_changed) => Err(error),
-    }
-}
-
-async fn read(fleet: &Fleet, role: &Role, mut stream: Stream, config_changed: &Notify) {
-    while let Some(message) = stream.next().await {
-        match (message.kind.as_str(), role) {
-            ("NotifySubscriberRequest", Role::Naming(application)) => application.take_list(fleet, &message.json),
-            ("ConfigChangeNotifyRequest", _) => config_changed.notify_one(),
-            ("ConnectResetRequest", _) => return,
-            _ => continue,
-        }
-        fleet.pushed(message.json.len());
-    }
-}
-
-async fn ask(
-    fleet: &Fleet,
-    role: &Role,
-    mut connection: Connection,
-    config_changed: &Notify,
-) -> Result<Infallible, ClientError> {
-    let (api, plan) = (fleet.access.api(), &fleet.plan);
     match role {
-        Role::Naming(application) => {
-            connection.send(&api.register(&plan.instance(application.port), 1)?, CALL_LIMIT).await?;
-            for subscription in &application.subscriptions {
-                let reply = connection.send(&api.subscribe(&subscription.name), CALL_LIMIT).await?;
-                application.take_list(fleet, &reply.body);
-            }
-        }
-        Role::Config(_) => config_changed.notify_one(),
-        Role::Provider(port, due) => {
-            sleep_until(*due).await;
-            connection.send(&api.register(&plan.instance(*port), 1)?, CALL_LIMIT).await?;
+        Role::Naming(application) => keep_instance(&fleet, application.port, Instant::now(), Some(&application)).await,
+        Role::Provider(port, due) => keep_instance(&fleet, port, due, None).await,
+        Role::Config(application) => keep_listener(&fleet, &application).await,
+    }
+}
+
+/// The last instance registers while the last node is killed, so it begins at the first one.
+fn first_server(fleet: &Fleet, port: u16) -> usize {
+    if port == fleet.plan.last_port() { 0 } else { usize::from(port) % fleet.servers.len().max(1) }
+}
+
+async fn keep_instance(fleet: &Fleet, port: u16, registers_at: Instant, subscriber: Option<&Application>) {
+    let subscriptions = subscriber.iter().flat_map(|application| &application.subscriptions);
+    let simulated = simulated::Application {
+        servers: fleet.servers.clone(),
+        first_server: first_server(fleet, port),
+        instance: fleet.plan.instance(port),
+        subscriptions: subscriptions.map(|subscription| subscription.name.clone()).collect(),
+        registers_at,
+        redo_period: None,
+        obeys_resets: true,
+        call_limit: CALL_LIMIT,
+        connecting: Some(fleet.connecting.clone()),
+    };
+    simulated.run(&Counter { fleet, subscriber }).await;
+}
+
+/// Counts into the tally of the fleet.
+struct Counter<'a> {
+    fleet: &'a Fleet,
+    subscriber: Option<&'a Application>,
+}
+
+impl Witness for Counter<'_> {
+    fn attempted(&self, attempt: Attempt<'_>) {
+        match (attempt.answer, attempt.request, self.subscriber) {
+            (Ok(reply), Request::Subscribe(_), Some(subscriber)) => subscriber.take_list(self.fleet, &reply.body),
+            (Ok(_), ..) | (Err(_), Request::HealthCheck, _) => {}
+            (Err(error), ..) => self.fleet.reconnected(error.to_string()),
         }
     }
-    let check = Call::grpc(Message::new("HealthCheckRequest", json!({}).to_string()));
-    loop {
-        let (Ok(()), Role::Config(application)) = (timeout(IDLE, config_changed.notified()).await, role) else {
-            connection.send(&check, CALL_LIMIT).await?;
-            continue;
-        };
-        let (id, reply) = (plan.data_id(), connection.send(&api.read(&plan.data_id())?, CALL_LIMIT).await?);
-        let content = api.content(&reply.body).unwrap_or_default();
-        application.take_content(fleet, &content);
-        // The response names the configuration if it has changed since it was read.
-        let reply = connection.send(&api.listen(&id, &text::md5(content.as_bytes()))?, CALL_LIMIT).await?;
-        if String::from_utf8_lossy(&reply.body).contains(&id) {
-            config_changed.notify_one();
+
+    fn pushed(&self, _server: usize, message: &Message) {
+        if let Some(subscriber) = self.subscriber.filter(|_| message.kind == "NotifySubscriberRequest") {
+            subscriber.take_list(self.fleet, &message.json);
+            self.fleet.pushed(message.json.len());
         }
+    }
+
+    fn lost(&self, server: usize) {
+        let address = self.fleet.servers.get(server).map_or("a node", |server| server.address());
+        self.fleet.reconnected(format!("{address} closed the connection, or did not respond"));
+    }
+}
+
+async fn keep_listener(fleet: &Fleet, application: &Application) {
+    let data_id = fleet.plan.data_id();
+    for server in fleet.servers.iter().cycle().skip(first_server(fleet, application.port)) {
+        let follow = async {
+            let turn = fleet.connecting.acquire().await;
+            let mut listener = Listener::open(server.clone()).await?;
+            drop(turn);
+            loop {
+                let content = listener.read(&data_id).await?;
+                application.take_content(fleet, content.as_deref().unwrap_or_default());
+                if let Notice::Pushed(bytes) = listener.changed(&data_id, content.as_deref()).await? {
+                    fleet.pushed(bytes);
+                }
+            }
+        };
+        let Err(error): Result<std::convert::Infallible, ClientError> = follow.await;
+        fleet.reconnected(error.to_string());
+        application.stop_listening();
+        sleep(RECONNECT).await;
     }
 }

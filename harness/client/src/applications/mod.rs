@@ -23,7 +23,7 @@ use self::application::Application;
 use self::client::{CALL_LIMIT, Role};
 use self::plan::{FleetPlan, LEAD, Phase};
 use self::tally::{Cases, Step, Tally};
-use crate::{Access, Connection, Exchange};
+use crate::{Access, Exchange, NacosClient};
 
 /// Connections that one process opens at a time.
 const CONNECTING_MAX: usize = 50;
@@ -47,10 +47,8 @@ pub struct Applications {
 #[derive(Debug)]
 struct Fleet {
     plan: FleetPlan,
-    /// `host:port` of the nodes.
-    addresses: Vec<String>,
-    access: Arc<Access>,
-    connecting: Semaphore,
+    servers: Arc<[Arc<NacosClient>]>,
+    connecting: Arc<Semaphore>,
     present: Mutex<Present>,
 }
 
@@ -73,6 +71,10 @@ impl Present {
 }
 
 impl Fleet {
+    fn reconnected(&self, reason: String) {
+        self.present.lock().tally.reconnects.add(reason);
+    }
+
     fn pushed(&self, bytes: usize) {
         let mut present = self.present.lock();
         present.last_push = Instant::now();
@@ -96,8 +98,12 @@ impl Applications {
     pub fn new(plan: FleetPlan, addresses: Vec<String>, access: Arc<Access>, (number, shares): (u16, u16)) -> Self {
         let own = plan.application_ports().filter(|port| port % shares == number);
         let applications = own.map(|port| Arc::new(Application::new(&plan, port))).collect();
-        let (connecting, present) = (Semaphore::new(CONNECTING_MAX), Mutex::new(Present::begin(Phase::Start)));
-        let fleet = Arc::new(Fleet { plan, addresses, access, connecting, present });
+        let fleet = Arc::new(Fleet {
+            plan,
+            servers: addresses.iter().map(|address| Arc::new(NacosClient::with(address, access.clone()))).collect(),
+            connecting: Arc::new(Semaphore::new(CONNECTING_MAX)),
+            present: Mutex::new(Present::begin(Phase::Start)),
+        });
         Self { fleet, share: (number, shares), applications, clients: HashMap::new() }
     }
 
@@ -153,9 +159,9 @@ impl Applications {
                 }
             }
             Phase::Configuration => {
-                if let Some(address) = fleet.addresses.first().filter(|_| number == 0) {
-                    let (mut connection, _stream) = Connection::with_stream(address, &fleet.access).await?;
-                    let publish = fleet.access.api().publish(&plan.data_id(), &FleetPlan::content(phase))?;
+                if let Some(server) = fleet.servers.first().filter(|_| number == 0) {
+                    let (mut connection, _stream) = server.connect().await?;
+                    let publish = server.api().publish(&plan.data_id(), &FleetPlan::content(phase))?;
                     sleep_until(began + LEAD).await;
                     connection.send(&publish, CALL_LIMIT).await?;
                 }

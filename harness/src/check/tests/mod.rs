@@ -1,10 +1,11 @@
 //! Tests every checker with violations that are planted into a correct run.
 
+use tale::{Fate, S, Tale, op};
+
 use super::*;
 use crate::history::{Change, Ended, Event, Fault, OpKind, Phase, Push, Try};
 use crate::results::Outcome;
 use crate::scenario::{JudgedRun, Shape, compare_runs};
-use tale::{Fate, S, Tale, op};
 
 mod configs;
 mod coverage;
@@ -314,6 +315,16 @@ fn a_zombie() {
     assert!(says.contains("is shown by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
     assert_eq!(judged(&Tale::lying(2, 11, 50, 64, true)).verdict, Verdict::Pass);
     fails(&Tale::lying(2, 11, 50, 90, true), &[Check::Agreement, Check::NoZombie], "shows instance 11");
+}
+
+#[test]
+fn the_instance_of_a_silent_client_must_outlast_its_timeout() {
+    // The last operation of the client is at 25 s.
+    let mut tale = Tale::lying(0, 11, 26, 70, false);
+    tale.lies.extend([1, 2].map(|node| (node, 11, 26, 70, false)));
+    assert_eq!(judged(&tale).verdict, Verdict::Pass);
+    tale.header.clients_fall_silent = true;
+    assert_eq!(judged(&tale).finding(Check::NoLostInstance).unwrap().verdict, Verdict::Fail);
 }
 
 #[test]

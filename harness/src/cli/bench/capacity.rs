@@ -8,8 +8,9 @@ use clap::Args;
 use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
 use crate::compare::profile::{Planned, Profile};
-use crate::experiment::capacity::{Capacity, Connected, NAME, PER_CONNECTION, Sizes};
+use crate::experiment::capacity::{Capacity, PER_CONNECTION, Sizes};
 use crate::results::Results;
+use crate::results::experiments::capacity::NAME;
 
 /// The longest measurement of one size.
 const HOLD_MAX: Duration = Duration::from_secs(600);
@@ -59,8 +60,8 @@ pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
         hold: args.hold,
         per_service: args.per_service as usize,
         connections: args.connections as usize,
+        per_connection: args.per_connection as usize,
     };
-    let capacity = Connected(capacity, args.per_connection as usize);
     let (wanted, targets) = (f64::from(args.instances.unwrap_or_default()), args.measure.targets.len());
     let held = move |results: &Results| {
         let found = results.measurements.iter().filter(|it| it.experiment == NAME);

@@ -10,9 +10,11 @@ use crate::cli::measure::{self, MeasureArgs, NOT_HELD, Output, RunArgs};
 use crate::cluster::spec::Kind;
 use crate::cluster::{LaunchOptions, TargetSpec, interrupted, launch};
 use crate::compare::profile::{Planned, Profile};
-use crate::experiment::configs::converge::{self, Converge};
+use crate::experiment::configs::converge::Converge;
 use crate::experiment::configs::held;
-use crate::experiment::configs::notify::{self, ELSEWHERE, Notify};
+use crate::experiment::configs::notify::Notify;
+use crate::results::experiments::converge;
+use crate::results::experiments::notify::{self, ELSEWHERE};
 use crate::results::{Measurement, Results, Target};
 
 /// Longest time from a publication at one Tandem node to the answer of another one, at the 99th percentile.

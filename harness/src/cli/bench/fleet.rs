@@ -12,7 +12,8 @@ use crate::cli::measure::{self, MeasureArgs};
 use crate::cli::time::duration;
 use crate::client::applications::plan::{APPLICATIONS_MAX, FleetPlan, INSTANCES_MAX, SUBSCRIPTIONS_MAX, TIME_MAX};
 use crate::compare::profile::{Planned, Profile};
-use crate::experiment::fleet::{Fleet, STALENESS};
+use crate::experiment::fleet::Fleet;
+use crate::results::experiments::fleet::STALENESS;
 
 /// Measure CPU time, memory, pushes and staleness while a fleet of gRPC applications starts, rests, sees a rolling
 /// deployment and a changed configuration, and loses a node.

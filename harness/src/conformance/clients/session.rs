@@ -17,13 +17,13 @@ use super::toolchain;
 use super::witness::{self, Control, PushState};
 use crate::cluster::guard::Guard;
 use crate::cluster::mariadb::{MariaDb, PLATFORM};
+use crate::cluster::ring::responsible;
 use crate::cluster::spec::Kind;
 use crate::cluster::{Cluster, LaunchOptions, Node, NodeKind, TargetSpec, launch};
 use crate::conformance::logins;
 use crate::conformance::runner;
 use crate::conformance::session::Outcome as Verdicts;
 use crate::results::{Outcome, Skipped};
-use crate::workload::replicas::ring::responsible;
 
 /// Context path that is fixed in every client.
 const CONTEXT: &str = "/nacos";

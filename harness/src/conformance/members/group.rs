@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::client::raft::{GROUP, RaftPort};
 use crate::client::wire::{self, Limits, Request};
+use crate::cluster::ring::service_of;
 use crate::cluster::{Cluster, Node};
-use crate::workload::replicas::ring::service_of;
 
 /// Pause between two queries for the leader.
 const LOOK: Duration = Duration::from_millis(20);

@@ -8,8 +8,8 @@ use anyhow::{Context, Result};
 use serde::Deserialize;
 
 use super::case::WireFile;
+use crate::cluster::ring::responsible;
 use crate::conformance::case::Case;
-use crate::workload::replicas::ring::responsible;
 
 /// A role in a case.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]

@@ -82,11 +82,10 @@ async fn measure(cluster: &Cluster, round: usize, record: &mut Record) -> Result
         seed: 1,
         deadline: Instant::now() + Duration::from_secs(60),
         stop: &stop,
-        out: None,
         progress: &Silent,
     };
     let calls = vec![cluster.access().api().list("cost", Expect::Any)?];
-    for row in load::run(&session, load::QUERY.name, LOAD, calls.into()).await? {
+    for row in load::run(&session, crate::results::experiments::load::QUERY.name, LOAD, calls.into()).await? {
         record.rows.add(&cluster.target, round, row);
     }
     Ok(())

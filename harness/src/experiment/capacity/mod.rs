@@ -19,55 +19,17 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
+use search::Search;
 use tokio::time::Instant;
 
-use super::about::{About, Shape};
 use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, loopback};
 use crate::client::fleet::tally::Times;
 use crate::client::fleet::{BEAT_INTERVAL, Fleet, Look, Plan, Tally};
 use crate::client::{Call, Instance, Protocol};
 use crate::cluster::procfs;
+use crate::results::experiments::About;
+use crate::results::experiments::capacity::{ABOUT, AT_SIZE, NAME, UNIT};
 use crate::results::stats::Round;
-use search::Search;
-
-/// Name in the record.
-pub(crate) const NAME: &str = "capacity";
-
-/// Name of the figures at each size.
-const AT_SIZE: &str = "capacity-cost";
-
-/// Unit of the result.
-pub(crate) const UNIT: &str = "instances";
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: NAME,
-    title: "Capacity",
-    does: "keeps alive",
-    smaller: "fewer",
-    larger: "more",
-    shape: Shape::Bars,
-    method: "The highest number of instances that send a heartbeat every 5 s, each at its own moment, while 99 % of the \
-        heartbeats are answered within 100 ms and no node shows a live instance as unhealthy or lacks it. The number is \
-        doubled until it fails, then bisected to a tenth. The generator shares the machine and sends over a few \
-        connections. Over gRPC, instances live by their connections, each connection sends a health check every 5 s, \
-        and the 100 ms apply to list queries. Where the generator itself was too slow, the number is a lower bound.",
-    ..About::TIME
-};
-
-/// Texts of the report for the figures at each size.
-pub(crate) const ABOUT_AT_SIZE: About = About {
-    name: AT_SIZE,
-    title: "Live instances",
-    does: "has a latency among live instances of",
-    smaller: "less",
-    larger: "more",
-    stat: "p99",
-    method: "At each number of instances that the search for the capacity tried: latency of the heartbeats (over \
-        gRPC, of list queries) from the moment they were due, CPU time of all nodes together, and resident memory of each \
-        node.",
-    ..About::TIME
-};
 
 /// Limit for the latency of heartbeats at the 99th percentile.
 const LATENCY_LIMIT: Duration = Duration::from_millis(100);
@@ -110,24 +72,8 @@ pub(crate) struct Capacity {
     pub per_service: usize,
     /// Connections to each node.
     pub connections: usize,
-}
-
-/// A search with another number of instances for each gRPC connection than [`PER_CONNECTION`].
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Connected(pub Capacity, pub usize);
-
-impl Experiment for Connected {
-    fn about(&self) -> &'static About {
-        &ABOUT
-    }
-
-    fn needs_expiry(&self) -> bool {
-        true
-    }
-
-    fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
-        Box::pin(run(session, self.0, self.1))
-    }
+    /// Instances that each gRPC connection holds.
+    pub per_connection: usize,
 }
 
 impl Experiment for Capacity {
@@ -140,7 +86,7 @@ impl Experiment for Capacity {
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
-        Box::pin(run(session, *self, PER_CONNECTION))
+        Box::pin(run(session, *self, self.per_connection))
     }
 }
 
@@ -221,7 +167,7 @@ async fn run(session: &Session<'_>, capacity: Capacity, per_connection: usize) -
     }
     row.notes.extend(connections);
     rows.insert(0, row);
-    Ok(Done { left_behind: is_empty.then_some(0), ..rows.into() })
+    Ok(Done { observations: rows, left_behind: is_empty.then_some(0) })
 }
 
 /// Why the generator cannot try a size that needs so many gRPC connections, if so.

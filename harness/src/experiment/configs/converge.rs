@@ -11,20 +11,10 @@ use tokio::time::Instant;
 use super::{publish, until};
 use crate::client::api::GROUP;
 use crate::client::{Api, Call, NacosClient};
-use crate::experiment::about::{About, Shape};
 use crate::experiment::{Done, Experiment, Observation, Session, bulk};
+use crate::results::experiments::About;
+use crate::results::experiments::converge::ABOUT;
 use crate::results::stats::Round;
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: "config-agreement",
-    title: "Agreement on configurations",
-    does: "agrees on concurrent publishes in",
-    shape: Shape::Bars,
-    method: "All nodes take 500 publishes of 20 configurations, 12 at a time. The value is the time from the last \
-        acknowledgement until all nodes serve the same contents, and the same history where the user may read it.",
-    ..About::TIME
-};
 
 /// Publishes, and the configurations among which they are spread.
 const WRITES: usize = 500;

@@ -10,34 +10,18 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::{LocalBoxFuture, try_join_all};
-use md5::{Digest as _, Md5};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{LIMIT, publish, until_served};
-use crate::client::grpc::Stream;
-use crate::client::{Api, Connection, NacosClient, Protocol};
+use crate::client::simulated::{Listener, Notice};
+use crate::client::{Api, NacosClient};
 use crate::cluster::Node;
-use crate::experiment::about::About;
 use crate::experiment::{Done, Experiment, Observation, Session, bulk, is_mixed};
+use crate::results::experiments::About;
+use crate::results::experiments::notify::{ABOUT, ELSEWHERE, NAME};
 use crate::results::stats::Round;
-
-/// Name in the record.
-pub(crate) const NAME: &str = "config-notify";
-
-/// The variant of the row with the listeners at the nodes that were not written to.
-pub(crate) const ELSEWHERE: (&str, &str) = ("listener", "on another node");
-
-/// Texts of the report.
-pub(crate) const ABOUT: About = About {
-    name: NAME,
-    title: "Notification of listeners",
-    does: "notifies the listeners of a configuration in",
-    method: "A listener of every node waits for a configuration: over its connection with gRPC, by a long poll with \
-        HTTP. The clock starts when a publish is sent, and stops when the listener is told of the change.",
-    ..About::TIME
-};
 
 /// Measures so many publishes at each node in a round.
 #[derive(Debug, Clone, Copy)]
@@ -74,7 +58,7 @@ async fn measure(
     mut random: StdRng,
     mut goes_on: impl FnMut(usize) -> bool,
 ) -> Result<Vec<Sample>> {
-    let mut listeners = try_join_all(nodes.iter().map(|it| Listener::open(it))).await?;
+    let mut listeners = try_join_all(nodes.iter().cloned().map(Listener::open)).await?;
     publish(nodes.first().context("a cluster without nodes")?, id, "0").await?;
     let mut samples = Vec::new();
     for (writer, client) in nodes.iter().enumerate().cycle().take(planned) {
@@ -83,7 +67,6 @@ async fn measure(
         }
         let [known, next] = [0, 1].map(|it| (samples.len() + it).to_string());
         try_join_all(nodes.iter().map(|it| until_served(it, id, &known))).await?;
-        let md5: String = Md5::digest(&known).iter().map(|byte| format!("{byte:02x}")).collect();
         // Official nodes look for changes every 100 ms, so publishes fall on all moments of that period.
         let (pause, begun) = (Duration::from_millis(random.random_range(200..300)), Cell::new(None));
         let publication = async {
@@ -92,7 +75,7 @@ async fn measure(
             publish(client, id, &next).await
         };
         // Both run to their end, so that no publish is under way when the configuration is removed.
-        let told = try_join_all(listeners.iter_mut().map(|it| it.told(id, &md5, &begun)));
+        let told = try_join_all(listeners.iter_mut().map(|listener| told(listener, id, &known, &begun)));
         let (told, published) = tokio::join!(told, publication);
         published?;
         samples.push((writer, told?));
@@ -100,34 +83,16 @@ async fn measure(
     Ok(samples)
 }
 
-/// A listener at a node, with its own connection if it speaks gRPC.
-struct Listener<'a>(&'a NacosClient, Option<(Connection, Stream)>);
-
-impl<'a> Listener<'a> {
-    async fn open(node: &'a NacosClient) -> Result<Self> {
-        Ok(Self(node, if node.api().protocol == Protocol::Grpc { Some(node.connect().await?) } else { None }))
-    }
-
-    /// The time from `begun` until the node tells of a change of the content with this sum.
-    async fn told(&mut self, id: &str, md5: &str, begun: &Cell<Option<Instant>>) -> Result<Duration> {
-        let (address, listen) = (self.0.address(), self.0.api().listen(id, md5)?);
-        let names_it = |body: &[u8]| String::from_utf8_lossy(body).contains(id);
-        match &mut self.1 {
-            None => {
-                let reply = self.0.send_within(&listen, LIMIT).await?;
-                ensure!(names_it(&reply.body), "{address} ended a long poll without the change");
-            }
-            Some((connection, stream)) => {
-                let mut is_told = names_it(&connection.send(&listen, LIMIT).await?.body);
-                while !is_told {
-                    let pushed = timeout(LIMIT, stream.next()).await.ok().flatten();
-                    let pushed = pushed.with_context(|| format!("{address} did not notify its listener"))?;
-                    // An earlier change may be pushed twice.
-                    is_told = names_it(&pushed.json) && begun.get().is_some();
-                }
-            }
+/// The time from the publish until the listener is told that the known content has changed.
+async fn told(listener: &mut Listener, id: &str, known: &str, published: &Cell<Option<Instant>>) -> Result<Duration> {
+    loop {
+        let notice = timeout(LIMIT, listener.changed(id, Some(known))).await;
+        let notice = notice.ok().context("a node did not notify its listener")??;
+        if let Some(sent) = published.get() {
+            return Ok(sent.elapsed());
         }
-        Ok(begun.get().with_context(|| format!("{address} answered a listener before the publish"))?.elapsed())
+        // An earlier change may be pushed twice.
+        ensure!(notice != Notice::Answered, "a node answered a listener before the publish");
     }
 }
 

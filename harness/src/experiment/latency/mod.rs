@@ -21,67 +21,18 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use futures::future::{LocalBoxFuture, try_join_all};
+use push::Subscriber;
 use rand::RngExt as _;
 use tokio::time::{Instant, sleep};
 
-use push::Subscriber;
-
-use super::about::About;
 use super::directions::Directions;
 use super::persistent::fsync_note;
 use super::visibility::{Wanted, seen_everywhere};
 use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
 use crate::client::{Api, Call, Instance, NacosClient, Protocol};
+use crate::results::experiments::About;
+use crate::results::experiments::latency::{DEREGISTER, FROM_REQUEST, PUSH, PUSH_GRPC, READ_AFTER_WRITE, SYNC};
 use crate::results::stats::Round;
-
-/// Variant of the row that counts from sending the write.
-pub(crate) const FROM_REQUEST: (&str, &str) = ("from", "request");
-
-/// Texts of the reports, one per [`Change`].
-pub(crate) const SYNC: About = About {
-    name: "sync-latency",
-    title: "Sync latency",
-    does: "has a sync latency of",
-    method: "An instance is registered at one node. The clock starts when the request is sent or, in the other \
-        rows, when it is acknowledged. It stops when a query at every node has shown the instance. Queries begin at the \
-        acknowledgement and pause for 1 ms, which is the resolution.",
-    ..About::TIME
-};
-pub(crate) const DEREGISTER: About = About {
-    name: "deregister-latency",
-    title: "Deregister latency",
-    does: "has a deregister latency of",
-    method: "An instance that every node shows is deregistered at one node. The clock starts when the request is \
-        sent or, in the other rows, when it is acknowledged. It stops when a query at every node has not shown it.",
-    ..About::TIME
-};
-pub(crate) const READ_AFTER_WRITE: About = About {
-    name: "read-after-write",
-    title: "Reads after persistent writes",
-    does: "shows an acknowledged persistent write in",
-    method: "A persistent instance of a fresh service is registered at one node. The clock starts at the \
-        acknowledgement and stops, for the node written to and for each other node, when a query there first \
-        shows it.",
-    ..About::TIME
-};
-pub(crate) const PUSH: About = About {
-    name: "push-latency",
-    title: "Push latency",
-    does: "has a push latency of",
-    method: "A subscriber of every node listens for pushes: over its connection with gRPC, by UDP with HTTP. The clock \
-        starts when a registration is sent or, in the other rows, when it is acknowledged. It stops when every subscriber \
-        has a push that lists the instance. A push can overtake the acknowledgement.",
-    ..About::TIME
-};
-pub(crate) const PUSH_GRPC: About = About {
-    name: "grpc-push-latency",
-    title: "Push latency of gRPC clients",
-    does: "has a gRPC push latency of",
-    method: "A subscriber of every node has a gRPC connection, as Nacos 2.x clients do. The clock starts when a \
-        registration is sent or, in the other rows, when it is acknowledged. It stops when every subscriber has a \
-        message that lists the instance.",
-    ..About::TIME
-};
 
 /// A kind of change, and how it is observed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

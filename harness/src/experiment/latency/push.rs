@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use futures::future::{join_all, try_join_all};
-use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::Sample;
 use crate::client::grpc::Stream;
 use crate::client::nacos::{CALL_LIMIT, Listing};
+use crate::client::simulated::{PushSocket, PushedList};
 use crate::client::{Connection, Instance, NacosClient};
 use crate::experiment::Session;
-use crate::workload::PushSocket;
 
 /// A push that has not arrived after this time is an error. An official node resends an unacknowledged packet after ten
 /// seconds. The limit is shorter, so that a resent packet is not counted as a latency.
@@ -53,23 +52,12 @@ impl Subscriber {
             Self::Grpc(client) => {
                 let told = timeout(limit, async { client.lock().await.1.next().await }).await.ok()??;
                 let at = Instant::now();
-                let told: Told = serde_json::from_slice(&told.json).ok()?;
-                Some((at, told.service_info))
+                // Other messages have no list.
+                let hosts = PushedList::in_message(&told.json).map(|list| list.hosts).unwrap_or_default();
+                Some((at, Listing { name: String::new(), hosts }))
             }
         }
     }
-}
-
-/// A `NotifySubscriberRequest`. Other requests have no list.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Told {
-    #[serde(default = "nothing")]
-    service_info: Listing,
-}
-
-fn nothing() -> Listing {
-    Listing { name: String::new(), hosts: Vec::new() }
 }
 
 /// Registers an instance of a service that every subscriber has just queried, and waits for their pushes.

@@ -2,10 +2,11 @@
 
 use anyhow::Result;
 
-use super::{Calls, DURABLE, LoadPlan};
+use super::{Calls, LoadPlan};
 use crate::client::Api;
 use crate::cluster::NodeKind;
 use crate::experiment::{Observation, Session, bulk, configs};
+use crate::results::experiments::load::DURABLE;
 
 /// Number of configurations. With more of them than connections, two publishes seldom meet at one.
 const CONFIGS: usize = 200;

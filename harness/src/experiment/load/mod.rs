@@ -28,45 +28,15 @@ use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
 use tokio::time::Instant;
 
-use super::about::About;
 use super::{Done, Experiment, NotMeasured, Observation, Session, bulk, keep_first};
 use crate::client::call::Expect;
 use crate::client::{Api, Call, Instance};
 use crate::cluster::procfs;
+use crate::results::experiments::About;
+use crate::results::experiments::load::{
+    BEAT, GENERATOR_LAG, LOST, MEASURE, PROCESSOR_TIME_OF, PUBLISH, QUERY, READ, REGISTER, SERVERS,
+};
 use crate::results::stats::Round;
-
-/// Texts that all kinds of load share in reports.
-pub(super) const ABOUT: About = About {
-    stat: "p99",
-    smaller: "faster",
-    larger: "slower",
-    method: "Open loop: every request is due at a moment fixed before the run, and its latency counts from that moment, \
-        whether or not it could be sent then. A server that stalls is charged for everything that was due meanwhile. The \
-        generator's own lag is measured separately and stands in the first lines of this report.",
-    ..About::TIME
-};
-pub(crate) const REGISTER: About = About {
-    name: "load-register",
-    title: "Registrations under load",
-    does: "answers registrations under load in",
-    ..ABOUT
-};
-pub(crate) const BEAT: About =
-    About { name: "load-beat", title: "Heartbeats under load", does: "answers heartbeats under load in", ..ABOUT };
-pub(crate) const QUERY: About =
-    About { name: "load-query", title: "Queries under load", does: "answers queries under load in", ..ABOUT };
-pub(crate) const PUBLISH: About = About {
-    name: "load-publish",
-    title: "Publishes of configurations under load",
-    does: "answers publishes under load in",
-    ..ABOUT
-};
-pub(crate) const READ: About = About {
-    name: "load-read",
-    title: "Reads of configurations under load",
-    does: "answers reads under load in",
-    ..ABOUT
-};
 
 /// A kind of load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -273,21 +243,3 @@ impl Cost {
         vec![row(SERVERS, now.servers - self.servers), row("generator", now.generator - self.generator)]
     }
 }
-
-/// End of the note about a worker that died. Reports find the note by it.
-pub(crate) const LOST: &str = "requests count as failed";
-
-/// Beginning of the note that says whether a server's publishes are durable. Reports find the note by it.
-pub(crate) const DURABLE: &str = "a publish is on a majority's disks before it is acknowledged";
-
-/// Label of rows with the processor time per 1,000 calls: of the servers, or of the generator.
-pub(crate) const PROCESSOR_TIME_OF: &str = "processor_time_per_1000_calls_of";
-
-/// Value of [`PROCESSOR_TIME_OF`] for all nodes of the target together.
-pub(crate) const SERVERS: &str = "servers";
-
-/// Label of rows that do not measure the target.
-pub(crate) const MEASURE: &str = "measure";
-
-/// Value of [`MEASURE`]: how much later than due the generator sent a call although a connection was free, ms.
-pub(crate) const GENERATOR_LAG: &str = "generator lag";

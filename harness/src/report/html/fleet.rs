@@ -4,11 +4,11 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::Colours;
-use crate::experiment::fleet::{PHASE, SECOND, TIMELINE};
-use crate::experiment::load::MEASURE;
 use crate::report::format;
 use crate::report::plot::{self, Point, ScalingLine, Size};
 use crate::results::Results;
+use crate::results::experiments::fleet::{PHASE, SECOND, TIMELINE};
+use crate::results::experiments::load::MEASURE;
 
 /// Maximum number of drawings. A run has two for each phase.
 const DRAWINGS_MAX: usize = 20;

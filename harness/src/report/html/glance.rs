@@ -4,11 +4,11 @@ use serde::Serialize;
 
 use super::Colours;
 use super::figure::{self, Plot, StandingView};
-use crate::experiment::about::Shape;
-use crate::experiment::{memory, startup};
 use crate::report::compatibility::{self, Compatibility};
 use crate::report::figures::Group;
 use crate::report::{brief, format, headlines};
+use crate::results::experiments::Shape;
+use crate::results::experiments::{memory, startup};
 use crate::results::{Results, Target};
 
 #[derive(Debug, Serialize)]

@@ -29,7 +29,7 @@ use super::table::Table;
 use super::upgrade::{Upgrade, upgrades};
 use super::verdict;
 use super::window;
-use crate::experiment::about::Shape;
+use crate::results::experiments::Shape;
 use crate::results::{Results, Target};
 
 /// Maximum number of lines in a list. The rest is in `results.json` only.

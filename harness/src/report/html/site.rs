@@ -10,13 +10,13 @@ use serde::Serialize;
 
 use super::template::{self, Frame, Site};
 use super::{Colours, boards, figure, headline, matrix, methods};
-use crate::experiment::about::Shape;
 use crate::report::badge::Badge;
 use crate::report::compatibility::{self, Compatibility};
 use crate::report::figures;
 use crate::report::format;
 use crate::report::levels;
 use crate::report::score::{self, Score};
+use crate::results::experiments::Shape;
 use crate::results::{Results, TargetNode};
 
 pub(in crate::report) use super::template::{METHOD, OVERVIEW, VERSIONS};

@@ -2,9 +2,9 @@
 
 use super::fixture::{NACOS, TANDEM, sample};
 use super::unmoved;
-use crate::experiment::load::{PROCESSOR_TIME_OF, SERVERS};
 use crate::report::against;
 use crate::report::baseline::Move;
+use crate::results::experiments::load::{PROCESSOR_TIME_OF, SERVERS};
 use crate::results::{Answer, Differs, Level, Outcome, Results, RoundStats};
 
 fn set_outcome(results: &mut Results, id: &str, target: &str, outcome: Outcome) {

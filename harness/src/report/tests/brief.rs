@@ -41,7 +41,7 @@ fn no_failure_and_no_warning_is_cut() {
 #[test]
 fn a_dead_worker_is_a_warning() {
     let mut results = fixture::sample();
-    let note = format!("round 1: worker 2 of 4 died (killed); its 500 {}", crate::experiment::load::LOST);
+    let note = format!("round 1: worker 2 of 4 died (killed); its 500 {}", crate::results::experiments::load::LOST);
     results.measurements[0].notes.push(note.clone());
     let summary = crate::report::summary(&results);
     assert!(summary.lines().any(|it| it.starts_with("Warning: ") && it.contains(&note)), "{summary}");

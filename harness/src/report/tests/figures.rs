@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use crate::experiment::fleet;
-use crate::experiment::load::PROCESSOR_TIME_OF;
 use crate::report::headlines::{HEADLINES, Headline, group_of, headings};
 use crate::report::html::site::by_version;
 use crate::report::{figures, format, load, markdown, objections, plot, reservations};
 use crate::results::Results;
+use crate::results::experiments::fleet;
+use crate::results::experiments::load::PROCESSOR_TIME_OF;
 
 /// Environment variable that makes the tests write the files.
 const ACCEPT: &str = "TANDEM_ACCEPT_FIGURES";

@@ -3,10 +3,11 @@
 use super::fixture::sample;
 use crate::compare::ratios::ratios;
 use crate::compare::rows::Rows;
-use crate::experiment::load::MEASURE;
-use crate::experiment::{Observation, foreign_cpu};
+use crate::experiment::Observation;
 use crate::report::{figures, html, markdown, objections, summary};
 use crate::results::Results;
+use crate::results::experiments::foreign_cpu;
+use crate::results::experiments::load::MEASURE;
 use crate::results::stats::Round;
 
 /// A run with three rounds of these rows, at Tandem and at Nacos.

@@ -20,6 +20,8 @@ pub(crate) struct LoadSpec {
     pub lifetime: Seconds,
     /// One in this many leaving clients is killed without deregistering; 0 for none.
     pub dies: u32,
+    /// Whether such a client leaves its gRPC connection open, like a frozen process.
+    pub silent: bool,
     /// Registrations per second while the population grows.
     pub fill_rate: u32,
     /// Interval of heartbeats, if it is not the official 5 s. The instances tell the servers, and their timeouts of 15
@@ -74,6 +76,7 @@ impl Default for LoadSpec {
             rate: 4,
             lifetime: Seconds::new(8),
             dies: 0,
+            silent: false,
             fill_rate: 60,
             beat: None,
             subscribers: 3,
@@ -111,6 +114,7 @@ impl LoadSpec {
             self.grpc_at.is_none() || self.rate == 0 && self.groups.is_empty(),
             "clients that speak gRPC stay and know all servers: `rate` is 0, and there is no group"
         );
+        ensure!(!self.silent || self.dies > 0, "`silent` is about clients that die: `dies` is not 0");
         ensure!(self.probe.len() != 1, "`probe` names at least two nodes");
         let fixed = |it: &Selector| {
             !matches!(it, Selector::Leader | Selector::Follower | Selector::Followers | Selector::Others)

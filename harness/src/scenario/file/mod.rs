@@ -6,22 +6,22 @@
 
 mod hold;
 mod load;
+mod seconds;
 mod select;
 mod setting;
 mod step;
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use tandem_text::Text;
 
 pub(crate) use hold::{Hold, Shape};
 pub(crate) use load::LoadSpec;
+pub(crate) use seconds::{Seconds, duration_of};
 pub(crate) use select::Selector;
 pub(crate) use setting::Setting;
 pub(super) use step::READY_WITHIN;
@@ -30,43 +30,8 @@ pub(crate) use step::{Action, Direction, Step};
 use crate::check::Check;
 use tandem_text::typos;
 
-/// The longest time that a file may contain: a day. A typo must not occupy a machine for a year.
-const SECONDS_MAX: f64 = 86_400.0;
-
 /// The most steps of a scenario, repetitions included.
 const STEPS_MAX: u64 = 100_000;
-
-/// A time in seconds, as written in files: `5` or `0.25`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Seconds(Duration);
-
-impl Seconds {
-    /// A time in whole seconds.
-    pub(crate) const fn new(seconds: u64) -> Self {
-        Self(Duration::from_secs(seconds))
-    }
-
-    /// The time as a duration.
-    pub(crate) const fn get(self) -> Duration {
-        self.0
-    }
-}
-
-impl fmt::Display for Seconds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} s", self.0.as_secs_f64())
-    }
-}
-
-impl<'de> Deserialize<'de> for Seconds {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let seconds = f64::deserialize(deserializer)?;
-        if !seconds.is_finite() || !(0.0..=SECONDS_MAX).contains(&seconds) {
-            return Err(D::Error::custom(format!("{seconds} is no time in seconds between 0 and {SECONDS_MAX}")));
-        }
-        Ok(Self(Duration::from_secs_f64(seconds)))
-    }
-}
 
 /// A fault scenario.
 #[derive(Debug, Clone, Deserialize)]
@@ -112,11 +77,13 @@ pub(crate) struct Needs {
     pub nodes: usize,
     /// Whether the scenario must run alone on the machine, because it measures short times.
     pub alone: bool,
+    /// Whether all clients must speak gRPC.
+    pub grpc: bool,
 }
 
 impl Default for Needs {
     fn default() -> Self {
-        Self { nodes: 3, alone: false }
+        Self { nodes: 3, alone: false, grpc: false }
     }
 }
 
@@ -251,6 +218,10 @@ impl Scenario {
             !self.hold.has_settings() || load.instances >= load.services,
             "the check \"no-lost-setting\" needs an instance in every service: [load] instances = …"
         );
+        ensure!(
+            !load.official_subscribers || self.hold.has_lists(),
+            "`official-subscribers` needs the check \"no-stale-list\""
+        );
         let mut shapes = BTreeSet::new();
         for it in &self.not_for {
             ensure!(shapes.insert(it.shape), "[[not-for]] names {} twice", it.shape);
@@ -269,6 +240,11 @@ impl Scenario {
         }
         let least = self.needs.nodes;
         (nodes < least).then(|| format!("it needs {least} nodes, and the target has {nodes}"))
+    }
+
+    /// Whether all clients must speak gRPC.
+    pub(crate) fn needs_grpc(&self) -> bool {
+        self.needs.grpc || self.hold.has_lists()
     }
 
     /// Whether a step upgrades nodes.

@@ -113,6 +113,7 @@ pub(crate) struct Step {
     /// For `slow-link`: the bandwidth in kilobytes per second.
     pub rate: Option<u32>,
     /// For `clock`: the size of the jump in seconds, forward or backward.
+    #[serde(default, deserialize_with = "super::seconds::shift")]
     pub by: Option<f64>,
     /// For `become`: the new kind of server, written as in targets: `tandem`, `nacos@1.4.1`.
     pub kind: Option<String>,

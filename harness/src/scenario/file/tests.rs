@@ -41,7 +41,8 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
         ("[[step]]\ndo = \"kill\"\n", HOLD, "step 1 (kill): names no `nodes`"),
         ("[[step]]\ndo = \"kill\"\nnodes = [0]\npercent = 3\n", HOLD, "step 1 (kill): kill takes no `percent`"),
         ("[[step]]\ndo = \"delay\"\nnodes = [0]\n", HOLD, "step 1 (delay): delay needs `delay`"),
-        ("[[step]]\ndo = \"kill\"\nnodes = [0]\nfor = -1\n", HOLD, "-1 is no time in seconds"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [0]\nfor = -1\n", HOLD, "-1 is not between 0 and 24h"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [0]\nfor = \"5 x\"\n", HOLD, "is no time; write for example 30s"),
         ("[[step]]\ndo = \"kill\"\nnodes = [\"owner-of:9\"]\n", HOLD, "there is no service 9; [load] has 6"),
         (
             kill,
@@ -59,6 +60,19 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
         assert!(text.contains(expected), "{text}");
     }
     assert!(told("", "").contains("step"), "a file without steps");
+}
+
+#[test]
+fn a_time_has_a_unit_or_is_in_seconds() {
+    let steps = "step = [{ do = 'clock', nodes = [0], by = '-1h', for = '1m30s', after = 0.5 }]\n";
+    let hold =
+        "hold = { checks = ['agreement'], agree-within = '2s', gone-within = { tandem = '1m', nacos = 2, mixed = 3 } }";
+    let scenario = Scenario::parse("x", &format!("{HEAD}{steps}{hold}")).unwrap();
+    let step = &scenario.steps[0];
+    assert_eq!((step.by, step.lasts), (Some(-3600.0), Some(Seconds::new(90))));
+    assert_eq!(step.after.unwrap().get(), Duration::from_millis(500));
+    assert_eq!(scenario.hold.agree_within.of(Shape::Tandem), Seconds::new(2));
+    assert_eq!(scenario.hold.gone_within.of(Shape::Tandem), Seconds::new(60));
 }
 
 #[test]

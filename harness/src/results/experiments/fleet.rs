@@ -1,0 +1,61 @@
+//! A fleet of applications.
+
+use super::{About, Shape};
+
+/// The rows that show a phase over time.
+pub const TIMELINE: &str = "fleet-timeline";
+
+/// Label of the phase of a row.
+pub const PHASE: &str = "phase";
+
+/// Label of the time of a row of [`TIMELINE`].
+pub const SECOND: &str = "second";
+
+/// Staleness in a fleet.
+pub const STALENESS: About = About {
+    name: "fleet",
+    title: "Staleness in a fleet",
+    does: "brings a change to the applications of a fleet in",
+    stat: "p99",
+    method: "Applications with two gRPC connections each, an instance, subscriptions and a listener. All subscribe to one \
+        shared service. After a warm-up with a small fleet they start, rest, see that service replaced and their shared \
+        configuration changed, and lose a node. Staleness is the time from when a change is due until a subscriber has it. \
+        A phase ends when all have the right lists, and nothing was pushed for 1.5 s. CPU time and memory are those of all nodes together.",
+    ..About::TIME
+};
+
+/// Staleness of a quiet service in a fleet.
+pub const QUIET: About = About {
+    name: "fleet-quiet",
+    title: "Staleness of a quiet service in a fleet",
+    does: "brings a change of a quiet service to its one subscriber in",
+    stat: "p50",
+    ..STALENESS
+};
+
+/// What the experiments of this kind share.
+pub const COST: About = About { smaller: "less", larger: "more", shape: Shape::Bars, stat: "p50", ..STALENESS };
+
+/// CPU time for a fleet.
+pub const CPU: About = About { name: "fleet-cpu", title: "CPU time for a fleet", does: "takes for a fleet", ..COST };
+
+/// Memory for a fleet.
+pub const MEMORY: About =
+    About { name: "fleet-memory", title: "Memory for a fleet", does: "holds for a fleet", ..COST };
+
+/// Pushes to a fleet.
+pub const PUSHES: About =
+    About { name: "fleet-pushes", title: "Pushes to a fleet", does: "sends to a fleet", smaller: "fewer", ..COST };
+
+/// Bytes pushed to a fleet.
+pub const BYTES: About = About {
+    name: "fleet-bytes",
+    title: "Bytes pushed to a fleet",
+    does: "pushes to a fleet",
+    smaller: "fewer",
+    ..COST
+};
+
+/// CPU time of the fleet itself.
+pub const GENERATOR: About =
+    About { name: "fleet-generator", title: "CPU time of the fleet itself", does: "costs the fleet", ..COST };

@@ -1,0 +1,64 @@
+//! Requests at a fixed rate, and at full speed.
+
+use super::About;
+
+/// What the experiments of this kind share.
+pub const ABOUT: About = About {
+    stat: "p99",
+    smaller: "faster",
+    larger: "slower",
+    method: "Open loop: every request is due at a moment fixed before the run, and its latency counts from that moment, \
+        whether or not it could be sent then. A server that stalls is charged for everything that was due meanwhile. The \
+        generator's own lag is measured separately and stands in the first lines of this report.",
+    ..About::TIME
+};
+
+/// Registrations under load.
+pub const REGISTER: About = About {
+    name: "load-register",
+    title: "Registrations under load",
+    does: "answers registrations under load in",
+    ..ABOUT
+};
+
+/// Heartbeats under load.
+pub const BEAT: About =
+    About { name: "load-beat", title: "Heartbeats under load", does: "answers heartbeats under load in", ..ABOUT };
+
+/// Queries under load.
+pub const QUERY: About =
+    About { name: "load-query", title: "Queries under load", does: "answers queries under load in", ..ABOUT };
+
+/// Publishes of configurations under load.
+pub const PUBLISH: About = About {
+    name: "load-publish",
+    title: "Publishes of configurations under load",
+    does: "answers publishes under load in",
+    ..ABOUT
+};
+
+/// Reads of configurations under load.
+pub const READ: About = About {
+    name: "load-read",
+    title: "Reads of configurations under load",
+    does: "answers reads under load in",
+    ..ABOUT
+};
+
+/// End of the note about a worker that died. Reports find the note by it.
+pub const LOST: &str = "requests count as failed";
+
+/// Beginning of the note that says whether a server's publishes are durable. Reports find the note by it.
+pub const DURABLE: &str = "a publish is on a majority's disks before it is acknowledged";
+
+/// Label of rows with the processor time per 1,000 calls: of the servers, or of the generator.
+pub const PROCESSOR_TIME_OF: &str = "processor_time_per_1000_calls_of";
+
+/// Value of [`PROCESSOR_TIME_OF`] for all nodes of the target together.
+pub const SERVERS: &str = "servers";
+
+/// Label of rows that do not measure the target.
+pub const MEASURE: &str = "measure";
+
+/// Value of [`MEASURE`]: how much later than due the generator sent a call although a connection was free, ms.
+pub const GENERATOR_LAG: &str = "generator lag";
