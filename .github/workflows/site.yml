@@ -4,7 +4,7 @@ name: site
 on:
   push:
     branches: [main]
-    paths: [compat/reports/**, harness/src/report/**]
+    paths: [compat/reports/**, harness/report/**]
   workflow_dispatch:
 
 permissions:

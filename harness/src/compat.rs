@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use include_dir::{Dir, DirEntry, include_dir};
-
-use crate::cluster::reference::cache_dir;
+use tandem_targets::reference::cache_dir;
 
 /// The folders of `compat` that commands read.
 static FOLDERS: [(&str, Dir<'_>); 2] = [
@@ -25,7 +24,7 @@ const FILES: [(&str, &str); 2] = [
 ///
 /// # Errors
 /// When the copy cannot be unpacked.
-pub(crate) fn folder(given: Option<&Path>) -> Result<PathBuf> {
+pub fn folder(given: Option<&Path>) -> Result<PathBuf> {
     let of_checkout = Path::new("compat");
     match given {
         Some(given) => Ok(given.to_owned()),
@@ -74,8 +73,8 @@ fn hash(folder: &Dir<'_>, hasher: &mut DefaultHasher) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conformance::case::{CaseSet, SEQUENCES};
-    use crate::scenario::Scenario;
+    use tandem_conformance::case::{CaseSet, SEQUENCES};
+    use tandem_faults::scenario::Scenario;
 
     #[test]
     fn the_program_has_everything_that_a_checkout_has() {

@@ -54,6 +54,8 @@ fn commands_are_found_in_blocks_and_in_sentences() {
 fn every_documented_command_is_accepted() {
     let (mut count, mut wrong) = (0, Vec::new());
     for (path, text) in pages() {
+        // A published run has the command line of its own commit.
+        let text: String = text.split_inclusive('\n').filter(|it| !it.contains("](../compat/reports/runs/")).collect();
         for line in commands(&text).into_iter().filter(|it| !is_name(it)) {
             count += 1;
             wrong.extend(rejection(&line).map(|why| format!("{}: {line}: {why}", path.display())));

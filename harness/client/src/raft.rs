@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use http::uri::PathAndQuery;
+use message::{Ask, GetLeaderRequest};
 use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
-
-use message::{Ask, GetLeaderRequest};
 
 /// The Raft group of persistent naming data.
 pub const GROUP: &str = "naming_persistent_service";

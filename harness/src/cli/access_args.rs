@@ -6,14 +6,13 @@ use std::sync::OnceLock;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
+use tandem_client::tls::Tls;
+use tandem_client::{Credentials, Protocol};
+use tandem_targets::TargetSpec;
+use tandem_targets::access::AccessOptions;
+use tandem_targets::secrets::UserInfo;
+use tandem_targets::users::{GENTLE_RATE, sign_of_use};
 use tandem_text::Text;
-
-use crate::client::tls::Tls;
-use crate::client::{Credentials, Protocol};
-use crate::cluster::TargetSpec;
-use crate::cluster::access::AccessOptions;
-use crate::cluster::secrets::UserInfo;
-use crate::cluster::users::{GENTLE_RATE, sign_of_use};
 
 /// The variable with the password. Other users of a host can see a command line.
 const PASSWORD_VARIABLE: &str = "NACOS_PASSWORD";
@@ -29,10 +28,10 @@ pub(super) struct LoginArgs {
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// File with the password on its first line
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, hide_short_help = true, value_name = "FILE")]
     password_file: Option<PathBuf>,
     /// PEM file with the certificate authorities to trust for https:// [default: the public ones]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, hide_short_help = true, value_name = "FILE")]
     cacert: Option<PathBuf>,
 }
 
@@ -43,14 +42,14 @@ pub(super) struct AccessArgs {
     #[command(flatten)]
     login: LoginArgs,
     /// Id of the namespace to work in [default: tandem-harness at a URL, else public]
-    #[arg(long, value_name = "ID", value_parser = namespace)]
+    #[arg(long, hide_short_help = true, value_name = "ID", value_parser = namespace)]
     namespace: Option<String>,
     /// Most requests per second to a cluster, set-up and polling included; load then runs only at its fixed rate
     /// [default: 200 if a target holds data or has clients]
     #[arg(long, value_name = "RATE", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_rate: Option<u32>,
     /// Do not spare a cluster that holds data or has clients
-    #[arg(long, conflicts_with = "max_rate")]
+    #[arg(long, hide_short_help = true, conflicts_with = "max_rate")]
     full_speed: bool,
 }
 

@@ -5,14 +5,14 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use tandem_client::text::excerpt;
+use tandem_conformance::visit::Visit;
+use tandem_targets::access::OWN_NAMESPACE;
+use tandem_targets::guest::{Swept, is_of_a_run, sweep_runs};
+use tandem_targets::{TargetSpec, remote};
 
 use super::access_args::AccessArgs;
-use super::measure::NOT_HELD;
-use crate::client::text::excerpt;
-use crate::cluster::access::OWN_NAMESPACE;
-use crate::cluster::guest::{Swept, is_of_a_run, sweep_runs};
-use crate::cluster::{TargetSpec, remote};
-use crate::conformance::visit::Visit;
+use crate::run::pass_if;
 
 /// Items that a message names.
 const NAMED_MAX: usize = 5;
@@ -47,7 +47,7 @@ pub(super) async fn run(args: CleanArgs) -> Result<ExitCode> {
         all.left.extend(swept.left);
     }
     println!("{}", sentence(&all));
-    Ok(ExitCode::from(if all.left.is_empty() { 0 } else { NOT_HELD }))
+    Ok(pass_if(all.left.is_empty()))
 }
 
 /// What was removed, and what remains.

@@ -6,26 +6,27 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use tandem_bench::profile::Profile;
+use tandem_client::Protocol;
+use tandem_faults::scenario::{Action, Scenario, Setting};
+use tandem_results::{Examination, Outcome, unseen_bugs};
+use tandem_targets::nemesis::{Clocks, find_library};
+use tandem_targets::network;
+use tandem_targets::{Network, TargetSpec, nacos2};
+use tandem_text::typos;
 
-use super::measure::{self, Begun, RunArgs, default_targets};
+use super::measure::{DEFAULT_TARGETS, Measuring, Output, RunArgs};
 use super::repeat::Repeat;
 use super::time::duration;
-use crate::client::Protocol;
-use crate::cluster::nemesis::{Clocks, find_library};
-use crate::cluster::network;
-use crate::cluster::{Network, TargetSpec, check_versions, nacos2};
-use crate::compare::Plan;
-use crate::compare::profile::Profile;
 use crate::compare::scenarios::{self, Done};
+use crate::compare::{Plan, steps};
 use crate::compat;
-use crate::results::{Examination, Outcome, unseen_bugs};
-use crate::scenario::{Action, Scenario, Setting};
-use tandem_text::typos;
+use crate::say;
 
 /// Break clusters the same way under load, and judge what each of them keeps.
 ///
 /// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
-/// run with a Tandem node does not hold what a scenario demands, or could not be run or judged. Runs of official nodes
+/// run with a Tandem node fails a check that a scenario demands, or could not be run or judged. Runs of official nodes
 /// alone are shown beside it. Exits with 2 when nothing could be run here.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
@@ -46,13 +47,13 @@ pub(super) struct FaultArgs {
     settings: Vec<Setting>,
     /// Put all nodes on this machine's loopback. The harness then does not pass on their packets, which slows down a large
     /// load; faults of links, disks and clocks are skipped
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     loopback: bool,
     /// Over gRPC, have every second client speak HTTP v1
     #[arg(long)]
     with_http: bool,
     /// Test targets one by one instead of in parallel
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     one_by_one: bool,
     #[command(flatten)]
     run: RunArgs,
@@ -88,11 +89,14 @@ impl FaultArgs {
             ensure!(elastic, "--duration is for scenarios with a random phase; none of these has one");
             scenarios = scenarios.into_iter().map(|it| it.lasting(duration)).collect();
         }
-        Ok((scenarios, if targets.is_empty() { default_targets() } else { targets }))
+        if targets.is_empty() {
+            targets = DEFAULT_TARGETS.into_iter().map(TargetSpec::of_user).collect::<Result<_, _>>()?;
+        }
+        Ok((scenarios, targets))
     }
 }
 
-pub(super) async fn run(args: FaultArgs) -> Result<ExitCode> {
+pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
     let (scenarios, targets) = args.chosen()?;
     if args.list {
         scenarios.iter().for_each(list);
@@ -101,10 +105,7 @@ pub(super) async fn run(args: FaultArgs) -> Result<ExitCode> {
     if scenarios.is_empty() {
         bail!("name scenarios, a file of your own, or --all; --list shows what there is");
     }
-    for target in &targets {
-        // Checked first: an unknown version must not end the run halfway.
-        check_versions(target, &args.run.launch_options()).await?;
-    }
+    args.run.look_at(&targets).await?;
     if args.loopback || args.run.kubernetes.options().is_some() {
         return measured(args, scenarios, targets, Network::Loopback).await;
     }
@@ -155,34 +156,43 @@ async fn measured(
     if let Some(reason) = asked.and_then(|it| scenarios::protocol_refusal(it.into())) {
         bail!(reason);
     }
-    let mut run = args.run;
-    run.access.spare_users(&targets).await?;
-    let mut begun = measure::begin(targets, run, Profile::none("fault"))?;
-    if let Some(reason) = scenarios::access_refusal(&begun.parts.options.access) {
+    let mut measuring = Measuring::begin(targets, &args.run, Profile::of("fault", 1, Vec::new()))?;
+    if let Some(reason) = scenarios::access_refusal(&measuring.parts.options.access) {
         bail!(reason);
     }
-    begun.choose_protocol(asked, true).await?;
+    measuring.choose_protocol(asked).await?;
+    let Measuring { plan, parts, run, output, .. } = &mut measuring;
     if args.with_http {
-        begun.parts.options.access.add_http_clients();
+        parts.options.access.add_http_clients();
     }
-    begun.parts.options.with_mariadb |=
-        scenarios.iter().any(Scenario::replaces) && begun.plan.targets.iter().all(nacos2::is_cluster);
-    begun.parts.options.network = network;
-    begun.plan.one_by_one = args.one_by_one;
-    begun.plan.scenarios = scenarios;
-    let told = |done: &Done| begun.say(|| line(done, &begun, &args.words));
-    let (results, ending, done) =
-        scenarios::run(&begun.plan, &begun.parts, &begun.stop, begun.progress.as_ref(), told).await?;
-    for scenario in &begun.plan.scenarios {
+    parts.options.with_mariadb |=
+        scenarios.iter().any(Scenario::replaces) && plan.targets.iter().all(nacos2::is_cluster);
+    parts.options.network = network;
+    plan.one_by_one = args.one_by_one;
+    plan.scenarios = scenarios;
+    let tell = |text: String| {
+        if *output != Output::Json {
+            say!("{text}");
+        }
+    };
+
+    run.progress.plan(steps::of_scenarios(plan));
+    run.record.settle().await;
+    let protocol = parts.options.access.protocol;
+    let done = scenarios::play(plan, parts, run, |done| tell(line(done, plan, protocol, &args.words))).await?;
+    let results = run.report_so_far()?;
+    for scenario in &plan.scenarios {
         if let Some(says) = unseen_bugs(&results.faults, &scenario.name) {
-            begun.say(|| format!("{}: {says}", scenario.name));
+            tell(format!("{}: {says}", scenario.name));
         }
     }
-    let held = done.iter().all(|it| if let Done::Ran(judged) = it { judged.is_acceptable() } else { true });
-    let examination = examination(&begun.plan, &done);
-    examination.unknown.iter().for_each(|it| begun.say(|| format!("No verdict: {it}")));
-    let held = examination.outcome(u64::from(!held)) == Outcome::Pass;
-    begun.end(&results, ending, held)
+    let examination = examination(plan, &done);
+    for reason in &examination.unknown {
+        tell(format!("UNKNOWN: {reason}"));
+    }
+    let failures = done.iter().filter(|done| matches!(done, Done::Ran(judged) if !judged.is_acceptable()));
+    let has_passed = examination.outcome(failures.count() as u64) == Outcome::Pass;
+    measuring.end(&results, has_passed)
 }
 
 /// The runs that were due and have not taken place. One of official nodes alone is due only where it is required.
@@ -202,12 +212,12 @@ fn examination(plan: &Plan, done: &[Done]) -> Examination {
 }
 
 /// The result of a scenario in a few lines. A failure ends with the command that repeats it.
-fn line(done: &Done, begun: &Begun, words: &[String]) -> String {
+fn line(done: &Done, plan: &Plan, protocol: Protocol, words: &[String]) -> String {
     match done {
         Done::Ran(judged) if judged.is_acceptable() => judged.to_string(),
         Done::Ran(judged) => {
             let header = &judged.judgement.header;
-            format!("{judged}\n  repeat it: {}", repeat(&header.scenario, &header.target, begun, words))
+            format!("{judged}\n  repeat it: {}", repeat(&header.scenario, &header.target, plan, protocol, words))
         }
         Done::Skipped { scenario, target, reason, .. } => {
             format!("skipped {scenario} at {target}: {}", reason.lines().next().unwrap_or_default())
@@ -216,13 +226,13 @@ fn line(done: &Done, begun: &Begun, words: &[String]) -> String {
 }
 
 /// The command that runs one scenario of this run at one target. `words` are the positional arguments of the run.
-fn repeat(scenario: &str, target: &str, begun: &Begun, words: &[String]) -> String {
+fn repeat(scenario: &str, target: &str, plan: &Plan, protocol: Protocol, words: &[String]) -> String {
     let mut line = Repeat::of_this_run().without(words).without(&["--all"]).without_option("--protocol");
-    if !begun.plan.scenarios.iter().any(|it| it.name == scenario && it.is_elastic()) {
+    if !plan.scenarios.iter().any(|it| it.name == scenario && it.is_elastic()) {
         line = line.without_option("--duration");
     }
     let file = words.iter().find(|it| Path::new(it).file_stem().is_some_and(|stem| stem == scenario));
     // The default protocol depends on the other targets.
-    let protocol = if begun.parts.options.access.protocol == Protocol::Grpc { "grpc" } else { "v1" };
+    let protocol = if protocol == Protocol::Grpc { "grpc" } else { "v1" };
     line.with(&[file.map_or(scenario, String::as_str), target, "--protocol", protocol])
 }

@@ -7,11 +7,12 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
+use tandem_faults::check::{Finding, Verdict};
+use tandem_faults::scenario::{JudgedRun, Shape, compare_runs};
+use tandem_results::history::{self, Header};
 
-use super::measure;
-use crate::check::{Finding, Verdict};
-use crate::history::{self, Header};
-use crate::scenario::{JudgedRun, Shape, compare_runs};
+use crate::run::pass_if;
+use crate::say;
 
 /// Judge the recorded histories of a run again.
 ///
@@ -42,7 +43,7 @@ pub(super) fn run(args: &JudgeArgs) -> Result<ExitCode> {
         for (file, run) in files.iter().zip(&runs) {
             held &= run.is_acceptable();
             if !args.json {
-                say(run);
+                print_run(run);
             }
             all.push(run.fault(&file.display().to_string()));
         }
@@ -50,7 +51,7 @@ pub(super) fn run(args: &JudgeArgs) -> Result<ExitCode> {
     if args.json {
         println!("{}", serde_json::to_string_pretty(&all)?);
     }
-    Ok(if held { ExitCode::SUCCESS } else { ExitCode::from(measure::NOT_HELD) })
+    Ok(pass_if(held))
 }
 
 /// The further histories of the same run at official clusters, on which the verdicts of the others depend.
@@ -86,7 +87,7 @@ fn histories(of: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// The lines of `tandem fault`, and then every check.
-fn say(run: &JudgedRun) {
+fn print_run(run: &JudgedRun) {
     say!("{run}");
     run.judgement.findings.iter().for_each(say_check);
 }
@@ -116,7 +117,7 @@ fn word(verdict: Verdict) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Event;
+    use tandem_results::history::Event;
 
     #[test]
     fn histories_are_found_and_an_empty_run_is_no_pass() {
@@ -130,6 +131,6 @@ mod tests {
         assert_eq!(histories(dir.path()).unwrap(), std::slice::from_ref(&file));
         assert_eq!(histories(&file).unwrap(), std::slice::from_ref(&file));
         let args = JudgeArgs { of: vec![file], json: false };
-        assert_eq!(run(&args).unwrap(), ExitCode::from(measure::NOT_HELD));
+        assert_eq!(run(&args).unwrap(), ExitCode::FAILURE);
     }
 }

@@ -1,9 +1,8 @@
 //! Flags that run the targets on Kubernetes.
 
 use clap::Args;
-
-use crate::cluster::kubernetes::{BUSYBOX_IMAGE, Kubernetes, NACOS_IMAGE};
-use crate::cluster::spec::Kind;
+use tandem_targets::kubernetes::{BUSYBOX_IMAGE, Kubernetes, NACOS_IMAGE};
+use tandem_targets::spec::Kind;
 
 /// Longest name of a context or an image, in bytes.
 const NAME_BYTES_MAX: usize = 512;
@@ -13,16 +12,16 @@ const NAME_BYTES_MAX: usize = 512;
 #[command(next_help_heading = "Kubernetes")]
 pub(super) struct KubernetesArgs {
     /// Start the targets as pods, each in a new namespace of this kubectl context
-    #[arg(long, value_name = "NAME", value_parser = context, conflicts_with_all = ["nacos_home", "reference"])]
+    #[arg(long, hide_short_help = true, value_name = "NAME", value_parser = context, conflicts_with_all = ["nacos_home", "reference"])]
     kube_context: Option<String>,
     /// Image of tandem nodes
-    #[arg(long, value_name = "IMAGE", value_parser = image, requires = "kube_context")]
+    #[arg(long, hide_short_help = true, value_name = "IMAGE", value_parser = image, requires = "kube_context")]
     tandem_image: Option<String>,
     /// Image of nacos nodes, without a tag: their version gives the tag
-    #[arg(long, value_name = "REPOSITORY", value_parser = repository, requires = "kube_context", default_value = NACOS_IMAGE)]
+    #[arg(long, hide_short_help = true, value_name = "REPOSITORY", value_parser = repository, requires = "kube_context", default_value = NACOS_IMAGE)]
     nacos_image: String,
     /// Image with busybox, which sends signals to the server in each pod
-    #[arg(long, value_name = "IMAGE", value_parser = image, requires = "kube_context", default_value = BUSYBOX_IMAGE)]
+    #[arg(long, hide_short_help = true, value_name = "IMAGE", value_parser = image, requires = "kube_context", default_value = BUSYBOX_IMAGE)]
     busybox_image: String,
 }
 

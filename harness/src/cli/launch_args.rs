@@ -6,49 +6,53 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use tandem_targets::access::{AUTHENTICATION_PROPERTY, AccessOptions};
+use tandem_targets::options::READY_TIMEOUT;
+use tandem_targets::{LaunchOptions, Mode, ReferenceChoice};
 
 use super::time::duration;
-use crate::cluster::access::{AUTHENTICATION_PROPERTY, AccessOptions};
-use crate::cluster::options::READY_TIMEOUT;
-use crate::cluster::{LaunchOptions, Mode, ReferenceChoice, stderr_progress};
 
 /// The help of `--setup`.
 pub(super) const SETUP_HELP: &str = "Give each cluster a database, with some of these choices: jvm-zone=Asia/Shanghai,\
     database-zone=+00:00,server-timezone=none,database=mariadb|mysql,schema=VERSION. These defaults, those of the \
     official image, also hold for mixed clusters without this flag";
 
-/// Flags of every subcommand that launches targets.
+/// The heading of these flags in the help.
+pub(super) const HEADING: &str = "Servers that the harness starts";
+
+/// Flags of every subcommand that launches targets. The hidden ones serve the project's checks.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct LaunchArgs {
-    /// Unpacked official distribution to start `nacos` nodes from
-    #[arg(long, value_name = "DIR")]
-    pub nacos_home: Option<PathBuf>,
-    /// Where real Nacos comes from when no distribution is given
-    #[arg(long, value_enum, default_value_t = Reference::Auto)]
-    pub reference: Reference,
-    /// Mode of a target of one node
-    #[arg(long, value_enum, default_value_t = SingleMode::Standalone)]
-    pub mode: SingleMode,
-    /// Java heap of each node in MiB (512, or 256 for versions that have only the naming module)
-    #[arg(long, value_name = "MIB")]
-    pub heap: Option<u32>,
+#[command(next_help_heading = HEADING)]
+pub struct LaunchArgs {
     /// Line for every node's application.properties; may be repeated
-    #[arg(long = "property", value_name = "KEY=VALUE", value_parser = parse_property)]
-    pub properties: Vec<(String, String)>,
-    /// HTTP ports to choose from
-    #[arg(long, value_name = "LOW-HIGH", value_parser = parse_ports, env = "TANDEM_PORTS")]
-    pub ports: Option<RangeInclusive<u16>>,
-    /// Directory for the nodes' own directories
-    #[arg(long, value_name = "DIR")]
-    pub work_dir: Option<PathBuf>,
+    #[arg(long = "property", value_name = "KEY=VALUE", value_parser = parse_property, hide_short_help = true)]
+    properties: Vec<(String, String)>,
+    /// Java heap of each node in MiB [default: 512]
+    #[arg(long, value_name = "MIB", hide_short_help = true)]
+    heap: Option<u32>,
+    /// Unpacked official distribution to start `nacos` nodes from
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
+    nacos_home: Option<PathBuf>,
     /// Longest wait until a cluster is usable [default: 3m]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub ready_timeout: Option<Duration>,
+    #[arg(long, value_name = "TIME", value_parser = duration, hide_short_help = true)]
+    ready_timeout: Option<Duration>,
+    /// Where real Nacos comes from when no distribution is given
+    #[arg(long, value_enum, default_value_t = Reference::Auto, hide = true)]
+    reference: Reference,
+    /// Mode of a target of one node
+    #[arg(long, value_enum, default_value_t = SingleMode::Standalone, hide = true)]
+    mode: SingleMode,
+    /// HTTP ports to choose from
+    #[arg(long, value_name = "LOW-HIGH", value_parser = parse_ports, env = "TANDEM_PORTS", hide = true)]
+    ports: Option<RangeInclusive<u16>>,
+    /// Directory for the nodes' own directories, in place of TMPDIR
+    #[arg(long, value_name = "DIR", hide = true)]
+    work_dir: Option<PathBuf>,
 }
 
 /// Where real Nacos comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Reference {
+enum Reference {
     /// Docker when an engine answers, else Maven
     Auto,
     /// The official image
@@ -59,7 +63,7 @@ pub(crate) enum Reference {
 
 /// Mode of a target of one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum SingleMode {
+enum SingleMode {
     /// Without peers
     Standalone,
     /// A cluster of one
@@ -77,7 +81,7 @@ impl LaunchArgs {
     }
 
     /// The options these flags stand for, with progress on standard error.
-    pub(crate) fn options(&self) -> LaunchOptions {
+    pub fn options(&self) -> LaunchOptions {
         LaunchOptions {
             work_dir: self.work_dir.clone(),
             single_mode: match self.mode {
@@ -92,7 +96,7 @@ impl LaunchArgs {
                 Reference::Maven => ReferenceChoice::Maven,
             },
             properties: self.properties.iter().cloned().collect::<BTreeMap<_, _>>(),
-            progress: stderr_progress(),
+            progress: crate::run::progress::on_stderr(),
             ready_timeout: self.ready_timeout.unwrap_or(READY_TIMEOUT),
             ports: self.ports.clone(),
             ..LaunchOptions::default()

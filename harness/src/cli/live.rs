@@ -10,14 +10,13 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use indicatif::{ProgressBar, ProgressStyle};
+use tandem_bench::visibility::{Wanted, seen_everywhere};
+use tandem_client::{Instance, NacosClient};
+use tandem_report::format;
+use tandem_targets::inventory::Inventory;
+use tandem_targets::{Cluster, Node, NodeKind};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-
-use crate::client::{Instance, NacosClient};
-use crate::cluster::inventory::Inventory;
-use crate::cluster::{Cluster, Node, NodeKind};
-use crate::experiment::visibility::{Wanted, seen_everywhere};
-use crate::report::format;
 
 /// Between two looks.
 const LOOK_PERIOD: Duration = Duration::from_secs(2);

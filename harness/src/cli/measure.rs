@@ -3,84 +3,73 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use jiff::Timestamp;
-use tokio_util::sync::CancellationToken;
+use tandem_bench::NEEDS_V1;
+use tandem_bench::profile::Profile;
+use tandem_client::Protocol;
+use tandem_faults::scenario::Scenario;
+use tandem_report as report;
+use tandem_results::{Outcome, Results, Skipped};
+use tandem_targets::reference::DEFAULT_VERSION;
+use tandem_targets::setup::Setup;
+use tandem_targets::spec::Kind;
+use tandem_targets::{KEEP, LaunchOptions, TargetSpec, check_versions, nacos2, remote};
 
+use super::LaunchArgs;
 use super::access_args::{AccessArgs, ProtocolName};
 use super::kubernetes_args::KubernetesArgs;
-use super::launch_args::SETUP_HELP;
-use super::{COULD_NOT_RUN, LaunchArgs};
-use crate::client::Protocol;
-use crate::client::text::visible;
-use crate::cluster::reference::DEFAULT_VERSION;
-use crate::cluster::setup::Setup;
-use crate::cluster::spec::Kind;
-use crate::cluster::{LaunchOptions, Progress, TargetSpec, check_versions, interrupted, nacos2, remote};
+use super::launch_args::{HEADING, SETUP_HELP};
 use crate::compare::expect::{Expectations, Judged};
-use crate::compare::profile::Profile;
-use crate::compare::{self, Ending, Parts, Plan};
-use crate::compat;
+use crate::compare::{self, Parts, Plan};
 use crate::doctor::is_reference_required;
-use crate::experiment::{KEEP, NEEDS_V1};
-use crate::report;
-use crate::results::{Results, Skipped};
-use crate::scenario::Scenario;
+use crate::run::{Beginning, Run, exit_code, pass_if};
+use crate::{compat, say};
 
-/// Exit code of a run that did not show what it must.
-pub(super) const NOT_HELD: u8 = 1;
+/// The targets of a command line that names none.
+pub(super) const DEFAULT_TARGETS: [&str; 3] = ["3xtandem", "3xnacos", "2xnacos+tandem"];
 
 /// Flags of every command that measures targets.
 #[derive(Debug, Args)]
 pub(super) struct MeasureArgs {
-    /// Clusters to measure. For example 3xtandem, 3xnacos@1.4.1, 2xnacos+tandem, http://host1:8848,http://host2:8848
-    #[arg(value_name = "TARGET", default_values_t = default_targets(), value_parser = TargetSpec::of_user)]
+    /// Clusters to measure, such as 3xnacos@1.4.1 or prod=host1:8848,host2:8848
+    #[arg(value_name = "TARGET", default_values = DEFAULT_TARGETS, value_parser = TargetSpec::of_user)]
     pub(super) targets: Vec<TargetSpec>,
     #[command(flatten)]
     pub(super) run: RunArgs,
 }
 
-impl MeasureArgs {
-    /// Refuses every protocol but HTTP v1, for the benchmark of this name.
-    pub(super) fn only_v1(&self, bench: &str) -> Result<()> {
-        ensure!(matches!(self.run.protocol, None | Some(ProtocolName::V1)), "bench {bench} cannot run: {NEEDS_V1}");
-        Ok(())
-    }
-}
-
 /// Flags of every command that writes results.
 #[derive(Debug, Args)]
 pub(super) struct RunArgs {
-    /// Seed of every random choice
-    #[arg(long, default_value_t = 1)]
-    pub(super) seed: u64,
-    /// Folder for the results [default: tandem-results/ID]
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-    /// Folder with cases, recordings and scenarios [default: compat, or the copy in this program]
-    #[arg(long, value_name = "DIR")]
-    pub(super) compat: Option<PathBuf>,
-    /// File with expectations; exits with 1 when one does not hold or was not measured
-    #[arg(long, value_name = "FILE")]
-    pub(super) expect: Option<PathBuf>,
-    /// Print results.json on standard output
-    #[arg(long)]
-    json: bool,
-    /// Protocol of the clients [default: grpc where every target serves it, else v1]
-    #[arg(long, value_enum)]
+    /// Protocol of the clients: grpc, v1, v2 or v3 [default: grpc where every target serves it, else v1]
+    #[arg(long, value_enum, hide_possible_values = true)]
     pub(super) protocol: Option<ProtocolName>,
     /// Start the servers with authentication; the user is nacos, with the password nacos
     #[arg(long)]
     auth: bool,
-    #[arg(long, value_name = "CHOICES", help = SETUP_HELP)]
+    /// Folder for the results [default: tandem-results/ID]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Seed of every random choice
+    #[arg(long, default_value_t = 1, hide_short_help = true)]
+    pub(super) seed: u64,
+    /// File with expectations; exits with 1 when one fails or was not measured
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    expect: Option<PathBuf>,
+    /// Print results.json on standard output
+    #[arg(long, hide_short_help = true)]
+    json: bool,
+    /// Folder with cases, recordings and scenarios [default: compat, or the copy in this program]
+    #[arg(long, value_name = "DIR", hide = true)]
+    pub(super) compat: Option<PathBuf>,
+    #[arg(long, value_name = "CHOICES", help = SETUP_HELP, help_heading = HEADING, hide_short_help = true)]
     setup: Option<Setup>,
     #[command(flatten)]
-    pub(super) launch: LaunchArgs,
+    launch: LaunchArgs,
     #[command(flatten)]
-    pub(super) access: AccessArgs,
+    access: AccessArgs,
     #[command(flatten)]
     pub(super) kubernetes: KubernetesArgs,
 }
@@ -90,49 +79,36 @@ impl RunArgs {
     pub(super) fn launch_options(&self) -> LaunchOptions {
         LaunchOptions { kubernetes: self.kubernetes.options(), ..self.launch.options() }
     }
-}
 
-/// Number of samples of a latency.
-#[derive(Debug, Clone, Copy, Args)]
-pub(super) struct Samples {
-    /// Changes to measure at each target
-    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    samples: u32,
-    /// Rounds that the samples are spread over; a ratio needs three
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    rounds: u32,
-}
-
-impl Samples {
-    pub(super) fn per_round(self) -> usize {
-        self.samples.div_ceil(self.rounds) as usize
+    /// Finds what would end a run halfway: an unknown version, or a running cluster that does not answer. Lowers the
+    /// rate if somebody uses a target.
+    pub(super) async fn look_at(&mut self, targets: &[TargetSpec]) -> Result<()> {
+        for target in targets {
+            check_versions(target, &self.launch_options()).await?;
+        }
+        self.access.spare_users(targets).await
     }
 
-    pub(super) fn rounds(self) -> usize {
-        self.rounds as usize
+    fn options_for(&self, targets: &[TargetSpec]) -> Result<LaunchOptions> {
+        let starts_some = targets.iter().any(|target| target.urls().is_none());
+        ensure!(
+            !self.auth || starts_some,
+            "--auth is for servers that the harness starts; --user is for a running cluster"
+        );
+        let mut options = self.launch.options_with(self.auth, self.access.options(targets)?);
+        options.kubernetes = self.kubernetes.options();
+        if let Some(setup) = &self.setup {
+            options.set_up(setup)?;
+        }
+        options.stand_in_beside(targets);
+        // Beside a mixed cluster, official ones get a database too, so that all have the same storage.
+        options.with_mariadb = targets.iter().all(nacos2::is_cluster) && !targets.iter().all(TargetSpec::is_all_nacos);
+        Ok(options)
     }
-}
-
-/// The targets of a command line that names none.
-pub(super) fn default_targets() -> Vec<TargetSpec> {
-    ["3xtandem", "3xnacos", "2xnacos+tandem"].iter().filter_map(|it| TargetSpec::of_user(it).ok()).collect()
-}
-
-/// A command that measures, ready to run.
-pub(super) struct Begun {
-    pub(super) plan: Plan,
-    pub(super) parts: Parts,
-    /// Cancelled when the user wants to stop.
-    pub(super) stop: CancellationToken,
-    pub(super) progress: Arc<dyn Progress>,
-    pub(super) output: Output,
-    /// The version of Nacos for the API cases.
-    pub(super) version: &'static str,
-    expectations: Option<Expectations>,
 }
 
 /// What a run prints at its end.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Output {
     /// The headline figures.
     Brief,
@@ -142,68 +118,69 @@ pub(super) enum Output {
     Json,
 }
 
-/// Reads the files that the flags name, and begins to listen for signals.
-pub(super) fn begin(targets: Vec<TargetSpec>, args: RunArgs, profile: Profile) -> Result<Begun> {
-    // Read first: a file that cannot be read must not cost a run.
-    let expectations = args.expect.as_deref().map(Expectations::load).transpose()?;
-    let compat = compat::folder(args.compat.as_deref())?;
-    let scenarios = match profile.scenarios {
-        [] => Vec::new(),
-        names => Scenario::named(&Scenario::all(&compat.join("cases/faults"))?, names)?,
-    };
-    let stop = CancellationToken::new();
-    let has_own = targets.iter().any(|it| it.urls().is_none());
-    ensure!(!args.auth || has_own, "--auth is for servers that the harness starts; --user is for a running cluster");
-    let mut options = args.launch.options_with(args.auth, args.access.options(&targets)?);
-    options.kubernetes = args.kubernetes.options();
-    args.setup.iter().try_for_each(|it| options.set_up(it))?;
-    options.stand_in_beside(&targets);
-    // Beside a mixed cluster, official ones get a database too, so that all have the same storage.
-    options.with_mariadb = targets.iter().all(nacos2::is_cluster) && !targets.iter().all(TargetSpec::is_all_nacos);
-    let progress = options.progress.clone();
-    let (told, cancel) = (progress.clone(), stop.clone());
-    tokio::spawn(async move {
-        let signal = interrupted().await;
-        told.line(&format!("{signal}: finishing what is under way and giving everything back"));
-        cancel.cancel();
-    });
-    let id = run_id(&profile.name);
-    let out = args.out.unwrap_or_else(|| PathBuf::from("tandem-results").join(&id));
-    options.keep_logs = Some(out.join("logs").join("failed-launch"));
-    let require_all = is_reference_required();
-    let plan = Plan { id, targets, out, profile, scenarios, seed: args.seed, require_all, one_by_one: false };
-    let parts = Parts { options, compat };
-    let output = if args.json { Output::Json } else { Output::Full };
-    Ok(Begun { plan, parts, stop, progress, output, version: DEFAULT_VERSION, expectations })
+/// A command that measures, ready to run.
+pub(super) struct Measuring {
+    pub(super) plan: Plan,
+    pub(super) parts: Parts,
+    pub(super) run: Run,
+    pub(super) output: Output,
+    expectations: Option<Expectations>,
 }
 
-/// Measures the targets as the profile says. `held` is the command's own verdict on the results.
-pub(super) async fn run(args: MeasureArgs, profile: Profile, held: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
-    prepare(args, profile).await?.run(held).await
-}
-
-/// Checks the targets, and plans the run of a profile.
-pub(super) async fn prepare(mut args: MeasureArgs, profile: Profile) -> Result<Begun> {
-    for target in &args.targets {
-        // Checked first: an unknown version must not end the run halfway.
-        check_versions(target, &args.run.launch_options()).await?;
+impl Measuring {
+    /// Looks at the targets, and plans the benchmarks of a profile.
+    pub(super) async fn of_profile(mut args: MeasureArgs, profile: Profile) -> Result<Self> {
+        let asked = args.run.protocol;
+        let of_v1 = profile.experiments.iter().find(|planned| planned.experiment.needs_v1());
+        if let Some(planned) = of_v1 {
+            ensure!(matches!(asked, None | Some(ProtocolName::V1)), "{} cannot run: {NEEDS_V1}", planned.name());
+        }
+        let asked = of_v1.map(|_| ProtocolName::V1).or(asked);
+        args.run.look_at(&args.targets).await?;
+        let mut measuring = Self::begin(args.targets, &args.run, profile)?;
+        let options = &mut measuring.parts.options;
+        options.keep_instances = (!measuring.plan.profile.needs_expiry()).then_some(KEEP);
+        options.access.is_guest = true;
+        measuring.choose_protocol(asked).await?;
+        Ok(measuring)
     }
-    args.run.access.spare_users(&args.targets).await?;
-    let asked = args.run.protocol;
-    let mut begun = begin(args.targets, args.run, profile)?;
-    begun.parts.options.keep_instances = (!begun.plan.profile.needs_expiry()).then_some(KEEP);
-    begun.parts.options.access.is_guest = true;
-    let needs_v1 = begun.plan.profile.uniform.iter().any(|it| it.experiment.needs_v1());
-    begun.choose_protocol(asked, !needs_v1).await?;
-    Ok(begun)
-}
 
-impl Begun {
-    /// Sets the protocol that the user asked for. Without one, it is gRPC if `prefers_grpc` and every target serves it:
-    /// all targets of a run get the same requests.
-    pub(super) async fn choose_protocol(&mut self, asked: Option<ProtocolName>, prefers_grpc: bool) -> Result<()> {
-        let mut protocol = asked.map_or(if prefers_grpc { Protocol::Grpc } else { Protocol::V1 }, Protocol::from);
-        for target in self.plan.targets.iter().filter(|it| it.protocol.is_none()) {
+    /// Reads the files that the flags name, and begins the run.
+    pub(super) fn begin(targets: Vec<TargetSpec>, args: &RunArgs, profile: Profile) -> Result<Self> {
+        let expectations = args.expect.as_deref().map(Expectations::load).transpose()?;
+        let compat = compat::folder(args.compat.as_deref())?;
+        let scenarios = match profile.scenarios {
+            [] => Vec::new(),
+            names => Scenario::named(&Scenario::all(&compat.join("cases/faults"))?, names)?,
+        };
+        let mut options = args.options_for(&targets)?;
+        let beginning = Beginning {
+            name: &profile.name,
+            seed: args.seed,
+            targets: &targets,
+            out: args.out.as_deref(),
+            is_private: false,
+        };
+        let run = Run::begin(&beginning, &options.progress)?;
+        options.keep_logs = Some(run.folder.join("logs/failed-launch"));
+        let plan = Plan {
+            targets,
+            profile,
+            scenarios,
+            one_by_one: false,
+            version: DEFAULT_VERSION,
+            seed: args.seed,
+            require_all: is_reference_required(),
+        };
+        let output = if args.json { Output::Json } else { Output::Full };
+        Ok(Self { plan, parts: Parts { options, compat }, run, output, expectations })
+    }
+
+    /// Sets the protocol that the user asked for. Without one, it is gRPC if every target serves it: all targets of a run get
+    /// the same requests.
+    pub(super) async fn choose_protocol(&mut self, asked: Option<ProtocolName>) -> Result<()> {
+        let mut protocol = asked.map_or(Protocol::Grpc, Protocol::from);
+        for target in self.plan.targets.iter().filter(|target| target.protocol.is_none()) {
             if protocol != Protocol::Grpc || remote::serves_grpc(target, &self.parts.options).await {
                 continue;
             }
@@ -217,87 +194,72 @@ impl Begun {
         Ok(())
     }
 
-    /// Runs the plan, and prints the results. `held` is the command's own verdict on them.
-    pub(super) async fn run(self, held: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
-        // Builds and downloads do not count against the time budget of the run.
-        let reference = self.plan.profile.conformance.map(|_| self.version);
-        tokio::select! {
-            () = self.parts.obtain(&self.plan.targets, reference) => {}
-            () = self.stop.cancelled() => {}
-        }
-        let (results, ending) =
-            compare::run(self.version, &self.plan, &self.parts, &self.stop, self.progress.as_ref()).await?;
-        let held = held(&results);
-        self.end(&results, ending, held)
-    }
-
-    /// Prints a text, unless standard output is for JSON.
-    pub(super) fn say(&self, text: impl FnOnce() -> String) {
-        if !matches!(self.output, Output::Json) {
-            say!("{}", text());
-        }
+    /// Runs the plan, and prints the results. `has_passed` is the command's own verdict on them.
+    pub(super) async fn measure(&mut self, has_passed: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
+        let outcome = compare::run(&self.plan, &self.parts, &mut self.run).await;
+        let results = self.run.report_so_far()?;
+        outcome?;
+        self.end(&results, has_passed(&results))
     }
 
     /// Whether the run has a result of anything that was planned. Start-up and memory are measured in passing.
     fn has_measured(&self, results: &Results) -> bool {
-        let Profile { uniform, mixed, .. } = &self.plan.profile;
         // An experiment may have figures besides the main one, whose names begin like its own.
-        let is_planned = |name: &str| uniform.iter().chain(mixed).any(|it| name.starts_with(it.name()));
+        let is_planned =
+            |name: &str| self.plan.profile.experiments.iter().any(|planned| name.starts_with(planned.name()));
         let has_verdict = results.conformance.is_some() || !results.faults.is_empty();
-        has_verdict || results.measurements.iter().any(|it| is_planned(&it.experiment))
+        has_verdict || results.measurements.iter().any(|row| is_planned(&row.experiment))
     }
 
-    /// Prints the results. `held` is the command's own verdict; the expectations are judged as well.
-    pub(super) fn end(self, results: &Results, ending: Ending, held: bool) -> Result<ExitCode> {
-        self.progress.clear();
+    /// Prints the results. `has_passed` is the command's own verdict; the expectations are judged as well.
+    pub(super) fn end(&self, results: &Results, has_passed: bool) -> Result<ExitCode> {
         match self.output {
             Output::Json => println!("{}", serde_json::to_string_pretty(results)?),
-            Output::Brief => println!("\n{}", report::brief(results, &self.plan.out)),
-            Output::Full => println!("{}\nresults and report: {}", summary(results), self.plan.out.display()),
+            Output::Brief => println!("\n{}", report::brief(results, &self.run.folder)),
+            Output::Full => say!("{}\n{}", summary(results), self.run.place()),
         }
-        if ending == Ending::Interrupted || !self.has_measured(results) {
-            return Ok(ExitCode::from(COULD_NOT_RUN));
+        if self.run.stop.is_cancelled() || !self.has_measured(results) {
+            return Ok(exit_code(Outcome::Error));
         }
-        let judged = self.expectations.map(|it| it.judge(results)).unwrap_or_default();
-        judged.iter().for_each(|it| eprintln!("{}", sentence(it)));
-        // An expectation without a verdict has not held: a gate that passes because nothing was measured is useless.
-        let expected = judged.iter().all(|it| it.held == Some(true));
-        let held = held && !results.skipped.iter().any(Skipped::is_failure);
+        let expectations = self.expectations.as_ref().map(|all| all.judge(results)).unwrap_or_default();
+        for expectation in &expectations {
+            eprintln!("{}", sentence(expectation));
+        }
+        // A gate that passes because nothing was measured is useless.
+        let is_as_expected = expectations.iter().all(|expectation| expectation.held == Some(true));
+        let has_passed = has_passed && !results.skipped.iter().any(Skipped::is_failure);
         // In a run of scenarios alone, each failed one has already said how to repeat it.
-        if !expected || !held && !self.plan.profile.uniform.is_empty() {
+        if !is_as_expected || !has_passed && !self.plan.profile.experiments.is_empty() {
             eprintln!("repeat it: {}", results.run.command);
         }
-        Ok(if held && expected { ExitCode::SUCCESS } else { ExitCode::from(NOT_HELD) })
+        Ok(pass_if(has_passed && is_as_expected))
     }
 }
 
 fn sentence(judged: &Judged) -> String {
     let verdict = match judged.held {
-        Some(true) => "held",
-        Some(false) => "NOT HELD",
+        Some(true) => "pass",
+        Some(false) => "FAIL",
         None => "UNKNOWN",
     };
     let absent = if judged.missing.is_empty() { "not in this run" } else { &judged.missing };
-    let value = judged.value.map_or_else(|| absent.to_owned(), |it| format!("{it:.4}"));
-    let cases: String = judged.unexplained.iter().map(|it| format!("\n  {it}")).collect();
+    let value = judged.value.map_or_else(|| absent.to_owned(), |value| format!("{value:.4}"));
+    let cases: String = judged.unexplained.iter().map(|case| format!("\n  {case}")).collect();
     format!("{verdict}: {} ({value}; {}){cases}", judged.what, judged.bound)
-}
-
-/// Unique name of a run that begins now.
-pub(super) fn run_id(profile: &str) -> String {
-    format!("{}-{profile}", Timestamp::now().strftime("%Y%m%d-%H%M%S"))
 }
 
 /// The summary with its figures, and what was not measured.
 fn summary(results: &Results) -> String {
     let mut lines = vec![report::summary(results), String::new()];
     let mut left_out: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    let (failed, skipped): (Vec<_>, Vec<_>) = results.skipped.iter().partition(|it| it.is_failure());
-    lines.extend(failed.iter().map(|it| format!("Failed: {}: {}", it.what, it.reason)));
-    for it in skipped {
-        left_out.entry(&it.reason).or_default().push(&it.what);
+    for skipped in &results.skipped {
+        if skipped.is_failure() {
+            lines.push(format!("FAIL: {}: {}", skipped.what, skipped.reason));
+        } else {
+            left_out.entry(&skipped.reason).or_default().push(&skipped.what);
+        }
     }
     lines.extend(left_out.iter().map(|(reason, what)| format!("not measured, {reason}: {}", what.join(", "))));
     lines.push(format!("it took {:.0} s", results.run.duration_s));
-    visible(&lines.join("\n"))
+    lines.join("\n")
 }

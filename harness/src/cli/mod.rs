@@ -1,15 +1,10 @@
 //! Every subcommand and flag. Each subcommand has one function in a file of its own.
 
-/// Prints a line that may hold the text of a server or a file.
-macro_rules! say {
-    ($($argument:tt)*) => { println!("{}", $crate::client::text::visible(&format!($($argument)*))) };
-}
-
 mod access_args;
 mod bench;
 mod clean;
 mod compare;
-mod conform;
+pub mod conform;
 mod doctor;
 mod fault;
 mod judge;
@@ -17,12 +12,10 @@ mod kubernetes_args;
 mod launch_args;
 mod live;
 mod measure;
-mod random;
-mod record;
 mod rehearse;
 mod repeat;
 mod report;
-mod time;
+pub mod time;
 mod up;
 mod verify;
 
@@ -30,35 +23,36 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use tandem_bench::load::workers;
 use tandem_cli::Parsed;
+use tandem_results::Outcome;
+use tandem_targets::kubernetes::WORKER_SUBCOMMAND;
+use tandem_targets::{guard, network, secrets};
+use tandem_text::visible;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
-use crate::client::text::visible;
-use crate::cluster::guard;
-use crate::cluster::kubernetes::WORKER_SUBCOMMAND;
-use crate::cluster::network;
-use crate::cluster::secrets;
-use crate::experiment::load::workers;
+pub use self::launch_args::LaunchArgs;
+use crate::run::exit_code;
 
-pub(crate) use launch_args::LaunchArgs;
-
-/// Exit code for a run that could not take place.
-const COULD_NOT_RUN: u8 = 2;
+/// Prints a line that may hold the text of a server or a file.
+#[macro_export]
+macro_rules! say {
+    ($($argument:tt)*) => { println!("{}", $crate::client::text::visible(&format!($($argument)*))) };
+}
 
 const EXAMPLES: &str = "\
 Examples:
-  tandem compare                          Tandem beside Nacos 2.3.2, with a report
-  tandem verify URL,URL,URL --user me     do the nodes of my cluster serve the same?
-  tandem bench latency 3xtandem 3xnacos   one measurement
-  tandem bench push URL --user me         a running cluster; the password is in NACOS_PASSWORD
-  tandem conform http://127.0.0.1:8848    API compatibility of a running server
-  tandem fault kill-and-restart 3xtandem  a fault under load
+  tandem compare                            Tandem beside Nacos 2.3.2, with a report
+  tandem verify HOST:8848 --user me         do the nodes of my cluster serve the same?
+  tandem bench latency prod=URL,URL --push  one measurement; the report calls it prod
+  tandem conform http://127.0.0.1:8848      API compatibility of a running server
+  tandem fault kill-and-restart 3xtandem    a fault under load
 
 Targets: [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into
 one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],... nacos alone is 2.3.2.
 
-Exit codes: 0 passed, 1 a check failed, 2 could not run.";
+Exit codes: 0 pass, 1 fail, 2 unknown or could not run.";
 
 /// Drives the same load, faults and API requests at Tandem and at real Nacos, and reports how they differ.
 #[derive(Debug, Parser)]
@@ -70,30 +64,28 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Compare Tandem with real Nacos, or any targets with each other, and write a report
+    Compare(compare::CompareArgs),
     /// Compare what every node of a running cluster serves; it only reads
     Verify(verify::VerifyArgs),
     /// Find out whether Tandem can replace your nodes, at a copy of your settings and database
     Rehearse(rehearse::RehearseArgs),
-    /// Start a cluster and keep it until Ctrl-C, printing its addresses
-    Up(up::Up),
-    /// Compare Tandem with Nacos 2.3.2, or any targets with each other, and write a report
-    Compare(compare::CompareArgs),
-    /// Measure one thing alone: latency, push, burst, load, calls, capacity, scaling, persistent, config or fleet
+    /// Measure one thing: latency, config, load, fleet, capacity or scaling
     #[command(subcommand)]
     Bench(bench::Bench),
-    /// Compare every recorded API request with real Nacos, byte for byte
-    Conform(conform::Conform),
+    /// Compare the responses of a server with those of real Nacos
+    Conform(conform::ConformArgs),
     /// Break clusters the same way under load, and check what each of them guarantees
     Fault(fault::FaultArgs),
-    /// Remove what a killed run left at a running cluster
-    Clean(clean::CleanArgs),
     /// Judge the recorded histories of a run again
     Judge(judge::JudgeArgs),
-    /// Render a recorded run again; with a baseline, list what changed
+    /// Render a recorded run again, compare it with another one, or publish it
     Report(report::Args),
-    /// Record the responses of a real server to every case
-    Record(record::RecordArgs),
-    /// Show what this machine has for each part of the harness, and test the harness itself
+    /// Start a cluster and keep it until Ctrl-C
+    Up(up::Up),
+    /// Remove what a killed run left at a running cluster
+    Clean(clean::CleanArgs),
+    /// Show what this machine has for each part of the harness
     Doctor(doctor::DoctorArgs),
     /// Give everything back when the harness is killed.
     #[command(name = guard::SUBCOMMAND, hide = true)]
@@ -116,26 +108,41 @@ impl Command {
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    end_with_the_reader();
-    let (words, users) = secrets::take_out(std::env::args_os());
-    access_args::URL_USERS.get_or_init(|| users);
-    let cli: Cli = tandem_cli::parse_or_exit(words);
+    let cli: Cli = parse_or_exit();
     if matches!(cli.command, Command::Guard) {
-        return exit_code(guard::watch().map(|()| ExitCode::SUCCESS));
+        return told(guard::watch().map(|()| ExitCode::SUCCESS));
     }
-    log_to_terminal();
     if cli.command.may_need_namespaces() {
         // Before the first thread.
         network::enter_user_namespace();
     }
+    execute(run(cli.command))
+}
+
+/// Reads the command line of this process. The users in its URLs are kept apart, so that no message repeats a password.
+pub fn parse_or_exit<P: Parser>() -> P {
+    end_with_the_reader();
+    let (words, users) = secrets::take_out(std::env::args_os());
+    access_args::URL_USERS.get_or_init(|| users);
+    tandem_cli::parse_or_exit(words)
+}
+
+/// Whether a URL on the command line of this process has named a user.
+pub fn has_user_in_url() -> bool {
+    access_args::URL_USERS.get().is_some_and(|users| !users.is_empty())
+}
+
+/// Runs a command to its end, and prints its error.
+pub fn execute(command: impl Future<Output = anyhow::Result<ExitCode>>) -> ExitCode {
+    log_to_terminal();
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return exit_code(Err(error.into())),
+        Err(error) => return told(Err(error.into())),
     };
-    let result = runtime.block_on(run(cli.command));
+    let result = runtime.block_on(command);
     // A fetch or build that was interrupted must not hold up the end; the guard gives back what it leaves.
     runtime.shutdown_background();
-    exit_code(result)
+    told(result)
 }
 
 /// Checks a command line with its targets and scenarios, and runs nothing. It begins with the name of the program.
@@ -180,17 +187,16 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Clean(args) => clean::run(args).await,
         Command::Judge(args) => judge::run(&args),
         Command::Report(args) => report::run(&args),
-        Command::Record(args) => record::run(args).await,
         Command::Doctor(args) => doctor::run(args).await,
         Command::Guard => Ok(ExitCode::SUCCESS),
         Command::Worker => workers::serve().await.map(|()| ExitCode::SUCCESS),
     }
 }
 
-fn exit_code(result: anyhow::Result<ExitCode>) -> ExitCode {
+fn told(result: anyhow::Result<ExitCode>) -> ExitCode {
     result.unwrap_or_else(|error| {
         eprintln!("tandem: {}", visible(&format!("{error:#}")));
-        ExitCode::from(COULD_NOT_RUN)
+        exit_code(Outcome::Error)
     })
 }
 
@@ -223,6 +229,17 @@ mod tests {
             "invalid value 'qiuck' for '--profile <profile>' [possible values: quick, full]; did you mean 'quick'?"
         );
         assert_eq!(told(&["x"]), "the following required arguments were not provided: <dir>");
+    }
+
+    #[test]
+    fn the_short_help_of_every_command_fits_one_screen() {
+        let mut commands = vec![Cli::command().term_width(120)];
+        commands[0].build();
+        while let Some(mut command) = commands.pop() {
+            let help = command.render_help().to_string();
+            assert!(help.lines().count() <= 32, "{help}");
+            commands.extend(command.get_subcommands().map(|it| it.clone().term_width(120)));
+        }
     }
 
     #[test]

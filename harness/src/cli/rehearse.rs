@@ -1,34 +1,38 @@
 //! `tandem rehearse`: the replacement of all nodes, at a copy of an operator's settings and data.
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
-use tokio_util::sync::CancellationToken;
-
-use super::launch_args::SETUP_HELP;
-use super::measure::{NOT_HELD, run_id};
-use super::{COULD_NOT_RUN, LaunchArgs};
-use crate::check::Verdict;
-use crate::client::Protocol;
-use crate::cluster::nemesis::Clocks;
-use crate::cluster::setup::Setup;
-use crate::cluster::{
-    LaunchOptions, Network, TargetSpec, check_versions, interrupted, launch, nacos2, network, server_program,
+use tandem_client::Protocol;
+use tandem_faults::check::Verdict;
+use tandem_faults::scenario::{Context, JudgedRun, Scenario, Setting, Settings, Stated};
+use tandem_results::Outcome;
+use tandem_results::history::Event;
+use tandem_targets::nemesis::Clocks;
+use tandem_targets::setup::Setup;
+use tandem_targets::{
+    LaunchOptions, Network, Step, TargetSpec, check_versions, launch, nacos2, network, server_program,
 };
-use crate::compare::record::Record;
+
+use super::LaunchArgs;
+use super::launch_args::{HEADING, SETUP_HELP};
 use crate::compare::rehearsal;
 use crate::compare::scenarios::Done;
 use crate::compat;
-use crate::history::Event;
-use crate::scenario::{Context, JudgedRun, Scenario, Setting, Settings, Stated};
+use crate::run::stop::unless_stopped;
+use crate::run::{Beginning, Run, exit_code};
+use crate::say;
 
 const NAME: &str = "rehearse";
 const SCENARIO: &str = "cases/faults/there-and-back.toml";
 const SEED: u64 = 1;
+
+/// The usual lengths of the two steps.
+const START: Duration = Duration::from_secs(90);
+const REPLACEMENT: Duration = Duration::from_secs(600);
 
 const ISOLATION: &str = "The nodes run in a network of their own, without a way out. Three members and a new database take the \
     place of yours; LDAP is off, and no health check reaches another host.";
@@ -49,7 +53,7 @@ pub(super) struct RehearseArgs {
     /// A dump of the database by mysqldump or Navicat, also with gzip [default: the empty official tables]
     #[arg(long, value_name = "FILE")]
     dump: Option<PathBuf>,
-    #[arg(long, value_name = "CHOICES", help = SETUP_HELP)]
+    #[arg(long, value_name = "CHOICES", help = SETUP_HELP, help_heading = HEADING, hide_short_help = true)]
     setup: Option<Setup>,
     /// Give a verdict on a cluster with LDAP or TLS, although the copy has neither
     #[arg(long)]
@@ -92,14 +96,11 @@ impl RehearseArgs {
 
 pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     let target: TargetSpec = format!("3xnacos@{}", args.nacos).parse()?;
-    ensure!(
-        nacos2::is_cluster(&target),
-        "this command is for Nacos 2.x and 3.x; for 1.4, see docs/operate-a-cluster.md"
-    );
+    ensure!(nacos2::is_cluster(&target), "this command is for Nacos 2.x and 3.x; for 1.4, see docs/move-from-nacos.md");
     let (mut settings, refusal) = tokio::task::block_in_place(|| args.settings())?;
     if let Some(refusal) = refusal {
         say!("{refusal}\n\nFAIL: no Tandem node starts with these settings.");
-        return Ok(ExitCode::from(NOT_HELD));
+        return Ok(exit_code(Outcome::Fail));
     }
     ensure!(
         settings.decisive.is_empty() || args.without_ldap_and_tls,
@@ -116,46 +117,39 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     if !left_out.is_empty() {
         say!("These settings are left out, and not judged: {}", left_out.join(", "));
     }
-    let id = run_id(NAME);
-    let out = args.out.unwrap_or_else(|| PathBuf::from("tandem-results").join(&id));
-    // The logs may quote the operator's data.
-    let created = DirBuilder::new().recursive(true).mode(0o700).create(&out);
-    created.with_context(|| format!("cannot create {}", out.display()))?;
-    network::inside(move |side| {
+    network::inside(move |side| async move {
+        // The logs may quote the operator's data.
+        let beginning = Beginning { name: NAME, seed: SEED, targets: &[], out: args.out.as_deref(), is_private: true };
+        let run = Run::begin(&beginning, &options.progress)?;
         let network = Network::Own { side, seed: SEED, clocks: Clocks::Real };
-        rehearse(
-            target,
-            LaunchOptions { network, keep_logs: Some(out.join("logs")), ..options },
-            scenario,
-            first_changes,
-            (id, out),
-        )
+        let options = LaunchOptions { network, keep_logs: Some(run.folder.join("logs")), ..options };
+        rehearse(run, &target, &options, &scenario, first_changes).await
     })
     .await
 }
 
 async fn rehearse(
-    target: TargetSpec,
-    options: LaunchOptions,
-    scenario: Scenario,
+    mut run: Run,
+    target: &TargetSpec,
+    options: &LaunchOptions,
+    scenario: &Scenario,
     first_changes: Vec<String>,
-    (id, out): (String, PathBuf),
 ) -> Result<ExitCode> {
-    let (stop, progress, mut record) =
-        (CancellationToken::new(), options.progress.as_ref(), Record::begin(&id, NAME, SEED));
-    let cancel = stop.clone();
-    tokio::spawn(async move {
-        interrupted().await;
-        cancel.cancel();
-    });
-    let mut cluster =
-        stop.run_until_cancelled(launch(&target, &options)).await.context("the run was interrupted")??;
-    record.target(&cluster);
-    let context =
-        Context { tag: format!("t{}-0", record.stamp()), seed: SEED, options: &options, stop: &stop, progress };
-    let (played, findings) = (rehearsal::play(&mut cluster, &scenario, context).await, cluster.findings_of_checks());
+    let progress = options.progress.as_ref();
+    let start = Step { title: format!("start a copy of your cluster as {target}"), expected: START };
+    let replacement = Step { title: "replace its nodes by Tandem, and back".to_owned(), expected: REPLACEMENT };
+    progress.plan(vec![start.clone(), replacement.clone()]);
+
+    progress.step(&start.title);
+    let mut cluster = unless_stopped(&run.stop, launch(target, options)).await?;
+    run.record.target(&cluster);
+
+    progress.step(&replacement.title);
+    let context = Context { tag: format!("t{}-0", run.record.stamp()), seed: SEED, options, stop: &run.stop, progress };
+    let played = rehearsal::play(&mut cluster, scenario, context).await;
+    let findings = cluster.findings_of_checks();
     if !played.as_ref().is_ok_and(JudgedRun::held) {
-        cluster.keep_logs(&out.join("logs")).await?;
+        cluster.keep_logs(&run.folder.join("logs")).await?;
     }
     cluster.shutdown().await?;
     progress.clear();
@@ -169,16 +163,16 @@ async fn rehearse(
         ("First set at all members, and restart them one by one", first_changes),
         ("Add to application.properties of the Tandem nodes", Vec::from_iter(findings.lines)),
     ];
-    let (verdict, code) = match (judged.verdict(), failure) {
-        _ if stop.is_cancelled() => ("No verdict: the run was interrupted.", COULD_NOT_RUN),
+    let (verdict, outcome) = match (judged.verdict(), failure) {
+        _ if run.stop.is_cancelled() => ("No verdict: the run was interrupted.", Outcome::Error),
         (Verdict::Pass, _) if changes.iter().all(|it| it.1.is_empty()) => {
-            ("PASS: Tandem can replace the nodes, and they can return.", 0)
+            ("PASS: Tandem can replace the nodes, and they can return.", Outcome::Pass)
         }
         (Verdict::Pass, _) => {
-            ("PASS with the following changes: Tandem can replace the nodes, and they can return.", 0)
+            ("PASS with the following changes: Tandem can replace the nodes, and they can return.", Outcome::Pass)
         }
-        (Verdict::Unknown, None) => ("No verdict.", COULD_NOT_RUN),
-        _ => ("FAIL: the replacement does not work.", NOT_HELD),
+        (Verdict::Unknown, None) => ("No verdict.", Outcome::Error),
+        _ => ("FAIL: the replacement does not work.", Outcome::Fail),
     };
     say!("\n{}", failure.cloned().unwrap_or_else(|| judged.to_string()));
     findings.warnings.iter().for_each(|it| say!("tandem-server check: {it}"));
@@ -186,8 +180,8 @@ async fn rehearse(
     for (place, lines) in changes.iter().filter(|it| !it.1.is_empty()) {
         say!("{place}:\n  {}", lines.join("\n  "));
     }
-    record.faulted(&Done::Ran(Box::new(judged)), &out)?;
-    record.end(&out, &stop)?;
-    say!("results and report: {}", out.display());
-    Ok(ExitCode::from(code))
+    run.record.faulted(&Done::Ran(Box::new(judged)), &run.folder)?;
+    run.report_so_far()?;
+    say!("{}", run.place());
+    Ok(exit_code(outcome))
 }

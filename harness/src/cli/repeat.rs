@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use crate::cluster::secrets;
+use tandem_targets::secrets;
 
 /// A command line without `--out`: a repetition must not overwrite the results.
 #[derive(Debug, Clone)]

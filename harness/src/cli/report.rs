@@ -4,14 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use tandem_report as report;
+use tandem_results::{Outcome, Results};
 
-use crate::report;
-use crate::results::Results;
-
-/// Exit code for a regression.
-const REGRESSED: u8 = 1;
-/// Exit code for input that cannot be used.
-const UNUSABLE: u8 = 2;
+use crate::run::{exit_code, pass_if};
 
 /// Render recorded runs again. With a baseline, also list what changed.
 #[derive(Debug, Clone, clap::Args)]
@@ -50,13 +46,7 @@ fn tolerance(text: &str) -> Result<f64, String> {
 /// # Errors
 /// When a report cannot be written.
 pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    let runs = match read(args) {
-        Ok(runs) => runs,
-        Err(error) => {
-            eprintln!("tandem report: {error:#}");
-            return Ok(ExitCode::from(UNUSABLE));
-        }
-    };
+    let runs = read(args)?;
     if let Some(site) = &args.publish {
         let results: Vec<Results> = runs.into_iter().map(|it| it.results).collect();
         for run in results.iter().filter(|_| !args.force) {
@@ -87,11 +77,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
         }
     }
     // A gate that passes because nothing could be compared is none.
-    Ok(match (regressed, unjudged) {
-        (true, _) => ExitCode::from(REGRESSED),
-        (false, true) => ExitCode::from(UNUSABLE),
-        (false, false) => ExitCode::SUCCESS,
-    })
+    Ok(if unjudged && !regressed { exit_code(Outcome::Error) } else { pass_if(!regressed) })
 }
 
 /// A run that was read from disk.
@@ -117,8 +103,12 @@ fn read(args: &Args) -> anyhow::Result<Vec<Run>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::tests::fixture;
-    use crate::results::Outcome;
+
+    fn sample() -> Results {
+        let stored = "compat/released/results/fcccfc17-20270105-090846-overview.json.gz";
+        let results = report::load(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)).unwrap();
+        Results { conformance: None, ..results }
+    }
 
     fn exit(dir: &std::path::Path, against: Option<&std::path::Path>) -> String {
         let args = Args {
@@ -128,14 +118,14 @@ mod tests {
             against: against.map(Into::into),
             tolerance: 0.1,
         };
-        format!("{:?}", run(&args).unwrap())
+        format!("{:?}", run(&args).unwrap_or(exit_code(Outcome::Error)))
     }
 
     #[test]
     fn busy_dirty_and_unidentified_runs_are_published_only_by_force() {
         let publishes = |commit: &str, busy: f64, force: bool| {
             let (dir, site) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-            let mut results = fixture::sample();
+            let mut results = sample();
             (results.run.git_commit, results.run.load.cpu_busy_share_before) = (commit.to_owned(), Some(busy));
             report::write_results(&results, dir.path()).unwrap();
             let (dirs, publish) = (vec![dir.path().into()], Some(site.path().into()));
@@ -152,16 +142,16 @@ mod tests {
     #[test]
     fn the_exit_code_tells_a_regression_from_unusable_input() {
         let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        report::write_results(&fixture::sample(), old.path()).unwrap();
-        let mut results = fixture::sample();
-        results.conformance.as_mut().unwrap().cases[0].outcome = Outcome::Fail;
+        report::write_results(&sample(), old.path()).unwrap();
+        let mut results = sample();
+        results.faults[0].outcome = Outcome::Fail;
         report::write_results(&results, new.path()).unwrap();
         let code = |code: u8| format!("{:?}", ExitCode::from(code));
         assert_eq!(exit(new.path(), None), code(0));
         assert_eq!(exit(new.path(), Some(old.path())), code(1));
         assert_eq!(exit(old.path(), Some(new.path())), code(0));
         assert_eq!(exit(new.path(), Some(&new.path().join("nothing"))), code(2));
-        let mut behind = fixture::sample();
+        let mut behind = sample();
         behind.run.load.generator_kept_up = false;
         report::write_results(&behind, new.path()).unwrap();
         assert_eq!(exit(new.path(), Some(old.path())), code(2));

@@ -4,14 +4,16 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-
-use crate::scenario::file::duration_of;
+use tandem_faults::scenario::file::duration_of;
 
 /// The times that a flag takes. A slip must not occupy a machine for a year.
 const ALLOWED: RangeInclusive<SignedDuration> = SignedDuration::from_millis(1)..=SignedDuration::from_hours(24);
 
 /// Reads a duration. A number without a unit is in seconds.
-pub(super) fn duration(text: &str) -> Result<Duration, String> {
+///
+/// # Errors
+/// When it is none, or not between 1 ms and a day.
+pub fn duration(text: &str) -> Result<Duration, String> {
     let time = duration_of(text)?;
     if !ALLOWED.contains(&time) {
         return Err(format!("{text:?} is not between 1ms and 24h"));

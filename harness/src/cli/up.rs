@@ -4,15 +4,16 @@ use std::process::ExitCode;
 
 use anyhow::anyhow;
 use clap::Args;
+use tandem_targets::access::AccessOptions;
+use tandem_targets::nemesis::Clocks;
+use tandem_targets::network;
+use tandem_targets::setup::Setup;
+use tandem_targets::{Cluster, LaunchOptions, Network, TargetSpec, launch};
 
 use super::kubernetes_args::KubernetesArgs;
-use super::launch_args::SETUP_HELP;
+use super::launch_args::{HEADING, SETUP_HELP};
 use super::{LaunchArgs, live};
-use crate::cluster::access::AccessOptions;
-use crate::cluster::nemesis::Clocks;
-use crate::cluster::network;
-use crate::cluster::setup::Setup;
-use crate::cluster::{Cluster, LaunchOptions, Network, TargetSpec, interrupted, launch};
+use crate::run::stop;
 
 /// Seed of the network. It has no effect, because no link has a random rule.
 const SEED: u64 = 0;
@@ -24,7 +25,7 @@ pub(super) struct Up {
     #[arg(value_parser = TargetSpec::of_user)]
     target: TargetSpec,
     /// Do not measure the latency of changes with a test instance every ten seconds
-    #[arg(long)]
+    #[arg(long, hide = true)]
     no_sampling: bool,
     /// Give each node its own network namespace, which only the harness can reach
     #[arg(long)]
@@ -32,7 +33,7 @@ pub(super) struct Up {
     /// Start the servers with authentication; the user is nacos, with the password nacos
     #[arg(long)]
     auth: bool,
-    #[arg(long, value_name = "CHOICES", help = SETUP_HELP)]
+    #[arg(long, value_name = "CHOICES", help = SETUP_HELP, help_heading = HEADING, hide_short_help = true)]
     setup: Option<Setup>,
     #[command(flatten)]
     launch: LaunchArgs,
@@ -56,21 +57,13 @@ async fn keep(args: Up, network: Network) -> anyhow::Result<ExitCode> {
     let mut options =
         LaunchOptions { network, kubernetes, ..args.launch.options_with(args.auth, AccessOptions::default()) };
     args.setup.iter().try_for_each(|it| options.set_up(it))?;
-    let launched = tokio::select! {
-        launched = launch(&args.target, &options) => Some(launched),
-        signal = interrupted() => {
-            eprintln!("{signal}: giving everything back");
-            None
-        }
-    };
+    let stop = stop::on_signal(&options.progress)?;
+    let launched = stop.run_until_cancelled(launch(&args.target, &options)).await;
     drop(options);
     let Some(cluster) = launched.transpose()? else { return Ok(ExitCode::SUCCESS) };
     print(&cluster);
-    let signal = tokio::select! {
-        signal = interrupted() => signal,
-        () = live::watch(&cluster, !args.no_sampling) => "the view ended",
-    };
-    eprintln!("{signal}: giving everything back");
+    stop.run_until_cancelled(live::watch(&cluster, !args.no_sampling)).await;
+    eprintln!("giving everything back");
     cluster.shutdown().await?;
     Ok(ExitCode::SUCCESS)
 }
@@ -85,7 +78,7 @@ fn print(cluster: &Cluster) {
     }
     let addresses: Vec<String> = cluster.nodes.iter().map(|it| it.base_url()).collect();
     // A sync latency needs a second node.
-    let measure = if addresses.len() > 1 { "latency" } else { "push" };
+    let measure = if addresses.len() > 1 { "latency" } else { "latency --push" };
     let command = format!("tandem bench {measure} {}", addresses.join(","));
     match cluster.access().user() {
         Some(user) => println!("measure it: NACOS_PASSWORD={user} {command} --user {user}"),

@@ -1,22 +1,21 @@
 //! `tandem verify`: compares what the nodes of running clusters serve.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use tandem_conformance::verify::{AccessLog, Difference, LASTING, Options, Topic, Verification, verify};
+use tandem_results::{Outcome, VERIFY};
+use tandem_targets::{Cluster, Node, Progress, TargetSpec, remote};
 
-use super::COULD_NOT_RUN;
 use super::access_args::{LoginArgs, ProtocolName};
-use super::measure::{NOT_HELD, run_id};
 use super::time::duration;
-use crate::cluster::{Cluster, Node, Progress, TargetSpec, interrupted, remote, stderr_progress};
-use crate::compare::record::Record;
-use crate::results::{Outcome, VERIFY};
-use crate::verify::{AccessLog, Difference, LASTING, Options, Topic, Verification, verify};
+use crate::run::{Beginning, Run, exit_code, progress};
+use crate::say;
 
 /// Differences that the terminal shows. The report has more.
 const SHOWN_MAX: usize = 30;
@@ -32,7 +31,7 @@ const WATCH_PAUSE: Duration = Duration::from_secs(5);
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
     /// Nodes of a cluster: host1:8848,host2:8848, or their URLs. The other members are found. A second cluster is compared with the first
-    #[arg(value_name = "URL,…", required = true, num_args = 1..=2)]
+    #[arg(value_name = "URL,…", required = true, num_args = 1..=2, value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
     /// Parts to leave out, separated by commas
     #[arg(long, value_name = "PARTS", value_delimiter = ',', value_parser = topic())]
@@ -110,10 +109,11 @@ impl VerifyArgs {
 }
 
 pub(super) async fn run(args: VerifyArgs) -> Result<ExitCode> {
-    let (clusters, options, progress, id) = (args.clusters()?, args.options()?, stderr_progress(), run_id(VERIFY));
-    let out = args.out.clone().map_or_else(|| new_folder(&id), Ok)?;
-    std::fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
-    let (mut record, mut last) = (Record::begin(&id, VERIFY, 0), None);
+    let clusters = args.clusters()?;
+    let options = args.options()?;
+    let progress = progress::on_stderr();
+    let mut run = Run::begin(&Beginning { name: VERIFY, out: args.out.as_deref(), ..Beginning::default() }, &progress)?;
+    let mut last = None;
     let compare = async {
         loop {
             match verify(&clusters, &options, progress.as_ref()).await {
@@ -127,40 +127,23 @@ pub(super) async fn run(args: VerifyArgs) -> Result<ExitCode> {
             tokio::time::sleep(WATCH_PAUSE).await;
         }
     };
-    let ended = tokio::select! {
-        ended = compare => ended,
-        _ = interrupted() => Ok(()),
-    };
+    let ended = run.stop.run_until_cancelled(compare).await;
     progress.clear();
-    ended?;
+    ended.transpose()?;
     let found = last.context("the comparison was interrupted")?;
 
-    let name = Vec::from_iter(args.targets.iter().map(ToString::to_string)).join(" ");
-    record.target(&Cluster::of_running(&name, found.clusters.concat())?);
+    let name = Vec::from_iter(args.targets.iter().map(TargetSpec::shown)).join(" ");
+    run.record.target(&Cluster::of_running(&name, found.clusters.concat())?);
     let agreement = found.agreement(name, &options);
     found.differences.iter().take(SHOWN_MAX).for_each(|it| say!("{it}\n"));
     agreement.notes.iter().for_each(|it| say!("{it}"));
     found.unread().iter().for_each(|it| say!("Not read: {}: {}", it.what, it.reason));
     say!("{}", verdict(&found));
-    (record.found.agreements, record.found.skipped) = (vec![agreement], found.unread());
-    record.report(&out)?;
-    say!("results and report: {}", out.display());
-    Ok(ExitCode::from(match found.outcome() {
-        Outcome::Pass => 0,
-        Outcome::Fail => NOT_HELD,
-        _ => COULD_NOT_RUN,
-    }))
-}
-
-/// A folder that no other run has, even one of the same second.
-fn new_folder(id: &str) -> Result<PathBuf> {
-    let all = Path::new("tandem-results");
-    std::fs::create_dir_all(all).with_context(|| format!("cannot create {}", all.display()))?;
-    let mut names =
-        std::iter::once(id.to_owned()).chain((2..1000).map(|number| format!("{id}-{number}"))).map(|it| all.join(it));
-    names
-        .find(|it| std::fs::create_dir(it).is_ok())
-        .with_context(|| format!("cannot create a folder in {}", all.display()))
+    run.record.found.agreements = vec![agreement];
+    run.record.found.skipped = found.unread();
+    run.report()?;
+    say!("{}", run.place());
+    Ok(exit_code(found.outcome()))
 }
 
 fn verdict(found: &Verification) -> String {

@@ -8,17 +8,16 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde::Deserialize;
+use tandem_faults::check::Check;
+use tandem_results::cases::is_open;
+use tandem_results::{CaseResult, Level, Outcome, Results};
 use tandem_text::Text;
 use tandem_text::typos;
-
-use crate::check::Check;
-use crate::conformance::difference::is_open;
-use crate::results::{CaseResult, Level, Outcome, Results};
 
 /// A file of expectations.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Expectations {
+pub struct Expectations {
     /// All of them.
     pub expect: Vec<Expectation>,
 }
@@ -26,7 +25,7 @@ pub(crate) struct Expectations {
 /// One expectation.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Expectation {
+pub struct Expectation {
     /// The sentence a reader sees.
     pub what: String,
     /// Where the figure stands in the results.
@@ -41,7 +40,7 @@ pub(crate) struct Expectation {
 /// Where a figure stands in the results.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(crate) enum Figure {
+pub enum Figure {
     /// A statistic of one measurement.
     Measurement {
         /// Target as written on the command line.
@@ -83,7 +82,7 @@ pub(crate) enum Figure {
 /// Some API cases of a target.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Cases {
+pub struct Cases {
     /// Target as written in the conformance cases.
     pub target: String,
     /// Areas; all when empty.
@@ -98,7 +97,7 @@ pub(crate) struct Cases {
 
 /// The verdict on one expectation.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Judged {
+pub struct Judged {
     /// Its sentence.
     pub what: String,
     /// The figure, if the run holds it.
@@ -115,7 +114,7 @@ pub(crate) struct Judged {
 
 impl Expectations {
     /// Reads a TOML file.
-    pub(crate) fn load(path: &Path) -> anyhow::Result<Self> {
+    pub fn load(path: &Path) -> anyhow::Result<Self> {
         let text = Text::read(path)
             .and_then(|text| Ok(text.into_toml()?))
             .with_context(|| format!("cannot read expectations {}", path.display()))?;
@@ -132,7 +131,7 @@ impl Expectations {
     }
 
     /// Judges a run.
-    pub(crate) fn judge(&self, results: &Results) -> Vec<Judged> {
+    pub fn judge(&self, results: &Results) -> Vec<Judged> {
         self.expect.iter().map(|one| one.judge(results)).collect()
     }
 }
@@ -286,7 +285,7 @@ fn contains(row: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::results::{Fault, FaultCheck};
+    use tandem_results::{Fault, FaultCheck};
 
     fn parse(text: &str) -> Expectations {
         toml::from_str(text).expect("valid expectations")
@@ -294,7 +293,7 @@ mod tests {
 
     fn run() -> Results {
         serde_json::from_value(serde_json::json!({
-            "schema": crate::results::SCHEMA,
+            "schema": tandem_results::SCHEMA,
             "run": {"id": "r", "started_at": "", "duration_s": 1.0, "profile": "quick", "seed": 1, "command": "",
                 "version": "", "git_commit": "", "host": {"cpu": "", "cores": 2, "memory_bytes": 1, "kernel": ""},
                 "load": {"load_average_before": 0.0, "load_average_after": 0.0, "cpu_busy_share": 0.0,
@@ -341,14 +340,17 @@ mod tests {
 
     #[test]
     fn a_slip_in_a_name_is_told_from_what_was_not_measured() {
-        let results = crate::report::tests::fixture::sample();
+        let results = {
+            let stored = "compat/released/results/fcccfc17-20270105-090846-overview.json.gz";
+            tandem_report::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)).unwrap()
+        };
         let one = |figure: &str| {
             let text = format!("[[expect]]\nwhat = \"w\"\nat_most = 1.0\n{figure}");
             parse(&text).judge(&results).remove(0)
         };
         let slip = one("measurement = { target = \"3xtandem\", experiment = \"sync-latancy\", stat = \"p50\" }");
         assert_eq!(slip.missing, "no experiment \"sync-latancy\" in this run; did you mean \"sync-latency\"?");
-        let slip = one("conformance = { target = \"3xtandem\", areas = [\"instnce\"] }");
+        let slip = one("conformance = { target = \"tandem\", areas = [\"instnce\"] }");
         assert_eq!(slip.missing, "no area \"instnce\" in this run; did you mean \"instance\"?");
         let other = one("measurement = { target = \"etcd\", experiment = \"sync-latency\", stat = \"p50\" }");
         assert_eq!(other.missing, "no target \"etcd\" in this run");

@@ -3,16 +3,18 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use tandem_conformance::case::{Topology, sequences_of};
+use tandem_conformance::runner::Withheld;
+use tandem_conformance::session::{Outcome, Session, subject_kinds};
+use tandem_targets::guest::sweep_runs;
+use tandem_targets::spec::Kind;
+use tandem_targets::{Cluster, LaunchOptions, NodeKind, Step, TargetSpec, launch, missing_tools, obtain};
 
-use crate::cluster::spec::Kind;
-use crate::cluster::{Cluster, LaunchOptions, NodeKind, TargetSpec, launch, missing_tools, obtain};
-use crate::conformance::case::{Topology, sequences_of};
-use crate::conformance::runner::Withheld;
-use crate::conformance::session::{Outcome, Session, subject_kinds};
+use crate::run::{Record, Run};
 
 /// How the targets of a run are started, and the folder with the API cases.
 #[derive(Clone)]
-pub(crate) struct Parts {
+pub struct Parts {
     /// How targets are launched.
     pub options: LaunchOptions,
     /// Folder with `cases`, `recordings` and `differences.toml`.
@@ -20,15 +22,22 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    /// Builds and fetches everything that the targets are started from, and this version of Nacos. Downloads run beside
-    /// the builds. A missing JDK is named before either.
-    pub(crate) async fn obtain(&self, targets: &[TargetSpec], version: Option<&str>) {
+    /// Announces the steps of a run, and gets everything that its targets are started from, and this version of Nacos.
+    /// A missing JDK is named before anything else.
+    pub(crate) async fn prepare(&self, targets: &[TargetSpec], version: Option<&str>, steps: Vec<Step>, run: &mut Run) {
         let reference = version.map(|it| Kind::Nacos(Some(it.to_owned())));
         let mut kinds: Vec<&Kind> = targets.iter().flat_map(TargetSpec::node_kinds).chain(&reference).collect();
         kinds.dedup();
         if let Some(advice) = missing_tools(&kinds, &self.options).await {
-            self.options.progress.line(&advice);
+            run.progress.line(&advice);
         }
+        run.progress.plan(steps);
+        run.stop.run_until_cancelled(self.obtain(kinds)).await;
+        run.record.settle().await;
+    }
+
+    /// Downloads run beside the builds.
+    pub async fn obtain(&self, kinds: Vec<&Kind>) {
         let (fetched, built) = kinds.into_iter().partition(|it| matches!(it, Kind::Nacos(_)));
         let each = async |kinds: Vec<&Kind>| {
             for kind in kinds {
@@ -38,12 +47,12 @@ impl Parts {
         futures::join!(each(fetched), each(built));
     }
 
-    /// Starts a target. `quick_java` is [the option](LaunchOptions::quick_java) for one at which no speed is measured.
+    /// Starts a target.
     ///
     /// # Errors
     /// When something is missing; the error says what would help.
-    pub(crate) async fn launch(&self, target: &TargetSpec, quick_java: bool) -> Result<Cluster> {
-        let mut options = LaunchOptions { quick_java, ..self.options.clone() };
+    pub(crate) async fn launch(&self, target: &TargetSpec) -> Result<Cluster> {
+        let mut options = self.options.clone();
         if !target.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_))) {
             options.open_to_operators();
             options.keep_old_apis();
@@ -58,6 +67,23 @@ impl Parts {
             "the server has one expiry time for all instances, which is long while latencies are measured; `tandem fault` \
              starts it with the usual time",
         )
+    }
+
+    /// At a cluster that lives on, removes all that has the name of this run: empty services, and whatever an interrupted
+    /// experiment left. The record gets a failure.
+    pub(crate) async fn sweep(&self, cluster: &Cluster, record: &mut Record) {
+        if !super::outlives_the_run(cluster) {
+            return;
+        }
+        self.options.progress.status(&format!("removing the data of this run from {}", cluster.target));
+        let tag = format!("t{}-", record.stamp());
+        let failure =
+            match sweep_runs(&cluster.nodes, &cluster.access().api().namespace, |name| name.starts_with(&tag)).await {
+                Ok(swept) if swept.left.is_empty() => return,
+                Ok(swept) => format!("{} services or configurations named {tag}… remain", swept.left.len()),
+                Err(error) => format!("{error:#}"),
+            };
+        record.skip(&format!("clean-up of {}", cluster.target), &format!("{failure}; tandem clean tries again"));
     }
 
     /// Stops a cluster, and keeps the logs of its nodes in `logs` if there is such a folder.

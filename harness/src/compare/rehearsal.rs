@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use http::Method;
+use tandem_client::call::Expect;
+use tandem_client::nacos::CALL_LIMIT;
+use tandem_client::{Call, Connection};
+use tandem_conformance::verify::{self, LASTING, verify};
+use tandem_faults::scenario::{self, Attendants, Context, Inspection, JudgedRun, Scenario};
+use tandem_results::Outcome;
+use tandem_targets::{Cluster, Node, NodeKind, Progress};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::scenarios::{REHEARSING, installed};
-use crate::client::call::Expect;
-use crate::client::nacos::CALL_LIMIT;
-use crate::client::{Call, Connection};
-use crate::cluster::{Cluster, Node, NodeKind, Progress};
-use crate::results::Outcome;
-use crate::scenario::{self, Attendants, Context, Inspection, JudgedRun, Scenario};
-use crate::verify::{self, LASTING, verify};
 
 /// The configurations that are published after each step.
 const PROBES: [&str; 2] = ["rehearsal-last-at-tandem", "rehearsal-last-at-nacos"];

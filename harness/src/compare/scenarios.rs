@@ -6,16 +6,16 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use tandem_client::Protocol;
+use tandem_conformance::clients::{self, sdk::Sdk};
+use tandem_faults::scenario::{self, Attendants, JudgedRun, Program, Scenario};
+use tandem_targets::access::AccessOptions;
+use tandem_targets::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec};
 use tokio_util::sync::CancellationToken;
 
-use super::record::Record;
-use super::{Ending, Parts, Plan};
-use crate::client::Protocol;
-use crate::cluster::access::AccessOptions;
-use crate::cluster::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec};
-use crate::conformance::clients::{self, sdk::Sdk};
-use crate::results::Results;
-use crate::scenario::{self, Attendants, JudgedRun, Program, Scenario};
+use super::{Parts, Plan, steps};
+use crate::run::stop::unless_stopped;
+use crate::run::{Record, Run};
 
 /// Time limit until a cluster is usable again between two scenarios. It includes the restart of an official node that
 /// hangs during its start.
@@ -68,53 +68,49 @@ impl Done {
     }
 }
 
-/// Runs the scenarios of the plan and nothing else. Calls `told` with each result as soon as it is judged.
+/// Clusters that run at the same time, and the scenarios that they go through.
+pub(super) struct Sitting<'a> {
+    pub(super) targets: &'a [TargetSpec],
+    /// With their positions in the plan.
+    pub(super) scenarios: Vec<(usize, &'a Scenario)>,
+    /// Where the logs of a failure go, below the folder of the run.
+    logs: &'static str,
+}
+
+/// Measurements of milliseconds run alone, because even idle JVMs of other clusters would disturb them.
+pub(super) fn sittings(plan: &Plan) -> Vec<Sitting<'_>> {
+    let (alone, together): (Vec<_>, Vec<_>) = plan.scenarios.iter().enumerate().partition(|(_, it)| it.needs.alone);
+    let sits_alone = |targets| Sitting { targets, scenarios: alone.clone(), logs: "logs/alone" };
+    let mut sittings: Vec<Sitting<'_>> = plan.targets.chunks(1).map(sits_alone).collect();
+    sittings.push(Sitting { targets: &plan.targets, scenarios: together, logs: "logs" });
+    sittings.retain(|sitting| !sitting.scenarios.is_empty());
+    sittings
+}
+
+/// Runs the scenarios of the plan at all its targets, into the record of the run. Calls `told` with each result as soon
+/// as it is judged.
 ///
 /// # Errors
 /// When no target could be started, when one could not and all are required, or when the results cannot be written.
-pub(crate) async fn run(
-    plan: &Plan,
-    parts: &Parts,
-    stop: &CancellationToken,
-    progress: &dyn Progress,
-    told: impl Fn(&Done),
-) -> Result<(Results, Ending, Vec<Done>)> {
-    let mut record = Record::begin_settled(&plan.id, &plan.profile.name, plan.seed).await;
-    let all = play(plan, parts, &mut record, stop, progress, told).await?;
-    let (results, ending) = record.end(&plan.out, stop)?;
-    Ok((results, ending, all))
-}
-
-/// Runs the scenarios of the plan at all its targets, and adds the results to the record.
-///
-/// # Errors
-/// As for [`run`].
-pub(super) async fn play(
-    plan: &Plan,
-    parts: &Parts,
-    record: &mut Record,
-    stop: &CancellationToken,
-    progress: &dyn Progress,
-    told: impl Fn(&Done),
-) -> Result<Vec<Done>> {
+pub(crate) async fn play(plan: &Plan, parts: &Parts, run: &mut Run, told: impl Fn(&Done)) -> Result<Vec<Done>> {
+    let stop = &run.stop.clone();
+    let progress = parts.options.progress.as_ref();
     let mut all = Vec::new();
-    let (alone, together): (Vec<_>, Vec<_>) = plan.scenarios.iter().enumerate().partition(|(_, it)| it.needs.alone);
-    // Measurements of milliseconds run alone, because even idle JVMs of other clusters would disturb them.
-    let rounds = plan.targets.chunks(1).map(|target| (target, &alone, "logs/alone"));
     let mut has_started = false;
-    for (targets, scenarios, logs) in rounds.chain([(plan.targets.as_slice(), &together, "logs")]) {
-        if scenarios.is_empty() || stop.is_cancelled() {
-            continue;
+    for Sitting { targets, scenarios, logs } in sittings(plan) {
+        if stop.is_cancelled() {
+            break;
         }
-        let mut seats = take_seats(targets, plan.require_all, parts, record, stop, progress).await?;
+        progress.step(&steps::launch(targets));
+        let mut seats = take_seats(targets, plan.require_all, parts, &mut run.record, stop, progress).await?;
         has_started |= !seats.is_empty();
         for (number, scenario) in scenarios {
             if stop.is_cancelled() {
                 break;
             }
-            progress.line(&format!("scenario {} of {}: {}", number + 1, plan.scenarios.len(), scenario.name));
+            progress.step(&steps::scenario(scenario, targets));
             // A new name for each scenario, so that it does not see instances of earlier ones.
-            let tag = format!("t{}-{number}", record.stamp());
+            let tag = format!("t{}-{number}", run.record.stamp());
             let context =
                 || scenario::Context { tag: tag.clone(), seed: plan.seed, options: &parts.options, stop, progress };
             let one = |seat| at(seat, parts, scenario, context());
@@ -129,29 +125,30 @@ pub(super) async fn play(
             };
             scenario::compare_runs(&mut runs_of(&mut done, scenario));
             for it in done {
-                record.faulted(&it, &plan.out)?;
+                run.record.faulted(&it, &run.folder)?;
                 told(&it);
                 all.push(it);
             }
-            record.save(&plan.out)?;
+            run.save()?;
         }
         for seat in seats {
             let Some(cluster) = seat.cluster else { continue };
-            let logs = record.went_wrong(&seat.target.to_string()).then(|| plan.out.join(logs));
+            parts.sweep(&cluster, &mut run.record).await;
+            let logs = run.record.went_wrong(&seat.target.to_string()).then(|| run.folder.join(logs));
             if let Err(error) = parts.shut_down(cluster, logs.as_deref()).await {
-                record.skip(&format!("shutting down {}", seat.target), &format!("{error:#}"));
+                run.record.skip(&format!("shutting down {}", seat.target), &format!("{error:#}"));
             }
         }
     }
     if !has_started && !stop.is_cancelled() {
-        bail!("no target could be started: {}", record.reasons());
+        bail!("no target could be started: {}", run.record.reasons());
     }
     for scenario in &plan.scenarios {
         let mut runs = runs_of(&mut all, scenario);
         // A scenario that runs alone is judged at one target before it has run at the next.
         for position in scenario::compare_runs(&mut runs) {
             if let Some(judged) = runs.get(position) {
-                record.compared(judged);
+                run.record.compared(judged);
                 progress.line(&judged.to_string());
             }
         }
@@ -188,10 +185,7 @@ async fn take_seats(
 }
 
 async fn launch(parts: &Parts, target: &TargetSpec, stop: &CancellationToken, progress: &dyn Progress) -> Result<Seat> {
-    let cluster = tokio::select! {
-        launched = parts.launch(target, false) => launched?,
-        () = stop.cancelled() => bail!("the run was interrupted"),
-    };
+    let cluster = unless_stopped(stop, parts.launch(target)).await?;
     progress.line(&format!("{target} is ready after {:.1} s", cluster.ready.as_secs_f64()));
     let kinds = kinds(&cluster);
     Ok(Seat { target: target.clone(), cluster: Some(cluster), kinds })
@@ -218,26 +212,22 @@ async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenar
     }
 }
 
-/// Runs a scenario side by side at clusters that have been measured. `tag` and `seed` are those of its context.
+/// Runs a scenario at a cluster that has been measured.
 pub(super) async fn at_running(
-    clusters: impl Iterator<Item = (&TargetSpec, &mut Cluster)>,
+    cluster: &mut Cluster,
     parts: &Parts,
     scenario: &Scenario,
-    (tag, seed): (&str, u64),
-    stop: &CancellationToken,
-) -> Vec<Done> {
-    let (options, progress) = (&parts.options, parts.options.progress.as_ref());
-    let one = async |(target, cluster): (&TargetSpec, &mut Cluster)| {
-        if let Some(reason) = unsuitable(cluster, parts, scenario) {
-            let (scenario, target) = (scenario.name.clone(), target.to_string());
-            return Done::Skipped { scenario, target, is_unsuitable: true, reason };
-        }
-        progress.line(&format!("scenario {} at {target}", scenario.name));
-        judged(cluster, scenario, scenario::Context { tag: tag.to_owned(), seed, options, stop, progress }).await
-    };
-    let mut done = futures::future::join_all(clusters.filter(|_| !stop.is_cancelled()).map(&one)).await;
-    scenario::compare_runs(&mut runs_of(&mut done, scenario));
-    done
+    context: scenario::Context<'_>,
+) -> Done {
+    match unsuitable(cluster, parts, scenario) {
+        Some(reason) => Done::Skipped {
+            scenario: scenario.name.clone(),
+            target: cluster.target.clone(),
+            is_unsuitable: true,
+            reason,
+        },
+        None => judged(cluster, scenario, context).await,
+    }
 }
 
 /// The reason to refuse scenarios over a protocol, if any.

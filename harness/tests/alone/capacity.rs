@@ -22,7 +22,7 @@ fn capacity(flags: &str) -> (Option<i32>, String, Results) {
 
 #[test]
 fn a_few_hundred_live_instances_hold() {
-    let (code, said, results) = capacity("3xtandem --instances 300 --hold 3s --protocol v1");
+    let (code, said, results) = capacity("3xtandem --instances 300 --duration 3s --protocol v1");
     let found = |experiment: &str| results.measurements.iter().find(|it| it.experiment == experiment);
     assert!(found("capacity-cost").is_some_and(|it| it.samples > 0 && it.errors == 0), "{said}");
     let it = found("capacity").expect(&said);

@@ -7,9 +7,9 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use tandem::client::{ClientError, Instance, NacosClient};
-use tandem::cluster::nemesis::{Action, Clocks, apply, capability, find_library, proof, proof_within};
-use tandem::cluster::network::{self, ClientSide, Endpoint, Rule};
-use tandem::cluster::{Cluster, LaunchOptions, Network, launch};
+use tandem_targets::nemesis::{Action, Clocks, apply, capability, find_library, proof, proof_within};
+use tandem_targets::network::{self, ClientSide, Endpoint, Rule};
+use tandem_targets::{Cluster, LaunchOptions, Network, launch};
 use tandem_test_support::wait::eventually_ok;
 use tandem_test_support::{Need, skip};
 
@@ -47,7 +47,7 @@ async fn launched_with(target: &str, side: ClientSide, clocks: Clocks) -> Cluste
 }
 
 fn clients(cluster: &Cluster) -> Vec<NacosClient> {
-    cluster.nodes.iter().map(tandem::cluster::Node::client).collect()
+    cluster.nodes.iter().map(tandem_targets::Node::client).collect()
 }
 
 fn instance(service: &str, ip: &str) -> Instance {
@@ -151,7 +151,7 @@ fn every_fault_of_a_process_is_proven() {
         done(&mut cluster, Action::Start { nodes }).await;
         done(&mut cluster, Action::Stop { nodes: vec![0, 1, 2] }).await;
         done(&mut cluster, Action::Start { nodes: vec![0, 1, 2] }).await;
-        cluster.wait_ready(PATIENCE, &tandem::cluster::Silent).await?;
+        cluster.wait_ready(PATIENCE, &tandem_targets::Silent).await?;
         cluster.shutdown().await
     });
 }
@@ -173,7 +173,7 @@ fn a_data_folder_can_be_full_read_only_and_lost() {
         done(&mut cluster, Action::Kill { nodes: nodes.clone() }).await;
         done(&mut cluster, Action::Wipe { nodes: nodes.clone() }).await;
         done(&mut cluster, Action::Start { nodes }).await;
-        cluster.wait_ready(PATIENCE, &tandem::cluster::Silent).await?;
+        cluster.wait_ready(PATIENCE, &tandem_targets::Silent).await?;
         cluster.shutdown().await
     });
 }
@@ -199,8 +199,8 @@ fn the_clock_of_one_node_jumps_and_comes_back() {
 fn what_cannot_be_done_is_said_beforehand() {
     let _beside = beside_others();
     with_namespaces(async |_side| {
-        let node = |port: u16| tandem::cluster::Node {
-            kind: tandem::cluster::NodeKind::Url,
+        let node = |port: u16| tandem_targets::Node {
+            kind: tandem_targets::NodeKind::Url,
             version: "unknown".to_owned(),
             launch: "already running".to_owned(),
             artifact: String::new(),

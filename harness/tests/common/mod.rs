@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use tandem::cluster::{Cluster, LaunchOptions, Mode, Progress, launch};
-use tandem::conformance::random::session::Options;
 use tandem::results::Results;
+use tandem_conformance::random::session::Options;
+use tandem_targets::{Cluster, LaunchOptions, Mode, Progress, launch};
 use tandem_test_support::wait::PATIENCE;
 use tempfile::TempDir;
 

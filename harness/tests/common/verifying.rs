@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use reqwest::Method;
-use tandem::cluster::{Cluster, Node, launch};
 use tandem::results::Results;
+use tandem_targets::{Cluster, Node, launch};
 use tandem_test_support::wait::{PATIENCE, eventually_ok};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};

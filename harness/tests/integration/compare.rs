@@ -2,8 +2,8 @@
 
 use std::process::Output;
 
-use tandem::cluster::launch;
 use tandem::results::Results;
+use tandem_targets::launch;
 use tokio::process::Command;
 
 use crate::{options, results_in};
@@ -20,18 +20,19 @@ async fn a_split_cluster_fails_the_run() {
     let single = async || launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
     let (a, b) = (single().await, single().await);
     let urls = [&a, &b].map(|it| it.nodes[0].base_url()).join(",");
-    let (output, results) = run(&format!("bench push {urls} --samples 1 --rounds 1 --protocol grpc"), &[]).await;
+    let (output, results) =
+        run(&format!("bench latency --push {urls} --samples 1 --rounds 1 --protocol grpc"), &[]).await;
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(results.measurements.iter().any(|it| it.experiment == "push-latency"), "the written node pushes: {said}");
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("Failed: push-latency at "), "{said}");
+    assert!(said.contains("FAIL: push-latency at "), "{said}");
     assert!(said.lines().any(|it| it.starts_with("repeat it: ") && it.contains("--protocol grpc")), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_java_the_first_line_says_what_to_install() {
     let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
-    let line = format!("bench push {} nacos@2.3.2 --samples 3 --reference maven", server.nodes[0].base_url());
+    let line = format!("bench latency --push {} nacos@2.3.2 --samples 3 --reference maven", server.nodes[0].base_url());
     let (output, results) =
         run(&line, &[("PATH", "/none"), ("JAVA_HOME", "/none"), ("TANDEM_REQUIRE_REFERENCE", "0")]).await;
     let said = String::from_utf8(output.stderr).unwrap();
@@ -42,4 +43,29 @@ async fn without_java_the_first_line_says_what_to_install() {
     let (released, headline) = (pushes.next().unwrap(), pushes.next_back().unwrap());
     assert!(released.variant.is_empty() && headline.variant["from"] == "request");
     assert!(headline.samples == 3 && headline.mean > released.mean, "{headline:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_counts_its_steps_and_the_report_has_the_name_of_a_target() {
+    let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
+    let url = server.nodes[0].base_url();
+    let (output, results) = run(&format!("bench latency --push --samples 3 prod={url} tandem"), &[]).await;
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(0), "{said}");
+    let steps: Vec<_> = said.lines().filter(|it| it.starts_with("step ")).collect();
+    assert!(steps[0].starts_with("step 1 of 2, about ") && steps[0].ends_with(": measure prod"), "{said}");
+    assert!(steps[1].starts_with("step 2 of 2") && steps.len() == 2, "{said}");
+    assert_eq!(results.targets[0].target, "prod");
+    assert!(results.measurements.iter().all(|it| ["prod", "tandem"].contains(&it.target.as_str())));
+    assert!(!String::from_utf8(output.stdout).unwrap().contains(&url));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scenario_without_faults_leaves_nothing_at_a_running_node() {
+    let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
+    let short = "--set load.lifetime=1s --set times.before=2s";
+    let (output, results) = run(&format!("fault closed-connections {} {short}", server.nodes[0].base_url()), &[]).await;
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
+    assert!(results.faults[0].checks.iter().any(|it| it.check == "no-zombie" && it.examined > Some(0)));
+    assert_eq!(server.nodes[0].client().metrics().await.unwrap().service_count, Some(0));
 }

@@ -4,7 +4,7 @@
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use tandem::cluster::{LaunchOptions, NodeKind, TargetSpec, launch};
+use tandem_targets::{LaunchOptions, NodeKind, TargetSpec, launch};
 use tandem_test_support::wait::eventually;
 use tandem_test_support::{Need, skip};
 use tokio::sync::{Mutex, MutexGuard};

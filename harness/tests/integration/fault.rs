@@ -5,7 +5,7 @@
 
 use std::process::Command;
 
-use tandem::cluster::network;
+use tandem_targets::network;
 use tandem_test_support::{Need, skip};
 
 /// Short enough for a test: a kill, then a partition that lasts less than any official window.

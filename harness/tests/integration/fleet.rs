@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tandem::client::Protocol;
 use tandem::client::applications::plan::{FleetPlan, Phase};
-use tandem::cluster::{Cluster, launch};
-use tandem::experiment::load::workers::FleetWorkers;
 use tandem::results::Measurement;
+use tandem_bench::load::workers::FleetWorkers;
+use tandem_targets::{Cluster, launch};
 
 const SMALL: &str =
-    "fleet 3xtandem --auth --applications 24 --service-size 4 --subscriptions 3 --instances 5 --rest 1s --rounds 1";
+    "fleet 3xtandem --auth --applications 24 --per-service 4 --subscriptions 3 --instances 5 --duration 1s --rounds 1";
 
 async fn cluster(target: &str) -> Cluster {
     let mut options = crate::options();

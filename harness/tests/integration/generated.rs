@@ -1,8 +1,8 @@
 //! Generated sequences at running servers: a planted difference is found and shrunk, and equal servers do not differ.
 
-use tandem::cluster::Cluster;
-use tandem::conformance::case::CaseSet;
-use tandem::conformance::random::session::{Options, run};
+use tandem_conformance::case::CaseSet;
+use tandem_conformance::random::session::{Options, run};
+use tandem_targets::Cluster;
 
 use crate::common::{plan, started};
 

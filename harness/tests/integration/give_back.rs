@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use tandem::cluster::network;
+use tandem_targets::network;
 use tandem_test_support::process::{Signal, send_signal};
 use tandem_test_support::wait::{until, until_ok};
 use tandem_test_support::{Need, skip};

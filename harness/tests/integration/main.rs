@@ -12,12 +12,10 @@ mod fault;
 mod fleet;
 mod generated;
 mod give_back;
-mod layers;
 mod official_clients;
 mod rehearse;
 mod released;
 mod running;
-mod selftest;
 mod tandem_cluster;
 mod verify;
 #[path = "../common/verifying.rs"]

@@ -26,7 +26,7 @@ fn a_missing_toolchain_is_a_skip_that_names_the_tool_and_no_run_without_differen
     let place = tempfile::tempdir().unwrap();
     let out = place.path().join("out");
     let done = Command::new(env!("CARGO_BIN_EXE_tandem"))
-        .args(["conform", "3xtandem", "--clients=go,node", "--out"])
+        .args(["conform", "clients", "3xtandem", "--sdk=go,node", "--out"])
         .arg(&out)
         .env("PATH", place.path())
         .env("TANDEM_CACHE", place.path())
@@ -49,13 +49,15 @@ fn a_missing_toolchain_is_a_skip_that_names_the_tool_and_no_run_without_differen
 fn a_program_and_its_children_end_with_the_harness() {
     for signal in [Signal::KILL, Signal::TERM] {
         let place = tempfile::tempdir().unwrap();
+        let cwd = tempfile::tempdir().unwrap();
         let python = place.path().join("python3");
         // Programs get no variables of their own, so where to write is said in the script.
         fs::write(&python, HANGS.replace("$PIDS", &place.path().display().to_string())).unwrap();
         fs::set_permissions(&python, fs::Permissions::from_mode(0o755)).unwrap();
         let path = format!("{}:{}", place.path().display(), std::env::var("PATH").unwrap());
         let mut harness = Command::new(env!("CARGO_BIN_EXE_tandem"))
-            .args(["conform", "tandem", "--clients=python"])
+            .args(["conform", "clients", "--sdk=python"])
+            .current_dir(cwd.path())
             .env("PATH", path)
             .env("TANDEM_CACHE", place.path().join("cache"))
             .env("TMPDIR", place.path())

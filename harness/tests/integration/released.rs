@@ -37,7 +37,7 @@ fn released_results_render() {
     for name in names {
         let (done, _, complained) = tandem(folder.path(), &format!("report ./{name}"));
         assert!(done.status.success(), "{name}: {complained}");
-        let id = tandem::report::load(&folder.path().join(&name)).unwrap().run.id;
+        let id = tandem_report::load(&folder.path().join(&name)).unwrap().run.id;
         assert!(std::fs::read_to_string(folder.path().join("report.html")).unwrap().contains(&id), "{name}");
     }
 }

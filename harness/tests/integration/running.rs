@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tandem::client::grpc::address_of;
-use tandem::cluster::{Cluster, Node, launch};
 use tandem::results::{Level, Outcome};
+use tandem_targets::{Cluster, Node, launch};
 use tandem_test_support::process::{Signal, send_signal};
 use tandem_test_support::wait::{PATIENCE, eventually_ok};
 use tempfile::TempDir;
@@ -119,14 +119,14 @@ async fn benchmarks_log_in_over_tls_with_each_protocol_and_show_no_secret() {
     let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/cases/grpc/tls");
     let (cluster, user, certificate) = (guarded().await, User::new(), tls.join("certificate.pem"));
     let ((address, _proxy), certificate) = (tls_proxy(&cluster.nodes[0].address, &tls).await, certificate.display());
-    let (code, mut said) = user.run(&format!("bench push https://me:{PASSWORD}@{address}")).await;
+    let (code, mut said) = user.run(&format!("bench latency --push https://me:{PASSWORD}@{address}")).await;
     assert!(code == Some(2) && said.contains("--cacert"), "{said}");
 
     let at = format!("https://me:{PASSWORD}@{address} --cacert {certificate} --namespace mine --rounds 1 --out out");
     let load = "load --kind register --kind beat --kind query --kind publish --kind read --duration 1s --rate 20";
     for (flag, protocol) in [("", "gRPC"), (" --protocol v1", "HTTP v1")] {
         for (bench, experiments) in [
-            ("push --samples 3", &["push-latency"][..]),
+            ("latency --push --samples 3", &["push-latency"][..]),
             ("config --samples 2", &["config-notify", "config-agreement"]),
             (
                 &format!("{load} --max-rate 2000"),
@@ -158,7 +158,7 @@ async fn live_instances_log_in_over_tls_with_each_protocol() {
             (tls_proxy(&cluster.nodes[0].address, &tls).await, certificate.display());
         let at = format!("https://me:{PASSWORD}@{address} --cacert {certificate} --namespace mine --out out");
         let (code, said) =
-            user.run(&format!("bench capacity --instances 40 --hold 2s --protocol {protocol} {at}")).await;
+            user.run(&format!("bench capacity --instances 40 --duration 2s --protocol {protocol} {at}")).await;
         // Whether the size holds depends on the speed of the machine.
         assert!(matches!(code, Some(0 | 1)), "{said}");
         let results = results_in(&user.0.path().join("out"));
@@ -181,8 +181,8 @@ async fn conform_logs_in_over_tls() {
     let (address, _proxy) = tls_proxy(&cluster.nodes[0].address, &tls).await;
     let (certificate, compat) = (tls.join("certificate.pem"), Path::new(env!("CARGO_MANIFEST_DIR")).join("compat"));
     let at = format!("https://nacos:nacos@{address} --cacert {} --compat {}", certificate.display(), compat.display());
-    let (code, said) = user.run(&format!("conform {at} --random 10")).await;
-    assert!(code == Some(2) && said.contains("need a server with plain HTTP"), "{said}");
+    let (code, said) = user.run(&format!("conform random https://nacos:nacos@{address}")).await;
+    assert!(code == Some(2) && said.contains("needs a server with plain HTTP"), "{said}");
 
     let cases = "--as 2.3.2 --area v2 --recordings-only --level meaning --out out";
     let (_, said) = user.run(&format!("conform {at} {cases}")).await;
@@ -205,16 +205,12 @@ async fn the_first_403_ends_the_run_and_names_its_cause() {
         (format!("load http://{address}"), "it requires authentication; name a user with --user"),
         (format!("load http://{address} --protocol v1 --kind register"), "it requires authentication"),
         (format!("config http://me:{PASSWORD}@{address}"), r#"lacks a permission in the namespace "tandem-harness""#),
-        (format!("push http://me:wrong@{address}"), r#"refuses the login of the user "me""#),
-        (format!("push http://{address} --user me"), "needs a password in the variable NACOS_PASSWORD"),
+        (format!("latency --push http://me:wrong@{address}"), r#"refuses the login of the user "me""#),
+        (format!("latency --push http://{address} --user me"), "needs a password in the variable NACOS_PASSWORD"),
         (format!("capacity http://me:{PASSWORD}@{address}"), r#"InstanceRequest: the user "me" lacks a permission"#),
         (format!("capacity http://{address} --protocol v1"), "/v1/ns/instance: it requires authentication"),
-        (format!("expiry http://{address}"), "it requires authentication"),
-        (format!("persistent http://{address}"), "it requires authentication"),
-        (format!("expiry http://{address} --protocol grpc"), "it requires authentication"),
-        (format!("agreement http://{address} --protocol grpc --ops 0"), "need --protocol v1"),
-        (format!("expiry http://{address} --protocol v2"), "speaks gRPC or HTTP v1"),
-        (format!("persistent http://{address} --protocol v3"), "takes no other --protocol"),
+        (format!("load --kind persistent http://{address}"), "it requires authentication"),
+        (format!("load --kind persistent http://{address} --protocol v3"), "takes no other --protocol"),
     ] {
         let (code, said) = user.run(&format!("bench {line}")).await;
         assert!(code == Some(2) && said.contains(cause) && !said.contains("s3cret"), "{line}: {said}");
@@ -224,7 +220,7 @@ async fn the_first_403_ends_the_run_and_names_its_cause() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_text_of_a_server_reaches_the_terminal_without_control_characters() {
-    shows_no_control_characters("bench push --samples 1 --rounds 1 --protocol v1").await;
+    shows_no_control_characters("bench latency --push --samples 1 --rounds 1 --protocol v1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -337,7 +333,7 @@ const SAMPLES: [&str; 2] = ["--samples 2 --rounds 1", "--samples 10000 --rounds 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_used_server_is_the_same_after_a_benchmark_however_it_ends() {
-    leaves_nothing("tandem", "push", SAMPLES, "-push-latency-").await;
+    leaves_nothing("tandem", "latency --push", SAMPLES, "-push-latency-").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -347,29 +343,26 @@ async fn so_it_is_after_every_other_benchmark() {
         let load = "--kind query --kind read --protocol v1 --max-rate 1000 --rounds 1 --duration";
         leaves_nothing("tandem", "load", [&format!("{load} 1s"), &format!("{load} 60s")], "-fixture-").await;
         leaves_nothing("tandem", "config", SAMPLES, "-config-").await;
-        let bursts = ["--instances 50 --services 5 --rounds 1", "--instances 50 --services 5 --rounds 1000"];
-        leaves_nothing("tandem", "burst", bursts, "-burst-").await;
-        let writes = ["--max-rate 2000 --rounds 1 --reads 1 --duration 1s --transfers 1", "--max-rate 2000 --reads 0"];
-        leaves_nothing("tandem", "persistent", writes, "-cp-").await;
+        let bursts = ["--burst 50 --rounds 1", "--burst 50 --rounds 1000"];
+        leaves_nothing("tandem", "latency", bursts, "-burst-").await;
+        let writes = ["--max-rate 2000 --rounds 1 --duration 1s", "--max-rate 2000"];
+        leaves_nothing("tandem", "load --kind persistent", writes, "-cp-").await;
     };
     let of_clusters = async {
         leaves_nothing("2xtandem", "latency", SAMPLES, "-sync-latency-").await;
-        leaves_nothing("2xtandem", "agreement", ["--ops 60 --no-pairs --watch 1s", "--no-pairs"], "-agree-").await;
     };
     let of_sizes = async {
-        leaves_nothing("tandem", "capacity", ["--instances 30 --hold 1s", "--protocol v1 --from 30"], "-capacity-")
-            .await;
+        leaves_nothing(
+            "tandem",
+            "capacity",
+            ["--instances 30 --duration 1s", "--protocol v1 --instances 30"],
+            "-capacity-",
+        )
+        .await;
         let curves = "--instances 1 --services 1 --protocol grpc --max-rate 2000 --duration";
         leaves_nothing("tandem", "scaling", [&format!("{curves} 1s"), &format!("{curves} 60s")], "-scaling-").await;
     };
-    // `c4` is the cluster of the first persistent instance that is observed.
-    let expiry = leaves_nothing(
-        "tandem",
-        "expiry",
-        ["--instances 1 --revived 0 --checked 0", "--instances 2 --revived 0 --checked 2"],
-        r#""c4""#,
-    );
-    tokio::join!(short_ones, of_clusters, of_sizes, expiry);
+    tokio::join!(short_ones, of_clusters, of_sizes);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -384,10 +377,8 @@ async fn a_used_server_gets_only_harmless_cases_and_is_the_same_afterwards() {
     assert!(cases.iter().filter(|it| it.outcome == Outcome::Pass).count() > 300, "{said}");
     assert!(!all_text(user.0.path()).contains("s3cret"));
 
-    for flags in ["--area hostile", "--area grpc", "--case GN01", "--random 40"] {
-        let (code, said) = user.run(&format!("conform {url} {flags}")).await;
-        assert!(code == Some(2) && said.contains("--all-cases"), "{flags}: {said}");
-    }
+    let (code, said) = user.run(&format!("conform random {url} --samples 40")).await;
+    assert!(code == Some(2) && said.contains("--all-cases"), "{said}");
     cluster.shutdown().await.unwrap();
 }
 
@@ -422,9 +413,9 @@ async fn data_in_any_namespace_or_a_connected_client_is_spared() {
     let (cluster, user) = (launch(&"tandem".parse().unwrap(), &crate::options()).await.unwrap(), User::new());
     let address = &cluster.nodes[0].address;
     let is_spared = async |sign: &str| {
-        let (code, said) = user.run(&format!("bench calls {address}")).await;
+        let (code, said) = user.run(&format!("bench load --rate 0 {address}")).await;
         assert!(code == Some(2) && said.contains(&format!("{sign}, so --max-rate is 200")), "{said}");
-        let (code, said) = user.run(&format!("conform {address} --area grpc")).await;
+        let (code, said) = user.run(&format!("conform random {address}")).await;
         assert!(code == Some(2) && said.contains("would disturb its users"), "{said}");
     };
     ask(&cluster, "POST /v1/cs/configs?tenant=never-created&group=G&dataId=a&content=b").await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tandem::cluster::{Cluster, LaunchOptions, NodeKind, Silent, TargetSpec, launch};
+use tandem_targets::{Cluster, LaunchOptions, NodeKind, Silent, TargetSpec, launch};
 
 use crate::options;
 

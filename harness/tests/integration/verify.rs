@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use tandem::cluster::launch;
+use tandem_targets::launch;
 use tandem_test_support::process::ports;
 use tandem_test_support::sweep;
 use tandem_test_support::wait::{PATIENCE, eventually_ok};

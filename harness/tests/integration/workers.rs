@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tandem::client::Call;
-use tandem::cluster::kubernetes::{Kubernetes, WORKER_SUBCOMMAND, Workers};
-use tandem::cluster::{Cluster, LaunchOptions, launch};
-use tandem::experiment::load::open_loop::{OpenLoopDone, Slice};
-use tandem::experiment::load::workers::drive;
 use tandem::results::stats::Round;
+use tandem_bench::load::open_loop::{OpenLoopDone, Slice};
+use tandem_bench::load::workers::drive;
+use tandem_targets::kubernetes::{Kubernetes, WORKER_SUBCOMMAND, Workers};
+use tandem_targets::{Cluster, LaunchOptions, launch};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::Command;

@@ -1,7 +1,7 @@
 //! The real server, started once: Tandem answers generated calls as it does, and it leaves nothing behind.
 
-use tandem::cluster::NodeKind;
-use tandem::conformance::random::session::run;
+use tandem_conformance::random::session::run;
+use tandem_targets::NodeKind;
 
 use crate::common::{plan, started};
 use crate::reference;

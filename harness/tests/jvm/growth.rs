@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tandem::cluster::spec::Kind;
-use tandem::cluster::{Cluster, LaunchOptions, Mode, Silent, launch};
+use tandem_targets::spec::Kind;
+use tandem_targets::{Cluster, LaunchOptions, Mode, Silent, launch};
 use tandem_test_support::wait::eventually_ok;
 
 use crate::{options, reference};

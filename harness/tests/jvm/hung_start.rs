@@ -7,7 +7,7 @@ use std::process::{ChildStdout, Command, Stdio};
 use std::time::Duration;
 use std::{fs, thread};
 
-use tandem::cluster::{LaunchOptions, launch};
+use tandem_targets::{LaunchOptions, launch};
 use tandem_test_support::process::{Process, Signal, ports, send_signal};
 use tandem_test_support::{Need, skip};
 use tempfile::TempDir;
@@ -97,7 +97,9 @@ async fn run_after_a_hang(second_hangs: bool) -> Option<Run> {
     fs::write(folder.path().join("ports"), format!("{}\n{}\n", ports[0], ports[1])).unwrap();
 
     let done = Command::new(env!("CARGO_BIN_EXE_tandem"))
-        .args("bench push nacos@1.4.1 --mode cluster --reference maven --samples 1 --rounds 1 --out".split(' '))
+        .args(
+            "bench latency --push nacos@1.4.1 --mode cluster --reference maven --samples 1 --rounds 1 --out".split(' '),
+        )
         .arg(folder.path())
         .env("JAVA_HOME", folder.path())
         .output()

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use reqwest::{Client, Method};
 use serde_json::Value;
-use tandem::cluster::{Cluster, launch, obtain};
+use tandem_targets::{Cluster, launch, obtain};
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::ports;
 use tandem_test_support::wait::eventually_ok;
@@ -160,7 +160,7 @@ impl Server {
 async fn schema(version: &str) -> String {
     obtain(&format!("nacos@{version}").parse().unwrap(), &crate::options()).await;
     let jars =
-        std::fs::read_dir(tandem::cluster::cache_dir().unwrap().join("reference").join(version).join("lib")).unwrap();
+        std::fs::read_dir(tandem_targets::cache_dir().unwrap().join("reference").join(version).join("lib")).unwrap();
     let is_config =
         |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().starts_with(&format!("nacos-config-{version}"));
     let jar = jars.map(|it| it.unwrap().path()).find(is_config).unwrap();

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tandem::cluster::ring::responsible;
-use tandem::cluster::{Cluster, LaunchOptions, NodeKind, Silent, TargetSpec, launch};
+use tandem_targets::ring::responsible;
+use tandem_targets::{Cluster, LaunchOptions, NodeKind, Silent, TargetSpec, launch};
 use tandem_test_support::wait::eventually_ok;
 
 use crate::{options, reference};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tandem::client::grpc::{GrpcClient, Message};
-use tandem::cluster::{LaunchOptions, launch};
+use tandem_targets::{LaunchOptions, launch};
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::wait::eventually_ok;
 

@@ -28,11 +28,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use memchr::memmem;
+use pipe::{End, Kind, Pipe, Request};
+use relay::Relay;
 
 use crate::call::Expect;
 use crate::{Access, Api, Call, ClientError, Instance, Protocol};
-use pipe::{End, Kind, Pipe, Request};
-use relay::Relay;
 pub use tally::Tally;
 
 /// Interval between two heartbeats of an instance.

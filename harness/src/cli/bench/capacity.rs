@@ -4,13 +4,19 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use tandem_bench::capacity::{Capacity, PER_CONNECTION, Sizes};
+use tandem_bench::profile::{Planned, Profile};
+use tandem_results::Results;
+use tandem_results::experiments::capacity::NAME;
 
-use crate::cli::measure::{self, MeasureArgs};
+use crate::cli::measure::{MeasureArgs, Measuring};
 use crate::cli::time::duration;
-use crate::compare::profile::{Planned, Profile};
-use crate::experiment::capacity::{Capacity, PER_CONNECTION, Sizes};
-use crate::results::Results;
-use crate::results::experiments::capacity::NAME;
+
+/// The first number of instances that the search tries.
+const FIRST_SIZE: usize = 1000;
+
+/// Longest time for the search at a target.
+const SEARCH_LIMIT: Duration = Duration::from_secs(3 * 3600);
 
 /// The longest measurement of one size.
 const HOLD_MAX: Duration = Duration::from_secs(600);
@@ -28,12 +34,9 @@ pub(in crate::cli) struct CapacityArgs {
     /// Try this number of instances only
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     instances: Option<u32>,
-    /// The first number of instances that the search tries
-    #[arg(long, default_value_t = 1000, conflicts_with = "instances", value_parser = clap::value_parser!(u32).range(10..=1_000_000))]
-    from: u32,
     /// How long each number is measured, at most 10m
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = hold)]
-    hold: Duration,
+    duration: Duration,
     /// Instances per service
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     per_service: u32,
@@ -41,11 +44,8 @@ pub(in crate::cli) struct CapacityArgs {
     #[arg(long, default_value_t = PER_CONNECTION as u32, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     per_connection: u32,
     /// HTTP connections to each node; with TLS, a login or --max-rate each has one request in flight, otherwise several
-    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, hide_short_help = true, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1000))]
     connections: u32,
-    /// Longest time for the search at a target
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
-    limit_time: Duration,
     #[command(flatten)]
     measure: MeasureArgs,
 }
@@ -56,8 +56,8 @@ fn hold(text: &str) -> Result<Duration, String> {
 
 pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
     let capacity = Capacity {
-        sizes: args.instances.map_or(Sizes::From(args.from as usize), |it| Sizes::Only(it as usize)),
-        hold: args.hold,
+        sizes: args.instances.map_or(Sizes::From(FIRST_SIZE), |it| Sizes::Only(it as usize)),
+        hold: args.duration,
         per_service: args.per_service as usize,
         connections: args.connections as usize,
         per_connection: args.per_connection as usize,
@@ -67,5 +67,6 @@ pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
         let found = results.measurements.iter().filter(|it| it.experiment == NAME);
         wanted == 0.0 || found.filter(|it| it.p50 >= wanted).count() == targets
     };
-    measure::run(args.measure, Profile::alone(NAME, Planned::new(capacity, args.limit_time)), held).await
+    let profile = Profile::alone(NAME, 1, Planned::new(capacity, SEARCH_LIMIT));
+    Measuring::of_profile(args.measure, profile).await?.measure(held).await
 }

@@ -5,17 +5,19 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
+use tandem_bench::configs::converge::Converge;
+use tandem_bench::configs::held;
+use tandem_bench::configs::notify::Notify;
+use tandem_bench::profile::{Planned, Profile};
+use tandem_results::experiments::converge;
+use tandem_results::experiments::notify::{self, ELSEWHERE};
+use tandem_results::{Measurement, Results, Target};
+use tandem_targets::spec::Kind;
+use tandem_targets::{LaunchOptions, TargetSpec, launch};
 
-use crate::cli::measure::{self, MeasureArgs, NOT_HELD, Output, RunArgs};
-use crate::cluster::spec::Kind;
-use crate::cluster::{LaunchOptions, TargetSpec, interrupted, launch};
-use crate::compare::profile::{Planned, Profile};
-use crate::experiment::configs::converge::Converge;
-use crate::experiment::configs::held;
-use crate::experiment::configs::notify::Notify;
-use crate::results::experiments::converge;
-use crate::results::experiments::notify::{self, ELSEWHERE};
-use crate::results::{Measurement, Results, Target};
+use crate::cli::measure::{MeasureArgs, Measuring, Output, RunArgs};
+use crate::run::pass_if;
+use crate::run::stop::unless_stopped;
 
 /// Longest time from a publication at one Tandem node to the answer of another one, at the 99th percentile.
 const TANDEM_P99_MS: f64 = 30.0;
@@ -34,7 +36,7 @@ const LIMIT: Duration = Duration::from_secs(12 * 3600);
 ///
 /// Where all targets are started here and are Tandem or Nacos 1.x, the nodes of each share a MariaDB. Exits with 1 when
 /// Tandem nodes are slower than official ones in the same cluster, or than 30 ms among themselves, when nodes disagree
-/// after writes from everywhere, or when listeners take more than 60 MiB or 50 ms. `bench load --kind publish --kind read`
+/// after writes from everywhere, or when listeners take more than 60 MiB or 50 ms. `bench load --kind publish,read`
 /// measures throughput.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ConfigArgs {
@@ -67,24 +69,22 @@ pub(super) async fn run(args: ConfigArgs) -> Result<ExitCode> {
         is_here && kinds().all(|it| it.is_nacos_1() || matches!(it, Kind::Tandem | Kind::Former(_) | Kind::Docker(_)));
     let notify = Notify(args.samples.div_ceil(args.rounds) as usize);
     let plan = vec![Planned::new(notify, LIMIT), Planned::new(Converge, LIMIT)];
-    let profile = Profile { one_at_a_time: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };
-    let mut begun = measure::prepare(MeasureArgs { targets: args.targets, run: args.run }, profile).await?;
-    begun.parts.options.with_mariadb |= with_mariadb;
-    let (stop, is_json) = (begun.stop.clone(), matches!(begun.output, Output::Json));
-    let code = begun.run(|results| tell(results.targets.iter().flat_map(|it| broken(results, it)).collect())).await?;
+    let profile = Profile { starts_each_round: args.rounds == 1, ..Profile::of("config", args.rounds as usize, plan) };
+    let mut measuring = Measuring::of_profile(MeasureArgs { targets: args.targets, run: args.run }, profile).await?;
+    measuring.parts.options.with_mariadb |= with_mariadb;
+    let keeps_bounds = |results: &Results| tell(results.targets.iter().flat_map(|it| broken(results, it)).collect());
+    let code = measuring.measure(keeps_bounds).await?;
+    let stop = &measuring.run.stop;
     if count == 0 || stop.is_cancelled() {
         return Ok(code);
     }
-    let broken = tokio::select! {
-        done = listeners(&options, count, is_json) => done?,
-        signal = interrupted() => bail!("{signal}: stopped before everything was measured"),
-    };
-    Ok(if tell(broken) { code } else { ExitCode::from(NOT_HELD) })
+    let broken = unless_stopped(stop, listeners(&options, count, measuring.output == Output::Json)).await?;
+    Ok(if tell(broken) { code } else { pass_if(false) })
 }
 
 /// Prints the bounds that were not kept. Returns whether there are none.
 fn tell(broken: Vec<String>) -> bool {
-    broken.iter().for_each(|it| eprintln!("NOT HELD: {it}"));
+    broken.iter().for_each(|it| eprintln!("FAIL: {it}"));
     broken.is_empty()
 }
 

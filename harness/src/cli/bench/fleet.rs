@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use clap::{Args, value_parser};
+use tandem_bench::fleet::Fleet;
+use tandem_bench::profile::{Planned, Profile};
+use tandem_client::applications::plan::{APPLICATIONS_MAX, FleetPlan, INSTANCES_MAX, SUBSCRIPTIONS_MAX, TIME_MAX};
+use tandem_results::Results;
+use tandem_results::experiments::fleet::STALENESS;
 
 use super::load::WorkerArgs;
 use crate::cli::access_args::ProtocolName;
-use crate::cli::measure::{self, MeasureArgs};
+use crate::cli::measure::{MeasureArgs, Measuring};
 use crate::cli::time::duration;
-use crate::client::applications::plan::{APPLICATIONS_MAX, FleetPlan, INSTANCES_MAX, SUBSCRIPTIONS_MAX, TIME_MAX};
-use crate::compare::profile::{Planned, Profile};
-use crate::experiment::fleet::Fleet;
-use crate::results::experiments::fleet::STALENESS;
 
 /// Measure CPU time, memory, pushes and staleness while a fleet of gRPC applications starts, rests, sees a rolling
 /// deployment and a changed configuration, and loses a node.
@@ -27,7 +28,7 @@ pub(in crate::cli) struct FleetArgs {
     applications: u16,
     /// Applications that form a service
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u16).range(1..=i64::from(INSTANCES_MAX)))]
-    service_size: u16,
+    per_service: u16,
     /// Services that each application subscribes to; one of them is shared by all
     #[arg(long, default_value_t = 10, value_parser = value_parser!(u16).range(1..=i64::from(SUBSCRIPTIONS_MAX)))]
     subscriptions: u16,
@@ -37,15 +38,9 @@ pub(in crate::cli) struct FleetArgs {
     /// Time between two replaced instances
     #[arg(long, value_name = "TIME", default_value = "50ms", value_parser = duration)]
     pace: Duration,
-    /// Time between the starts of two applications
-    #[arg(long, value_name = "TIME", default_value = "4ms", value_parser = duration)]
-    start_pace: Duration,
-    /// Length of the rest
+    /// Length of the rest, in which nothing changes
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    rest: Duration,
-    /// Time after the last change of a phase until every application must have it
-    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration)]
-    patience: Duration,
+    duration: Duration,
     /// Rounds, in which the targets alternate; a ratio needs three
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..=1000))]
     rounds: u32,
@@ -59,20 +54,27 @@ pub(super) async fn run(mut args: FleetArgs) -> anyhow::Result<ExitCode> {
     let protocol = *args.measure.run.protocol.get_or_insert(ProtocolName::Grpc);
     ensure!(protocol == ProtocolName::Grpc, "bench fleet speaks only gRPC");
     let mut plan = FleetPlan::default();
-    (plan.applications, plan.service_size) = (args.applications, args.service_size);
-    (plan.subscriptions, plan.instances) = (args.subscriptions, args.instances);
-    (plan.pace, plan.start_pace, plan.rest, plan.patience) = (args.pace, args.start_pace, args.rest, args.patience);
+    plan.applications = args.applications;
+    plan.service_size = args.per_service;
+    plan.subscriptions = args.subscriptions;
+    plan.instances = args.instances;
+    plan.pace = args.pace;
+    plan.rest = args.duration;
     ensure!(plan.is_within_limits(), "the times of bench fleet are at most {} s", TIME_MAX.as_secs());
     let fleet = Fleet(plan);
     let limit = fleet.limit();
-    let profile = Profile { rounds: args.rounds as usize, ..Profile::alone("fleet", Planned::new(fleet, limit)) };
-    let mut begun = measure::prepare(args.measure, profile).await?;
-    args.workers.apply(&mut begun.parts.options);
-    begun
-        .run(|results| {
-            let wrong = || results.measurements.iter().filter(|it| it.experiment == STALENESS.name && it.errors > 0);
-            wrong().for_each(|it| eprintln!("NOT HELD: {}: {}", it.target, it.notes.join("; ")));
-            wrong().next().is_none()
-        })
-        .await
+    let profile = Profile::alone("fleet", args.rounds as usize, Planned::new(fleet, limit));
+    let mut measuring = Measuring::of_profile(args.measure, profile).await?;
+    args.workers.apply(&mut measuring.parts.options);
+    measuring.measure(all_are_current).await
+}
+
+/// Whether every application has ended each phase with the right lists. Prints those that have not.
+fn all_are_current(results: &Results) -> bool {
+    let mut are_current = true;
+    for row in results.measurements.iter().filter(|row| row.experiment == STALENESS.name && row.errors > 0) {
+        eprintln!("FAIL: {}: {}", row.target, row.notes.join("; "));
+        are_current = false;
+    }
+    are_current
 }

@@ -5,19 +5,22 @@ use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use clap::Args;
+use tandem_bench::load::LoadPlan;
+use tandem_bench::profile::{LOAD_CONNECTIONS, Planned, Profile};
+use tandem_bench::scaling::{CURVES, Scaling};
+use tandem_targets::nemesis::Clocks;
+use tandem_targets::network;
+use tandem_targets::{Network, TargetSpec};
 
 use crate::cli::access_args::ProtocolName;
-use crate::cli::measure::{self, MeasureArgs, RunArgs};
+use crate::cli::measure::{MeasureArgs, Measuring, RunArgs};
 use crate::cli::time::duration;
-use crate::cluster::nemesis::Clocks;
-use crate::cluster::network;
-use crate::cluster::{Network, TargetSpec};
-use crate::compare::profile::{LOAD_CONNECTIONS, Planned, Profile};
-use crate::experiment::load::LoadPlan;
-use crate::experiment::scaling::{CURVES, Scaling};
 
 /// Longest warm-up of a cluster that has just started, for each kind of request.
 const WARM_UP: Duration = Duration::from_secs(20);
+
+/// Longest time for a curve at a target. It ends before the size that would take longer.
+const CURVE_LIMIT: Duration = Duration::from_secs(600);
 
 /// Measure how latency, CPU time and memory grow with instances per service, with services, and with nodes.
 ///
@@ -41,9 +44,6 @@ pub(in crate::cli) struct ScalingArgs {
     /// How long latency is measured for each kind of request and size; the load at full speed takes half as long
     #[arg(long, value_name = "TIME", default_value = "4s", value_parser = duration)]
     duration: Duration,
-    /// Longest time for a curve at a target; it ends before the size that would take longer
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
-    limit_time: Duration,
     /// Give each node its own network namespace, and also count the bytes between nodes. Latency includes this network
     #[arg(long)]
     pub(super) own_network: bool,
@@ -61,20 +61,20 @@ pub(super) async fn run(mut args: ScalingArgs) -> anyhow::Result<ExitCode> {
         connections: LOAD_CONNECTIONS,
     };
     let (instances_max, services_max) = (args.instances as usize, args.services as usize);
-    let plan = Planned::new(Scaling { instances_max, services_max, load }, args.limit_time);
-    let profile = Profile { rounds: CURVES, ..Profile::alone("scaling", plan) };
+    let plan = Planned::new(Scaling { instances_max, services_max, load }, CURVE_LIMIT);
+    let profile = Profile::alone("scaling", CURVES, plan);
     let (seed, measure) = (args.run.seed, MeasureArgs { targets: args.targets, run: args.run });
     if !args.own_network {
-        return measure::run(measure, profile, |_| true).await;
+        return Measuring::of_profile(measure, profile).await?.measure(|_| true).await;
     }
     if let Some(target) = measure.targets.iter().find(|it| !it.is_of_processes()) {
         bail!("{target} is not made of processes of this machine, so it cannot have a network of its own");
     }
     network::check().map_err(|why| anyhow!(why))?;
     network::inside(move |side| async move {
-        let mut begun = measure::prepare(measure, profile).await?;
-        begun.parts.options.network = Network::Own { side, seed, clocks: Clocks::Real };
-        begun.run(|_| true).await
+        let mut measuring = Measuring::of_profile(measure, profile).await?;
+        measuring.parts.options.network = Network::Own { side, seed, clocks: Clocks::Real };
+        measuring.measure(|_| true).await
     })
     .await
 }

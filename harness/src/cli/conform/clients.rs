@@ -1,40 +1,56 @@
-//! `tandem conform --clients`: the official clients at targets of any shape.
+//! `tandem conform clients`: the official SDKs at targets of any shape.
 
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
+use clap::Args;
+use tandem_conformance::clients::sdk::Sdk;
+use tandem_conformance::clients::session::ClientSession;
+use tandem_targets::TargetSpec;
 
-use super::{Conform, finish, record};
-use crate::cluster::interrupted;
-use crate::conformance::clients::sdk::Sdk;
-use crate::conformance::clients::session::ClientSession;
-use crate::doctor::is_reference_required;
+use super::OutputArgs;
+use super::guest::{AtUsed, Hosts, require_plain};
+use super::verdicts::{Showing, finish};
+use crate::cli::LaunchArgs;
+use crate::compat;
+use crate::run::stop::unless_stopped;
 
-pub(super) async fn run(args: &Conform, sdks: &[Sdk]) -> Result<ExitCode> {
-    let mut sdks = sdks.to_vec();
+/// Run one script on each official SDK at every target, and compare what the SDKs see.
+///
+/// The script uses names of its own, and changes no switch. Each SDK needs its toolchain; `tandem doctor` lists them.
+#[derive(Debug, Args)]
+pub(super) struct ClientsArgs {
+    /// Servers or clusters to judge, such as 2xnacos+tandem or http://host:8848
+    #[arg(value_name = "TARGET", default_value = "tandem", value_parser = TargetSpec::of_user)]
+    targets: Vec<TargetSpec>,
+    /// SDKs, separated by commas. java, go, python and node speak HTTP, and java2, java3, go2 and python3 gRPC [default: all]
+    #[arg(long = "sdk", value_name = "SDK", value_enum, value_delimiter = ',', hide_possible_values = true)]
+    sdks: Vec<Sdk>,
+    /// Start the servers with authentication, so that the SDKs log in
+    #[arg(long)]
+    auth: bool,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    launch: LaunchArgs,
+}
+
+pub(super) async fn run(args: ClientsArgs) -> Result<ExitCode> {
+    require_plain(&args.targets)?;
+    let mut sdks = if args.sdks.is_empty() { <Sdk as clap::ValueEnum>::value_variants().to_vec() } else { args.sdks };
     sdks.sort_unstable();
     sdks.dedup();
-    let record = record();
-    let mut launch = args.launch.options();
-    launch.stand_in_beside(&args.targets);
+    let mut options = args.launch.options();
+    options.stand_in_beside(&args.targets);
+    let run = args.output.begin(&args.targets, &options)?;
     let session = ClientSession {
         sdks,
         targets: args.targets.clone(),
-        stamp: record.stamp().to_owned(),
-        with_logins: args.logins,
-        launch,
+        stamp: run.record.stamp().to_owned(),
+        with_logins: args.auth,
+        launch: options.clone(),
     };
-    let verdicts = tokio::select! {
-        done = session.run() => done?,
-        signal = interrupted() => bail!("{signal}: stopped before the verdicts were in"),
-    };
-    if is_reference_required()
-        && let Some(skipped) = verdicts.skipped.first()
-    {
-        bail!("real Nacos is required; {}: {}", skipped.what, skipped.reason);
-    }
-    let is_whole = verdicts.skipped.is_empty();
-    let code = finish(args, &verdicts, record)?;
-    // A target that could not be started was asked for and not judged.
-    Ok(if is_whole { code } else { ExitCode::from(1) })
+    let hosts = Hosts { targets: &args.targets, compat: &compat::folder(None)?, options: &options };
+    let verdicts = hosts.guard(AtUsed::All, async |_| unless_stopped(&run.stop, session.run()).await).await?;
+    finish(run, verdicts, &args.output, &Showing::default())
 }

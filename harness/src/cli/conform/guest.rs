@@ -1,21 +1,21 @@
-//! Guards the running servers among the targets of `conform` and `record`.
+//! Guards the running servers among the targets that get API cases.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
+use tandem_conformance::case::{ALL_SEQUENCES, CaseSet};
+use tandem_conformance::runner::Withheld;
+use tandem_conformance::visit::Visit;
+use tandem_targets::users::sign_of_use;
+use tandem_targets::{LaunchOptions, TargetSpec, launch};
 
 use crate::cli::clean::sentence;
-use crate::client::text::visible;
-use crate::cluster::users::sign_of_use;
-use crate::cluster::{LaunchOptions, TargetSpec, launch};
-use crate::conformance::case::{ALL_SEQUENCES, CaseSet};
-use crate::conformance::runner::Withheld;
-use crate::conformance::visit::Visit;
+use crate::cli::has_user_in_url;
 
 /// What a command may do at a server that holds data or has clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::cli) enum AtUsed {
+pub enum AtUsed {
     /// Everything.
     All,
     /// Send the cases that concern only their own data.
@@ -24,39 +24,53 @@ pub(in crate::cli) enum AtUsed {
     Nothing,
 }
 
-/// Whether all running servers among the targets have plain HTTP, and no user for the harness.
-pub(in crate::cli) fn is_plain(targets: &[TargetSpec], options: &LaunchOptions) -> bool {
-    let has_user = options.access.credentials.is_some() || !options.access.credentials_by_host.is_empty();
-    !has_user && targets.iter().filter_map(TargetSpec::urls).flatten().all(|url| url.starts_with("http:"))
+/// Refuses running servers with TLS, or with a user in their URL.
+///
+/// # Errors
+/// For such a server.
+pub fn require_plain(targets: &[TargetSpec]) -> Result<()> {
+    let is_http = targets.iter().filter_map(TargetSpec::urls).flatten().all(|url| url.starts_with("http:"));
+    ensure!(is_http && !has_user_in_url(), "this command needs a server with plain HTTP and no authentication");
+    Ok(())
 }
 
-/// Runs `work` with the cases that it must withhold. Afterwards, also after an error or a signal that ended the work,
-/// every running server gets its switches back and loses the data of the cases.
-pub(in crate::cli) async fn guarded<T>(
-    (targets, compat, options): (&[TargetSpec], &Path, &LaunchOptions),
-    at_used: AtUsed,
-    work: impl AsyncFnOnce(Withheld) -> Result<T>,
-) -> Result<T> {
-    let mut visits = Vec::new();
-    let done = match begin((targets, compat, options), at_used, &mut visits).await {
-        Ok(withheld) => work(withheld).await,
-        Err(error) => Err(error),
-    };
-    for (target, visit) in visits {
-        match visit.end().await {
-            Ok(swept) if swept.removed == 0 && swept.left.is_empty() => {}
-            Ok(swept) => eprintln!("{target}: {}", sentence(&swept)),
-            Err(error) => eprintln!("tandem: warning: {}; try `tandem clean {target}`", visible(&format!("{error:#}"))),
+/// The targets of a command, of which some may be running servers.
+#[derive(Debug, Clone, Copy)]
+pub struct Hosts<'a> {
+    /// All targets.
+    pub targets: &'a [TargetSpec],
+    /// The folder with the cases.
+    pub compat: &'a Path,
+    /// How running servers are reached.
+    pub options: &'a LaunchOptions,
+}
+
+impl Hosts<'_> {
+    /// Runs `work` with the cases that it must withhold. Afterwards, also after an error or a signal that ended the work,
+    /// every running server gets its switches back and loses the data of the cases.
+    ///
+    /// # Errors
+    /// When the work fails, or would disturb the users of a server.
+    pub async fn guard<T>(self, at_used: AtUsed, work: impl AsyncFnOnce(Withheld) -> Result<T>) -> Result<T> {
+        let mut visits = Vec::new();
+        let done = match begin(self, at_used, &mut visits).await {
+            Ok(withheld) => work(withheld).await,
+            Err(error) => Err(error),
+        };
+        let progress = &self.options.progress;
+        for (target, visit) in visits {
+            match visit.end().await {
+                Ok(swept) if swept.removed == 0 && swept.left.is_empty() => {}
+                Ok(swept) => progress.line(&format!("{target}: {}", sentence(&swept))),
+                Err(error) => progress.line(&format!("tandem: warning: {error:#}; try `tandem clean {target}`")),
+            }
         }
+        done
     }
-    done
 }
 
-async fn begin(
-    (targets, compat, options): (&[TargetSpec], &Path, &LaunchOptions),
-    at_used: AtUsed,
-    visits: &mut Vec<(String, Visit)>,
-) -> Result<Withheld> {
+async fn begin(hosts: Hosts<'_>, at_used: AtUsed, visits: &mut Vec<(String, Visit)>) -> Result<Withheld> {
+    let Hosts { targets, compat, options } = hosts;
     let mut withheld = BTreeMap::new();
     for target in targets.iter().filter(|it| it.urls().is_some()) {
         let mut cases = Vec::new();

@@ -5,15 +5,15 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use later_steps::{CONFIGURATIONS, LISTENER, PLANNER, REGISTRIES, SERVICES_AND_USERS, WEATHER};
+use page::{Page, WAIT, shows};
 use serde_json::Value;
-use tandem::cluster::{LaunchOptions, Node, ReferenceChoice, launch};
-use tandem::conformance::logins;
+use steps::{STEPS, Step};
+use tandem_conformance::logins;
+use tandem_targets::{LaunchOptions, Node, ReferenceChoice, launch};
 use tandem_test_support::browser::Browser;
 
 use crate::reference;
-use later_steps::{CONFIGURATIONS, LISTENER, PLANNER, REGISTRIES, SERVICES_AND_USERS, WEATHER};
-use page::{Page, WAIT, shows};
-use steps::{STEPS, Step};
 
 mod later_steps;
 mod page;

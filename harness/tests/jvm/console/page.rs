@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use tandem::cluster::Node;
+use tandem_targets::Node;
 use tandem_test_support::browser::Browser;
 
 use super::steps::Act;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tandem::client::Protocol;
 use tandem::client::grpc::{GrpcClient, Message};
-use tandem::cluster::{Cluster, LaunchOptions, NodeKind, launch};
+use tandem_targets::{Cluster, LaunchOptions, NodeKind, launch};
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::wait::eventually_ok;
 use tokio_util::task::AbortOnDropHandle;

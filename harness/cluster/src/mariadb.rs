@@ -1,0 +1,191 @@
+//! A MariaDB or MySQL 8 for clusters that keep their configurations in a MySQL server.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use indexmap::IndexMap;
+use tempfile::TempDir;
+
+use super::access::FIRST_USER;
+use super::nacos::Nacos;
+use super::process::Running;
+use super::setup::{self, DatabaseServer, Setup};
+use super::{LaunchOptions, dump, java, launch};
+use crate::guard::Guard;
+
+/// The property that chooses the database of a node.
+pub const PLATFORM: &str = "spring.datasource.platform";
+
+/// Time in which the server must accept connections.
+const START_LIMIT: Duration = Duration::from_secs(60);
+
+/// Folders of Debian's package `mariadb-server`.
+const FOLDERS: [&str; 3] = ["/usr/sbin", "/usr/bin", "/usr/local/bin"];
+
+/// Environment variable with the path of the program of MySQL 8.
+const MYSQLD_VARIABLE: &str = "TANDEM_MYSQLD";
+
+/// The database `nacos`, which only its user `tandem` may use.
+const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE utf8_bin;\n\
+    CREATE USER 'tandem'@'%' IDENTIFIED BY 'tandem';\nGRANT ALL ON nacos.* TO 'tandem'@'%';\n";
+
+/// A running database server on a free port. It ends when dropped.
+#[derive(Debug)]
+pub struct MariaDb {
+    address: SocketAddr,
+    // Dropped in this order: the process before its files.
+    process: Running,
+    _dir: TempDir,
+    _guard: Guard,
+}
+
+impl MariaDb {
+    pub(super) fn pid(&self) -> u32 {
+        self.process.pid()
+    }
+
+    /// Whether this machine has the server.
+    pub fn is_installed() -> bool {
+        program("mariadbd").is_ok()
+    }
+
+    /// Starts a server with the tables of Nacos, and adds its properties to `options`.
+    ///
+    /// # Errors
+    /// When it is not installed or does not start.
+    pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
+        let database = Self::start_with(String::new(), None, options).await?;
+        let schema = options.setup.clone().and_then(|setup| setup.schema);
+        if options.access.authenticates && schema.is_some_and(|version| version.starts_with("3.")) {
+            // These tables come without a user.
+            options.properties.entry("tandem.auth.password".to_owned()).or_insert_with(|| FIRST_USER.to_owned());
+        }
+        // Official nodes need existing tables. Tandem creates them.
+        launch(&"tandem".parse()?, options).await?.shutdown().await?;
+        Ok(database)
+    }
+
+    /// As [`Self::start_for`], with the tables that these statements create. `host` is the address of the harness in a
+    /// network of its own.
+    pub(super) async fn start_with(
+        schema: String,
+        host: Option<Ipv4Addr>,
+        options: &mut LaunchOptions,
+    ) -> Result<Self> {
+        let setup = options.setup.clone().unwrap_or_default();
+        let schema = match &setup.schema {
+            Some(version) => setup::migrated(&schema_of(version, options).await?, &schema),
+            None => setup::statements(&schema).to_owned(),
+        };
+        let (at_start, chosen, host) = (options.clone(), setup.clone(), host.unwrap_or(Ipv4Addr::LOCALHOST));
+        let database = tokio::task::spawn_blocking(move || Self::start(&schema, &chosen, host, &at_start)).await??;
+        Box::pin(dump::load(database.address, setup.database, options)).await?;
+        options.properties.extend(database.properties(&setup, &options.url_parameters));
+        options.setup = Some(setup);
+        Ok(database)
+    }
+
+    /// Starts the server and waits until it accepts connections. Blocks.
+    fn start(schema: &str, setup: &Setup, host: Ipv4Addr, options: &LaunchOptions) -> Result<Self> {
+        let (install, daemon, empty, serving): (_, _, &[&str], &[&str]) = match setup.database {
+            DatabaseServer::MariaDb => {
+                let empty = &["--auth-root-authentication-method=normal", "--skip-test-db"];
+                (program("mariadb-install-db")?, program("mariadbd")?, empty, &[])
+            }
+            DatabaseServer::MySql => (mysqld()?, mysqld()?, &["--initialize-insecure"], &["--mysqlx=OFF"]),
+        };
+        let guard = Guard::start(options.guard_program.as_deref())?;
+        let dir = tempfile::Builder::new().prefix("tandem-mariadb-").tempdir().context("cannot create a directory")?;
+        guard.dir(dir.path());
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let user = Command::new("id").arg("-un").output().context("cannot run `id`")?;
+        let user = format!("--user={}", String::from_utf8_lossy(&user.stdout).trim());
+        // A starting MariaDB removes the temporary files of all others in this folder.
+        let temporary = path("tmp");
+        std::fs::create_dir(&temporary).context("cannot create a directory")?;
+        let installed = Command::new(&install)
+            .env("TMPDIR", &temporary)
+            .args(["--no-defaults", &user])
+            .args(empty)
+            .arg(format!("--datadir={}", path("data")))
+            .output()
+            .with_context(|| format!("cannot run {}", install.display()))?;
+        ensure!(installed.status.success(), "{}: {}", install.display(), String::from_utf8_lossy(&installed.stderr));
+        std::fs::write(dir.path().join("setup.sql"), format!("{SETUP}USE nacos;\n{schema}\n"))
+            .context("cannot write the database's set-up")?;
+        let port = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).context("no free port")?.port();
+        let mut command = Command::new(daemon);
+        command
+            .env("TMPDIR", &temporary)
+            .args(["--no-defaults", &format!("--bind-address={host}"), "--skip-name-resolve", &user])
+            .args([format!("--port={port}"), format!("--datadir={}", path("data"))])
+            .args([format!("--socket={}", path("socket")), format!("--init-file={}", path("setup.sql"))])
+            .arg(format!("--default-time-zone={}", setup.database_zone))
+            .args(serving)
+            .args(options.access.administrator.map(|_| format!("--max-allowed-packet={}", dump::STATEMENT_BYTES_MAX)))
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        let mut process = Running::spawn(command, &guard)?;
+        let begun = Instant::now();
+        while TcpStream::connect((host, port)).is_err() {
+            if let Some(status) = process.ended() {
+                bail!("the database server ended with {status}");
+            }
+            ensure!(
+                begun.elapsed() < START_LIMIT,
+                "the database server did not start within {} s",
+                START_LIMIT.as_secs()
+            );
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        Ok(Self { address: (host, port).into(), process, _dir: dir, _guard: guard })
+    }
+
+    /// Properties of nodes that use this server.
+    fn properties(&self, setup: &Setup, further: &str) -> impl Iterator<Item = (String, String)> + use<> {
+        let zone = setup.server_timezone.as_ref().map(|it| format!("serverTimezone={it}")).unwrap_or_default();
+        let usual = "characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&autoReconnect=true&useUnicode=true&\
+                     useSSL=false&allowPublicKeyRetrieval=true";
+        let pairs =
+            [usual, further, &zone].into_iter().flat_map(|it| it.split('&')).filter_map(|it| it.split_once('='));
+        let parameters = pairs.collect::<IndexMap<_, _>>().into_iter().map(|(name, value)| format!("{name}={value}"));
+        let url = format!("jdbc:mysql://{}/nacos?{}", self.address, Vec::from_iter(parameters).join("&"));
+        let all = [
+            (PLATFORM, "mysql"),
+            ("db.num", "1"),
+            ("db.url.0", &url),
+            ("db.user", "tandem"),
+            ("db.password", "tandem"),
+        ];
+        all.map(|(key, value)| (key.to_owned(), value.to_owned())).into_iter()
+    }
+}
+
+/// The statements that create the tables of a reference. It is fetched first, by this machine's own network.
+async fn schema_of(version: &str, options: &LaunchOptions) -> Result<String> {
+    let (version, of_reference) = (version.to_owned(), LaunchOptions { nacos_home: None, ..options.clone() });
+    let read = move || {
+        let guard = Guard::start(of_reference.guard_program.as_deref())?;
+        Nacos::find(Some(&version), &of_reference, &guard)?.schema()
+    };
+    options.network.outside(async { tokio::task::spawn_blocking(read).await? }).await
+}
+
+/// The program of MySQL 8. The package of MariaDB has one of the same name.
+fn mysqld() -> Result<PathBuf> {
+    let named = std::env::var_os(MYSQLD_VARIABLE).map(PathBuf::from);
+    let found = named.or_else(|| program("mysqld").ok());
+    let is_mysql = |it: &PathBuf| java::ask(it, &["--version"]).is_ok_and(|said| !said.contains("MariaDB"));
+    found
+        .filter(is_mysql)
+        .with_context(|| format!("there is no MySQL on this machine; set {MYSQLD_VARIABLE} to its mysqld"))
+}
+
+fn program(name: &str) -> Result<PathBuf> {
+    let found = FOLDERS.iter().map(|folder| Path::new(folder).join(name)).find(|path| path.exists());
+    found.with_context(|| format!("there is no {name} on this machine (Debian: mariadb-server)"))
+}

@@ -1,0 +1,244 @@
+//! Decides whether a client would notice a difference. Answers are compared as Nacos clients read them.
+//!
+//! - A call succeeds or fails. Status and text of a failed call do not count, because official clients try the next
+//!   server after any failure.
+//! - The same holds for a gRPC message, by its `resultCode`.
+//! - JSON is data. Order, white space and additional fields do not count. `"80"` equals `80`, and an absent field has
+//!   Java's default value: `null`, `false`, `0` or empty.
+//! - In calls of official clients, only the fields that these read count ([`tandem_results::client_calls`]).
+//! - Some values are the server's own choice, see [`is_as_good`].
+//! - Callers define the entries of `metadata`, so an additional entry counts there.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use tandem_results::client_calls::ClientCall;
+
+use super::normal::MASKED;
+use super::raw::BareAnswer;
+
+/// The field with entries that callers define.
+const FREE: &str = "metadata";
+
+/// How soon official servers let clients ask for a list again, in milliseconds: with a push for each change, and without.
+const ASK_AGAIN: [f64; 2] = [10_000.0, 3000.0];
+
+/// Lists the differences that a client would notice, without values. `call` is the call of an official client, if it is
+/// one. `readable` turns masked text into valid JSON.
+pub(crate) fn differs(
+    expected: &[BareAnswer],
+    observed: &[BareAnswer],
+    call: Option<ClientCall>,
+    readable: impl Fn(&str) -> String,
+) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    if expected.len() != observed.len() {
+        found.insert("another number of answers".to_owned());
+    }
+    for (a, b) in expected.iter().zip(observed) {
+        let (a, b) = (&as_http(a), &as_http(b));
+        match (class(a.status), class(b.status)) {
+            (2, 2) | (0, 0) => bodies(&readable(&a.body), &readable(&b.body), call, &mut found),
+            (a, b) if a == b || a.min(b) >= 4 => {}
+            (_, 2) => {
+                found.insert("succeeds where the reference refuses".to_owned());
+            }
+            _ if b.status == 0 => {
+                found.insert("no answer".to_owned());
+            }
+            _ => {
+                found.insert(format!("fails with status {}", b.status));
+            }
+        }
+    }
+    found
+}
+
+/// A response to a gRPC client, `[TYPE] JSON`, as its `resultCode` and its JSON. Other answers stay as they are.
+fn as_http(answer: &BareAnswer) -> BareAnswer {
+    let json = answer.body.split_once("] ").filter(|_| answer.status == 0).map(|it| it.1);
+    let Some(json) = json.filter(|it| it.starts_with('{')) else { return answer.clone() };
+    let code = json.split_once("\"resultCode\":").and_then(|(_, rest)| rest.get(..3)?.parse().ok());
+    BareAnswer { status: code.unwrap_or(200), body: json.to_owned() }
+}
+
+/// 2 for a success, 3 for a redirection, 4 and above for a failure.
+fn class(status: u32) -> u32 {
+    // Nacos 2.x sends its code for invalid JSON as the status.
+    if status == 101 { 5 } else { status / 100 }
+}
+
+/// Whether a client takes a status for a failure.
+pub(super) fn is_failure(status: u32) -> bool {
+    class(status) >= 4
+}
+
+fn bodies(expected: &str, observed: &str, call: Option<ClientCall>, found: &mut BTreeSet<String>) {
+    match (serde_json::from_str(expected), serde_json::from_str(observed)) {
+        (Ok(expected), Ok(observed)) => values("", &expected, &observed, call, found),
+        _ if expected.trim() == observed.trim() => {}
+        (Ok(Value::Object(_) | Value::Array(_)), Err(_)) => {
+            found.insert("text instead of JSON".to_owned());
+        }
+        _ => {
+            found.insert("another text".to_owned());
+        }
+    }
+}
+
+fn values(path: &str, expected: &Value, observed: &Value, call: Option<ClientCall>, found: &mut BTreeSet<String>) {
+    let name = if path.is_empty() { "the answer".to_owned() } else { format!("`{path}`") };
+    match (expected, observed) {
+        _ if is_masked(expected) || is_masked(observed) => {}
+        (Value::Object(expected), Value::Object(observed)) => {
+            let below = |key: &str| if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") };
+            for (key, value) in expected.iter().filter(|(key, _)| call.is_none_or(|it| it.reads(&below(key)))) {
+                match observed.get(key) {
+                    Some(other) => values(&below(key), value, other, call, found),
+                    None if is_default(value) => {}
+                    None => {
+                        found.insert(format!("no `{}`", below(key)));
+                    }
+                }
+            }
+            let is_free = path.rsplit('.').next() == Some(FREE);
+            if is_free && observed.keys().any(|key| !expected.contains_key(key)) {
+                found.insert(format!("more entries in {name}"));
+            }
+        }
+        (Value::Array(expected), Value::Array(observed)) => {
+            if expected.len() != observed.len() {
+                found.insert(format!("another number of entries in {name}"));
+                return;
+            }
+            elements(path, expected, observed, call, found);
+        }
+        _ if is_default(expected) && is_default(observed) || is_as_good(path, expected, observed) => {}
+        _ => {
+            found.insert(format!("another value of {name}"));
+        }
+    }
+}
+
+/// Compares lists in any order. Equal entries are paired first, and the remaining ones are compared one by one.
+fn elements(
+    path: &str,
+    expected: &[Value],
+    observed: &[Value],
+    call: Option<ClientCall>,
+    found: &mut BTreeSet<String>,
+) {
+    let mut left: Vec<&Value> = observed.iter().collect();
+    let mut unmatched = Vec::new();
+    for value in expected {
+        let alike = left.iter().position(|other| {
+            let mut found = BTreeSet::new();
+            values(path, value, other, call, &mut found);
+            found.is_empty()
+        });
+        match alike {
+            Some(at) => {
+                left.remove(at);
+            }
+            None => unmatched.push(value),
+        }
+    }
+    unmatched.into_iter().zip(left).for_each(|(value, other)| values(path, value, other, call, found));
+}
+
+fn is_masked(value: &Value) -> bool {
+    value.as_str().is_some_and(|it| it.contains(MASKED))
+}
+
+/// Whether a value equals the default of an absent field.
+fn is_default(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(value) => !value,
+        Value::Number(value) => value.as_f64() == Some(0.0),
+        Value::String(text) => text.is_empty(),
+        Value::Array(all) => all.is_empty(),
+        Value::Object(all) => all.is_empty(),
+    }
+}
+
+/// Whether a client can do the same with both scalars.
+fn is_as_good(path: &str, expected: &Value, observed: &Value) -> bool {
+    let (a, b) = (scalar(expected), scalar(observed));
+    a == b
+        || match path.rsplit('.').next() {
+            // Clients take it for a name without parts.
+            Some("instanceId") => !is_default(observed),
+            Some("cacheMillis") => observed.as_f64().is_some_and(|it| ASK_AGAIN.contains(&it)),
+            // Official servers leave the group out after an update.
+            Some("serviceName") => has_group(&a, &b) || has_group(&b, &a),
+            _ => false,
+        }
+}
+
+/// Whether a name is the other one with its group, e.g. `DEFAULT_GROUP@@web` and `web`.
+fn has_group(name: &str, other: &str) -> bool {
+    name.split_once("@@").is_some_and(|(_, service)| service == other)
+}
+
+/// A scalar as text, with one notation for numbers.
+fn scalar(value: &Value) -> String {
+    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    text.parse::<f64>().map_or(text, |number| number.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn noticed(expected: (u32, &str), observed: (u32, &str)) -> String {
+        let answers = |(status, body): (u32, &str)| [BareAnswer { status, body: body.to_owned() }];
+        let found = differs(&answers(expected), &answers(observed), None, str::to_owned);
+        found.into_iter().collect::<Vec<_>>().join("; ")
+    }
+
+    #[test]
+    fn a_client_notices_data_and_not_dressing() {
+        let cases = [
+            (r#"{"a":1,"b":[{"x":1},{"x":2}]}"#, r#"{ "b":[{"x":"2"},{"x":1.0}], "a":"1", "c":7 }"#, ""),
+            (r#"{"valid":false,"n":0,"m":{},"t":""}"#, "{}", ""),
+            (r#"{"t":"<masked>"}"#, r#"{"t":5}"#, ""),
+            (r#"{"hosts":[{"ip":"1","port":80}]}"#, r#"{"hosts":[{"ip":"1"}]}"#, "no `hosts.port`"),
+            (r#"{"hosts":[{"ip":"1"}]}"#, r#"{"hosts":[]}"#, "another number of entries in `hosts`"),
+            (r#"{"metadata":{"a":"1"}}"#, r#"{"metadata":{"a":"1","b":"2"}}"#, "more entries in `metadata`"),
+            (r#"{"a":true}"#, r#"{"a":false}"#, "another value of `a`"),
+            (r#"{"instanceId":"1#80#C"}"#, r#"{"instanceId":"1#80"}"#, ""),
+            (r#"{"instanceId":"1#80#C"}"#, r#"{"instanceId":""}"#, "another value of `instanceId`"),
+            (r#"{"cacheMillis":3000}"#, r#"{"cacheMillis":10000}"#, ""),
+            (r#"{"cacheMillis":3000}"#, r#"{"cacheMillis":600000}"#, "another value of `cacheMillis`"),
+            (r#"{"serviceName":"web"}"#, r#"{"serviceName":"G@@web"}"#, ""),
+            (r#"{"serviceName":"H@@web"}"#, r#"{"serviceName":"G@@web"}"#, "another value of `serviceName`"),
+            ("ok", "ok\n", ""),
+            ("ok", "no", "another text"),
+            (r#"{"a":1}"#, "ok", "text instead of JSON"),
+        ];
+        for (expected, observed, text) in cases {
+            assert_eq!(noticed((200, expected), (200, observed)), text, "{expected} {observed}");
+        }
+    }
+
+    #[test]
+    fn a_grpc_message_is_read_as_a_client_reads_it() {
+        let failed = |text: &str| format!(r#"[ErrorResponse] {{"message":"{text}","resultCode":500}}"#);
+        let listed = |hosts: &str| format!(r#"[QueryServiceResponse] {{"resultCode":200,"hosts":[{hosts}]}}"#);
+        assert_eq!(noticed((0, &failed("a")), (0, &failed("b"))), "");
+        assert_eq!(noticed((0, &listed("1,2")), (0, &listed("2,1"))), "");
+        assert_eq!(noticed((0, &listed("1")), (0, &listed(""))), "another number of entries in `hosts`");
+        assert_eq!(noticed((0, &listed("1")), (0, &failed("a"))), "fails with status 500");
+        assert_eq!(noticed((0, r#"[Push] {"a":1}"#), (0, "[no Push]")), "no answer");
+    }
+
+    #[test]
+    fn a_failure_is_a_failure() {
+        assert_eq!(noticed((400, "a"), (500, "b")), "");
+        assert_eq!(noticed((101, ""), (500, "b")), "");
+        assert_eq!(noticed((200, "ok"), (500, "ok")), "fails with status 500");
+        assert_eq!(noticed((404, "a"), (200, "ok")), "succeeds where the reference refuses");
+        assert_eq!(noticed((302, "a"), (404, "a")), "fails with status 404");
+    }
+}

@@ -1,0 +1,140 @@
+//! A difference that has lasted, in words.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::fmt;
+
+use indexmap::IndexMap;
+use jiff::{SignedDuration, Timestamp};
+
+use super::item::{Item, Kind, NO_LEADER};
+use super::reader::Reader;
+use super::suspect::Track;
+
+const WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail there. A majority of the Raft group is down or cut \
+    off (port 7848), or the group still has former addresses.";
+
+/// An item that nodes serve differently.
+#[derive(Debug)]
+pub struct Difference {
+    pub(super) item: Item,
+    /// The nodes that differ from their database, or else from most others.
+    at: Vec<String>,
+    since: Option<Timestamp>,
+    /// Who has which state.
+    states: Vec<String>,
+    /// The likely cause, and its remedy.
+    cause: String,
+}
+
+impl Difference {
+    pub(super) fn of(Track { item, values, stored, .. }: Track, readers: &[Reader]) -> Self {
+        let address = |node: &usize| readers.get(*node).map_or_else(String::new, |it| it.node.address.clone());
+        let cluster = |node: &usize| readers.get(*node).map(|it| it.cluster);
+        let mut groups = IndexMap::<&Option<String>, Vec<usize>>::new();
+        values.iter().for_each(|(node, value)| groups.entry(value).or_default().push(*node));
+        let is_between_clusters =
+            groups.values().map(|it| BTreeSet::from_iter(it.iter().map(cluster)).len()).sum::<usize>()
+                == BTreeSet::from_iter(values.keys().map(cluster)).len();
+        if !is_between_clusters {
+            groups.sort_by_key(|_, nodes| Reverse(nodes.len()));
+        }
+        let missing = if item.kind == Kind::ServiceSetting { "the default" } else { "missing" };
+        let state = |who: String, value: &Option<String>| format!("{who}: {}", value.as_deref().unwrap_or(missing));
+        let names = |nodes: &[usize]| Vec::from_iter(nodes.iter().map(address));
+        let mut states = Vec::from_iter(groups.iter().map(|(value, nodes)| state(names(nodes).join(", "), value)));
+        let leaderless = groups.get(&Some(NO_LEADER.to_owned())).filter(|_| item.kind == Kind::Leader);
+        if let Some(nodes) = leaderless {
+            return Difference { item, at: names(nodes), since: None, states, cause: WITHOUT_LEADER.to_owned() };
+        }
+        let Some(row) = stored.values().next() else {
+            let at = groups.values().skip(1).flat_map(|nodes| names(nodes)).collect();
+            let cause = if is_between_clusters { between_clusters(item.kind) } else { within_cluster(item.kind) };
+            return Difference { item, at, since: None, states, cause: cause.to_owned() };
+        };
+        states.push(state("the database".to_owned(), &row.value));
+        let back_ms = row.copy_ms.zip(row.modified_ms).map(|(copy, row)| copy.saturating_sub(row)).filter(|it| *it > 0);
+        let cause = match back_ms {
+            Some(ms) => format!(
+                "The row is dated {:#} before the node's copy, so the node ignores it. The database was restored, or the nodes' \
+                 clocks or time zones differ. Restart the node.",
+                SignedDuration::from_secs((ms + 999) / 1000)
+            ),
+            None if row.value.is_none() => {
+                "The row is gone: the database was restored or edited, or the node has missed a deletion. Restart the node.".to_owned()
+            }
+            None => {
+                "The node has missed a change, or the database was restored or edited. Publish it again, or restart the node."
+                    .to_owned()
+            }
+        };
+        let since = row.modified_ms.filter(|_| back_ms.is_none()).and_then(|ms| Timestamp::from_second(ms / 1000).ok());
+        Difference { item, at: stored.keys().map(address).collect(), since, states, cause }
+    }
+
+    /// The item and the nodes, which name a difference from one comparison to the next.
+    pub fn subject(&self) -> String {
+        format!("{} differs at {}", self.item, self.at.join(", "))
+    }
+
+    /// The difference in one line, for a report.
+    pub fn one_line(&self) -> String {
+        self.to_string().replace("\n  ", " – ")
+    }
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Names come from the servers, and must not begin a line of their own.
+        let flat = |text: &str| text.replace(['\n', '\t'], " ");
+        f.write_str(&flat(&self.subject()))?;
+        self.since.iter().try_for_each(|since| write!(f, ", since {since}"))?;
+        self.states.iter().chain([&self.cause]).try_for_each(|line| write!(f, "\n  {}", flat(line)))
+    }
+}
+
+fn within_cluster(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Member => {
+            "The member lists differ, or a port between members is blocked. Compare conf/cluster.conf, and the firewalls."
+        }
+        Kind::Leader => {
+            "The Raft group is split, or a node is cut off from it. Open the Raft port (7848) in both directions."
+        }
+        Kind::GrpcPort => {
+            "The node is starting, or its port is blocked. If that is not the HTTP port + 1000, add ?grpc=PORT to its URL."
+        }
+        Kind::Namespace
+        | Kind::Configuration
+        | Kind::Attribute
+        | Kind::User
+        | Kind::Password
+        | Kind::Role
+        | Kind::Permission => {
+            "The nodes have different databases, or an embedded one is behind. Compare db.url, and look for a Raft leader."
+        }
+        Kind::GrayRelease => {
+            "The node has missed the release, or is an official one, which has none by labels. Publish it again, or end it."
+        }
+        Kind::Switch | Kind::Service | Kind::ServiceSetting | Kind::PersistentInstance => {
+            "The node has missed an entry of the Raft log, or a change of health. Repeat the change, or restart the node."
+        }
+        Kind::EphemeralInstance | Kind::Availability => {
+            "Replication to or from the node fails. Open its ports to the other members (8848, 9849); if they are open, restart it."
+        }
+        Kind::Request => {
+            "The nodes have different data or versions. Send this request to each, and compare the responses."
+        }
+    }
+}
+
+fn between_clusters(kind: Kind) -> &'static str {
+    match kind {
+        Kind::User | Kind::Role | Kind::Permission => {
+            "`tandem-server migrate` cannot copy users, roles and permissions. Create them again."
+        }
+        Kind::Switch | Kind::Availability => "An operator has set it in one cluster only. Set it in the other, too.",
+        Kind::Request => within_cluster(kind),
+        _ => "It was not copied, or has changed since. Run `tandem-server migrate` again.",
+    }
+}

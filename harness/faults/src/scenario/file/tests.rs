@@ -1,0 +1,99 @@
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use super::*;
+
+fn folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/cases/faults")
+}
+
+const HEAD: &str = "title = \"t\"\nwhy = \"w\"\n";
+const HOLD: &str = "[hold]\nchecks = [\"agreement\"]\n";
+
+fn told(steps: &str, rest: &str) -> String {
+    let error = Scenario::parse("x", &format!("{HEAD}{steps}\n{rest}")).expect_err("must be refused");
+    let text = format!("{error:#}");
+    assert!(!text.contains('\n'), "one sentence: {text}");
+    text
+}
+
+#[test]
+fn the_project_s_scenarios_are_read_and_are_many() {
+    let all = Scenario::all(&folder()).expect("the scenarios");
+    assert!(all.len() >= 20, "{}", all.len());
+    let names: BTreeSet<_> = all.iter().map(|it| &it.name).collect();
+    assert_eq!(names.len(), all.len());
+    // An action that no scenario uses would be untested.
+    let used: BTreeSet<_> = all.iter().flat_map(|it| it.steps.iter().map(|step| step.action)).collect();
+    assert!(used.len() >= 17, "{used:?}");
+    let checked: BTreeSet<_> = all.iter().flat_map(|it| it.hold.checks.iter().map(String::as_str)).collect();
+    // Reads at followers may be stale. So linearizable reads are measured, but no scenario demands them.
+    assert_eq!(checked, super::hold::checks().filter(|it| *it != "linearizable-reads").collect());
+}
+
+#[test]
+fn a_slip_is_told_in_one_sentence_with_the_right_word() {
+    let kill = "[[step]]\ndo = \"kill\"\nnodes = [0]\n";
+    for (steps, rest, expected) in [
+        ("[[step]]\ndo = \"kil\"\nnodes = [0]\n", HOLD, "did you mean \"kill\"?"),
+        ("[[step]]\ndo = \"kill\"\nndoes = [0]\n", HOLD, "did you mean \"nodes\"?"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [\"leadr\"]\n", HOLD, "did you mean \"leader\"?"),
+        ("[[step]]\ndo = \"kill\"\n", HOLD, "step 1 (kill): names no `nodes`"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [0]\npercent = 3\n", HOLD, "step 1 (kill): kill takes no `percent`"),
+        ("[[step]]\ndo = \"delay\"\nnodes = [0]\n", HOLD, "step 1 (delay): delay needs `delay`"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [0]\nfor = -1\n", HOLD, "-1 is not between 0 and 24h"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [0]\nfor = \"5 x\"\n", HOLD, "is no time; write for example 30s"),
+        ("[[step]]\ndo = \"kill\"\nnodes = [\"owner-of:9\"]\n", HOLD, "there is no service 9; [load] has 6"),
+        (
+            kill,
+            "[hold]\nchecks = [\"agreemnt\"]\n",
+            "[hold]: there is no check \"agreemnt\"; did you mean \"agreement\"?",
+        ),
+        (kill, "[hold]\nchecks = []\n", "`checks` is empty"),
+        (kill, "[hold]\nchecks = [\"no-lost-write\"]\n", "needs persistent data"),
+        (kill, "[hold]\nchecks = [\"no-zombie\"]\n", "the check \"no-zombie\" needs clients that die"),
+        (kill, "[hold]\nchecks = [\"sync-latency\"]\n", "the check \"sync-latency\" needs a probe"),
+        (kill, "[hold]\nchecks = [\"no-lost-config\"]\n", "needs configurations"),
+        (kill, "[lode]\nservices = 1\n[hold]\nchecks = [\"agreement\"]\n", "did you mean \"load\"?"),
+    ] {
+        let text = told(steps, rest);
+        assert!(text.contains(expected), "{text}");
+    }
+    assert!(told("", "").contains("step"), "a file without steps");
+}
+
+#[test]
+fn a_time_has_a_unit_or_is_in_seconds() {
+    let steps = "step = [{ do = 'clock', nodes = [0], by = '-1h', for = '1m30s', after = 0.5 }]\n";
+    let hold =
+        "hold = { checks = ['agreement'], agree-within = '2s', gone-within = { tandem = '1m', nacos = 2, mixed = 3 } }";
+    let scenario = Scenario::parse("x", &format!("{HEAD}{steps}{hold}")).unwrap();
+    let step = &scenario.steps[0];
+    assert_eq!((step.by, step.lasts), (Some(-3600.0), Some(Seconds::new(90))));
+    assert_eq!(step.after.unwrap().get(), Duration::from_millis(500));
+    assert_eq!(scenario.hold.agree_within.of(Shape::Tandem), Seconds::new(2));
+    assert_eq!(scenario.hold.gone_within.of(Shape::Tandem), Seconds::new(60));
+}
+
+#[test]
+fn an_upgrade_needs_a_node_of_a_former_commit() {
+    let scenario = Scenario::read(&folder().join("rolling-upgrade.toml"), &[]).expect("the scenario");
+    assert_eq!(scenario.unsuitable(Shape::Tandem, 3, true), None);
+    assert!(scenario.unsuitable(Shape::Tandem, 3, false).is_some_and(|it| it.contains("nothing to upgrade")));
+}
+
+#[test]
+fn an_unknown_scenario_brings_the_nearest() {
+    let all = [Scenario::parse("rolling-restart", &format!("{HEAD}[[step]]\ndo = \"heal\"\n{HOLD}")).expect("one")];
+    let error = Scenario::named(&all, &["rolling-restat"]).expect_err("must be refused").to_string();
+    assert_eq!(error, "there is no scenario \"rolling-restat\"; did you mean \"rolling-restart\"?");
+}
+
+#[test]
+fn the_examples_of_the_documentation_are_scenarios() {
+    for page in ["../../docs/faults.md", "../compat/cases/faults/README.md"] {
+        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).expect(page);
+        let example = text.split("```toml\n").nth(1).and_then(|it| it.split("```").next()).expect("an example");
+        Scenario::parse("example", example).unwrap_or_else(|error| panic!("{page}: {error:#}"));
+    }
+}

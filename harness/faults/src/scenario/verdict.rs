@@ -1,0 +1,199 @@
+//! Compares a judgement with the requirements for the target. In a mixed cluster, a flaw of official members does not count
+//! if every violation began at an official node. The report shows it all the same. The flaws of 1.4 are known by their
+//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations, apart from
+//! those whose official cause the history proves.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use anyhow::{Context as _, Result};
+use tandem_results::history::Event;
+use tandem_results::{Fault, TimelineSample};
+use tandem_targets::NodeKind;
+use tandem_targets::spec::{Kind, TargetSpec};
+
+use super::beside::comparable_count;
+use super::file::Shape;
+use crate::check::{Check, Finding, Judgement, Verdict, judge};
+
+/// A judged run of a scenario.
+#[derive(Debug, Clone)]
+pub struct JudgedRun {
+    /// The judgement of the history.
+    pub judgement: Judgement,
+    /// The kinds of nodes in the target.
+    pub shape: Shape,
+    /// The history.
+    pub events: Vec<Event>,
+    /// The result of the comparison with the official cluster of the same run, unless the target held.
+    pub(super) beside: Option<(Verdict, String)>,
+    /// How often the official cluster of the same version has violated each check in the same run.
+    pub(super) official_violations: BTreeMap<Check, u64>,
+}
+
+impl JudgedRun {
+    /// Judges a history; [`super::compare_runs`] completes the verdict. An official cluster is mixed if a Tandem node is to take a seat.
+    ///
+    /// # Errors
+    /// When the history has no header.
+    pub fn of(events: Vec<Event>) -> Result<Self> {
+        let judgement = judge(&events).context("the history has no beginning")?;
+        let seats_tandem =
+            |event: &Event| matches!(event, Event::NodeReplaced { by, .. } if by == NodeKind::Tandem.name());
+        let shape = match Shape::of(judgement.header.nodes.iter().map(String::as_str)) {
+            Shape::Nacos if judgement.header.seats_tandem || events.iter().any(seats_tandem) => Shape::Mixed,
+            shape => shape,
+        };
+        Ok(Self { judgement, shape, events, beside: None, official_violations: BTreeMap::new() })
+    }
+
+    /// Whether the result is only shown and does not count. This applies to clusters without a Tandem node.
+    pub(crate) fn is_shown_only(&self) -> bool {
+        self.shape == Shape::Nacos
+    }
+
+    fn demanded(&self) -> impl Iterator<Item = &Finding> {
+        self.judgement.findings.iter().filter(|it| it.is_demanded)
+    }
+
+    /// The demanded findings that count for the target.
+    fn counting(&self) -> impl Iterator<Item = &Finding> {
+        self.demanded().filter(|it| self.excuse(it).is_none())
+    }
+
+    /// The reason why a finding does not count for the target, if any.
+    fn excuse(&self, finding: &Finding) -> Option<String> {
+        // Only failures are excused, not checks without a verdict.
+        let is_failure = finding.verdict == Verdict::Fail && finding.examination.unknown.len() == finding.of_silence;
+        let is_of_others = is_failure && finding.check.tells_origin() && finding.of_tandem == 0;
+        let flaw = match self.later_version() {
+            Some(_) if comparable_count(finding) == 0 => {
+                let causes = BTreeSet::from_iter(finding.official_causes.iter().copied());
+                Some(Vec::from_iter(causes).join("; "))
+            }
+            Some(_) => {
+                let is_within =
+                    self.official_violations.get(&finding.check).is_some_and(|it| comparable_count(finding) <= *it);
+                is_within.then(|| "it began at official nodes, which alone violate it as often".to_owned())
+            }
+            None => official_flaw(finding.check).map(str::to_owned),
+        };
+        flaw.filter(|_| self.shape == Shape::Mixed && is_of_others)
+    }
+
+    /// The official nodes of the target, if they are of Nacos 2.x or 3.x.
+    pub(super) fn later_version(&self) -> Option<Kind> {
+        let target: TargetSpec = self.judgement.header.target.parse().ok()?;
+        target.later_nacos().cloned()
+    }
+
+    /// The verdict on the findings that count.
+    pub fn verdict(&self) -> Verdict {
+        if !self.judgement.unready.is_empty() {
+            return Verdict::Unknown;
+        }
+        let worst = self.counting().map(|it| it.verdict).chain(self.beside.iter().map(|it| it.0)).max();
+        // If nothing was judged, the verdict is not a pass.
+        worst.or_else(|| self.demanded().next().map(|_| Verdict::Pass)).unwrap_or(Verdict::Unknown)
+    }
+
+    /// Whether the verdict is a pass. An unknown verdict is not.
+    pub fn held(&self) -> bool {
+        self.verdict() == Verdict::Pass
+    }
+
+    /// Whether the run lets its command exit with 0.
+    pub fn is_acceptable(&self) -> bool {
+        self.is_shown_only() || self.held()
+    }
+
+    /// The scenario for the record. `history` is the path of the judged file.
+    pub fn fault(&self, history: &str) -> Fault {
+        let mut fault = self.judgement.fault(history);
+        fault.outcome = self.verdict().into();
+        for violation in &mut fault.violations {
+            let mut findings = self.judgement.findings.iter();
+            let finding = findings.find(|it| violation.starts_with(&format!("{}: ", it.check.name())));
+            if let Some(reason) = finding.and_then(|it| self.excuse(it)) {
+                violation.push_str(&format!(" [not held to it: {reason}]"));
+            }
+        }
+        fault.violations.extend(self.beside.iter().map(|it| it.1.clone()));
+        fault
+    }
+}
+
+/// The known flaw with which members of Nacos 1.4 violate a check even if all Tandem nodes behave correctly.
+fn official_flaw(check: Check) -> Option<&'static str> {
+    match check {
+        Check::NoResurrection => {
+            Some("official members take the list that arrives last for the newest (distro.md §9.5)")
+        }
+        Check::NoEmptiedService => Some(
+            "official members remove what looks stale when responsibility moves (distro.md §9.2), and push it to all",
+        ),
+        Check::NoZombie => Some(
+            "official members count silence anew when responsibility moves, and by a clock that may jump (distro.md §9.2)",
+        ),
+        Check::SyncLatency => Some("official members wait for a silent peer without a limit, two at a time (#7151)"),
+        Check::NoLostWrite | Check::LinearizableWrites => {
+            Some("official members answer ok to what they did not commit (jraft.md §8)")
+        }
+        Check::Agreement
+        | Check::NoLostInstance
+        | Check::Availability
+        | Check::LinearizableReads
+        | Check::WritePause
+        | Check::NoLostConfig
+        | Check::NoRefusedConfig
+        | Check::EqualReplicas => None,
+    }
+}
+
+impl fmt::Display for JudgedRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let header = &self.judgement.header;
+        let verdict = match (self.is_shown_only(), self.verdict()) {
+            (true, Verdict::Pass) => "shown, pass",
+            (true, Verdict::Fail) => "shown, fail",
+            (true, Verdict::Unknown) => "shown, unknown",
+            (false, Verdict::Pass) => "pass",
+            (false, Verdict::Fail) => "FAIL",
+            (false, Verdict::Unknown) => "UNKNOWN",
+        };
+        write!(f, "{verdict}: {} at {}", header.scenario, header.target)?;
+        let samples = || self.judgement.samples.iter();
+        let unanswered =
+            |it: &TimelineSample| (100 * (it.requests - it.answered)).checked_div(it.requests).unwrap_or(0);
+        if let Some(worst) = samples().map(unanswered).max().filter(|it| *it > 0) {
+            write!(f, ", {worst} % of first requests unanswered at worst")?;
+        }
+        if let Some(missing) = samples().filter_map(|it| it.missing).max().filter(|it| *it > 0) {
+            write!(f, ", up to {missing} instances missing")?;
+        }
+        match self.judgement.recovery_us() {
+            Some(0) => write!(f, ", all agree at the first poll after the heal")?,
+            Some(recovery) => write!(f, ", all agree {:.0} ms after the heal", recovery as f64 / 1000.0)?,
+            None => {}
+        }
+        if let Some(watched) = self.judgement.unrecovered_us() {
+            write!(f, ", not all agree {:.0} s after the heal", watched as f64 / 1e6)?;
+        }
+        for why in &self.judgement.unready {
+            write!(f, "\n  unknown: {why}")?;
+        }
+        for finding in self.demanded() {
+            let Some(says) = finding.says() else { continue };
+            let excused = self.excuse(finding).map(|reason| format!(" (not held to it: {reason})")).unwrap_or_default();
+            write!(f, "\n  {}{excused}: {says}", finding.check.name())?;
+        }
+        if let Some((_, says)) = &self.beside {
+            write!(f, "\n  {says}")?;
+        }
+        let costs = super::costs::summary(&self.judgement.figures);
+        if !costs.is_empty() {
+            write!(f, "\n  {costs}")?;
+        }
+        Ok(())
+    }
+}

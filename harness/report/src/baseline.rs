@@ -1,0 +1,368 @@
+//! Compares a run with an earlier one.
+//!
+//! Latencies and rates of different runs are never compared, because the conditions on the machine differ. Ratios of
+//! two targets within a run are compared, but only between runs with the same targets on the same machine. The processor
+//! time per call is compared as well: other work on the machine changes it little. API cases do not depend on the
+//! machine.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use tandem_results::experiments::load::{PROCESSOR_TIME_OF, SERVERS};
+use tandem_results::{Answer, CaseResult, Fault, Measurement, Outcome, Results};
+
+use super::figures::{self, Group, Standing, variant_words};
+use super::score;
+use super::{catalogue, format};
+
+/// Smallest relative growth of the processor time per call that counts as a regression. Runs of the same program differ
+/// by less.
+const PROCESSOR_TIME_TOLERANCE: f64 = 0.2;
+
+/// The reason why two runs cannot be compared, as a sentence.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the runs are not comparable: {0}")]
+pub struct Unaligned(String);
+
+/// How a case or a ratio moved between two runs, in the order of the lists of a report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Move {
+    /// A case that passed or had a deliberate difference before fails now.
+    NewlyFailing,
+    /// A case that failed before has additional differences now.
+    FurtherOff,
+    /// A case that passed or had a deliberate difference before is skipped or without a verdict now.
+    NoLongerJudged,
+    /// A case of the baseline is missing now, whatever its outcome was.
+    Vanished,
+    /// A case that passed before has a deliberate difference now.
+    NowKept,
+    /// A case that did not pass before passes now.
+    NewlyPassing,
+    /// A case exists only in the new run.
+    Appeared,
+    /// A ratio became worse.
+    Worse,
+    /// A ratio of the baseline is missing in the new run.
+    RatioVanished,
+    /// A ratio became better.
+    Better,
+}
+
+impl Move {
+    /// The heading of its list, and the words after the number in the verdict.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Move::NewlyFailing => ("Newly failing", "newly failing"),
+            Move::FurtherOff => ("Differing in more ways than before", "differing in more ways"),
+            Move::NoLongerJudged => ("No longer judged", "no longer judged"),
+            Move::Vanished => ("Vanished", "vanished"),
+            Move::NowKept => ("Differing on purpose, which passed before", "differing on purpose"),
+            Move::NewlyPassing => ("Newly passing", "newly passing"),
+            Move::Appeared => ("New cases", "new"),
+            Move::Worse => ("Worse", "worse in ratio"),
+            Move::RatioVanished => ("Ratios that vanished", "ratios vanished"),
+            Move::Better => ("Better", "better in ratio"),
+        }
+    }
+
+    fn is_regression(self) -> bool {
+        !matches!(self, Move::NowKept | Move::NewlyPassing | Move::Appeared | Move::Better)
+    }
+}
+
+/// Changes between a baseline and a new run of the same kind.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Comparison {
+    /// Id and commit of the baseline run.
+    baseline: String,
+    /// A line for every case and ratio that moved.
+    moved: BTreeMap<Move, Vec<String>>,
+    /// Number of compared ratios.
+    pub ratios_compared: u64,
+    /// Why ratios were not compared.
+    pub ratios_unjudged: Option<String>,
+}
+
+impl Comparison {
+    /// Whether cases got worse or disappeared, or ratios became worse beyond the tolerance.
+    pub fn regressed(&self) -> bool {
+        self.moved.keys().any(|it| it.is_regression())
+    }
+
+    /// The result as a sentence.
+    pub fn verdict(&self) -> String {
+        let (regressions, others): (Vec<_>, Vec<_>) = self.moved.iter().partition(|(it, _)| it.is_regression());
+        let moved = regressions.into_iter().chain(others);
+        let words: Vec<String> =
+            moved.map(|(it, lines)| format!("{} {}", format::count(lines.len() as u64), it.words().1)).collect();
+        let moved = if words.is_empty() { "nothing moved".to_owned() } else { words.join(", ") };
+        let verdict = if self.regressed() { "Regressed" } else { "No regression" };
+        format!("{verdict} against {}: {moved}.", self.baseline)
+    }
+
+    /// The comparison as Markdown, for reports and terminals.
+    pub fn markdown(&self) -> String {
+        let mut out = String::new();
+        // Writing to a string cannot fail.
+        let _ = writeln!(out, "{}\n", super::markdown::escape(&self.verdict()));
+        if let Some(reason) = &self.ratios_unjudged {
+            let _ = writeln!(out, "Ratios were not compared: {}\n", super::markdown::escape(reason));
+        }
+        for (title, lines) in self.lists() {
+            super::markdown::list(&mut out, title, lines.iter().cloned());
+        }
+        out
+    }
+
+    /// The lines of all changes with their headings.
+    pub(super) fn lists(&self) -> impl Iterator<Item = (&'static str, &[String])> {
+        self.moved.iter().map(|(it, lines)| (it.words().0, lines.as_slice()))
+    }
+
+    /// The lines of one kind of change.
+    pub fn of(&self, kind: Move) -> &[String] {
+        self.moved.get(&kind).map_or(&[], Vec::as_slice)
+    }
+
+    fn add(&mut self, kind: Move, line: String) {
+        self.moved.entry(kind).or_default().push(line);
+    }
+}
+
+/// Compares `new` with the baseline `old`. `tolerance` is the relative change of a ratio that is accepted even with
+/// separate intervals (0.1 for 10 %).
+///
+/// # Errors
+/// [`Unaligned`], when the runs differ in targets or machine.
+pub fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Comparison, Unaligned> {
+    aligned(new, old)?;
+    let baseline = format!("{} ({})", old.run.id, old.run.git_commit);
+    let mut comparison = Comparison { baseline, ..Comparison::default() };
+    compare_cases(&mut comparison, &judged_cases(new), &judged_cases(old));
+    compare_cases(&mut comparison, &scenarios(new), &scenarios(old));
+    compare_ratios(&mut comparison, new, old, tolerance);
+    compare_processor_time(&mut comparison, new, old, tolerance);
+    Ok(comparison)
+}
+
+fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
+    let same = |what: &str, new: &str, old: &str| {
+        if new == old { Ok(()) } else { Err(Unaligned(format!("{what} was `{old}` then and is `{new}` now"))) }
+    };
+    same("the profile", &new.run.profile, &old.run.profile)?;
+    let protocol = |it: &Results| {
+        let named = it.targets.first().map(|it| it.protocol.clone()).filter(|it| !it.is_empty());
+        // Results without a protocol are from before there was a choice.
+        named.unwrap_or_else(|| "HTTP v1".to_owned())
+    };
+    same("the protocol (--protocol)", &protocol(new), &protocol(old))?;
+    let judged = old.conformance.as_ref().is_some_and(|it| !it.cases.is_empty());
+    if old.ratios.is_empty() && !judged && old.faults.is_empty() && processor_times(old).next().is_none() {
+        let reason = "the baseline holds neither API cases, fault scenarios, ratios nor CPU time. Latencies of \
+                      different runs are never compared: measure a second target in both runs";
+        return Err(Unaligned(reason.to_owned()));
+    }
+    // Ratios depend on the machine, answers do not.
+    if !old.ratios.is_empty() {
+        same("the CPU", &new.run.host.cpu, &old.run.host.cpu)?;
+        same("the number of cores", &new.run.host.cores.to_string(), &old.run.host.cores.to_string())?;
+    }
+    let targets = |it: &Results| {
+        let mut names: Vec<&str> = it.targets.iter().map(|it| it.target.as_str()).collect();
+        names.sort_unstable();
+        names.join(" ")
+    };
+    // Old runs of API calls did not store their targets.
+    if !old.targets.is_empty() {
+        same("the list of targets", &targets(new), &targets(old))?;
+    }
+    if let (Some(new), Some(old)) = (&new.conformance, &old.conformance) {
+        same("the reference of the API cases", &new.reference, &old.reference)?;
+    }
+    Ok(())
+}
+
+/// Cases by target and id.
+type Cases<'a> = BTreeMap<(&'a str, &'a str), Cow<'a, CaseResult>>;
+
+fn judged_cases(results: &Results) -> Cases<'_> {
+    // Other versions of Nacos are only reported, not judged.
+    let held = |it: &&CaseResult| results.conformance.iter().all(|all| !all.informative.contains(&it.target));
+    let cases = results.conformance.iter().flat_map(|it| &it.cases).filter(held);
+    cases.map(|case| ((case.target.as_str(), case.id.as_str()), Cow::Borrowed(case))).collect()
+}
+
+/// Fault scenarios as cases: one that held and does not any more is a regression.
+fn scenarios(results: &Results) -> Cases<'_> {
+    let case = |it: &Fault| CaseResult {
+        id: it.scenario.clone(),
+        target: it.target.clone(),
+        endpoint: "fault scenario".to_owned(),
+        outcome: it.outcome,
+        reason: it.violations.first().cloned().unwrap_or_default(),
+        ..CaseResult::default()
+    };
+    results.faults.iter().map(|it| ((it.target.as_str(), it.scenario.as_str()), Cow::Owned(case(it)))).collect()
+}
+
+fn compare_cases(comparison: &mut Comparison, new: &Cases<'_>, old: &Cases<'_>) {
+    for (key, before) in old {
+        let after = new.get(key);
+        let kind = match (before.outcome, after.map(|it| it.outcome)) {
+            (_, None) => Move::Vanished,
+            (Outcome::Pass, Some(Outcome::Kept)) => Move::NowKept,
+            (Outcome::Pass | Outcome::Kept, Some(Outcome::Fail)) => Move::NewlyFailing,
+            (Outcome::Pass | Outcome::Kept, Some(Outcome::Skip | Outcome::Error)) => Move::NoLongerJudged,
+            (Outcome::Pass, Some(Outcome::Pass)) => continue,
+            (_, Some(Outcome::Pass)) => Move::NewlyPassing,
+            (Outcome::Fail, Some(Outcome::Fail | Outcome::Error))
+                if after.is_some_and(|it| is_further_off(before, it)) =>
+            {
+                Move::FurtherOff
+            }
+            _ => continue,
+        };
+        comparison.add(kind, case_line(Some(before), after.map(AsRef::as_ref)));
+    }
+    for (_, after) in new.iter().filter(|(key, _)| !old.contains_key(*key)) {
+        comparison.add(Move::Appeared, case_line(None, Some(after)));
+    }
+}
+
+/// `A017 at 3xtandem (POST /…): pass → fail, reason`.
+fn case_line(before: Option<&CaseResult>, after: Option<&CaseResult>) -> String {
+    let word = |it: Option<&CaseResult>| it.map_or("absent", |it| score::word(it.outcome));
+    let Some(case) = after.or(before) else { return String::new() };
+    let line = format!("{} at {} ({}): {} → {}", case.id, case.target, case.endpoint, word(before), word(after));
+    match after {
+        Some(after) if !after.reason.is_empty() => format!("{line}, {}", after.reason),
+        _ => line,
+    }
+}
+
+/// Whether a failed case has a difference that it did not have before, or a more severe status. Old runs did not store
+/// levels, but they have the observed answers.
+fn is_further_off(before: &CaseResult, after: &CaseResult) -> bool {
+    let status = |it: &Option<Answer>| it.as_ref().map(|it| it.status);
+    let is_more_severe = status(&after.observed) != status(&after.expected)
+        && severity(before).zip(severity(after)).is_some_and(|(before, after)| after > before);
+    is_more_severe || !before.differs.is_empty() && after.differs.iter().any(|it| !before.differs.contains(it))
+}
+
+/// 0 for a success or a redirection, 1 for a refused request, 2 for an error of the server; `None` without an answer.
+fn severity(case: &CaseResult) -> Option<u8> {
+    Some(match case.observed.as_ref()?.status {
+        ..400 => 0,
+        500..600 => 2,
+        // Real Nacos also refuses requests with numbers that are no HTTP status, such as 40301.
+        _ => 1,
+    })
+}
+
+/// Value and interval of a figure in both runs.
+struct Figure {
+    /// Experiment, statistic and targets in words.
+    what: String,
+    before: Standing,
+    /// `None` when the figure is missing in the new run.
+    after: Option<Standing>,
+    /// Relative change that is accepted even with separate intervals.
+    tolerance: f64,
+    larger_is_better: bool,
+}
+
+impl Comparison {
+    /// Compares a figure, whose values are written by `text`.
+    fn compare(&mut self, figure: Figure, text: impl Fn(f64) -> String, unit: &str) {
+        let Figure { what, before, after, tolerance, larger_is_better } = figure;
+        let text = |it: &Standing| {
+            let [value, low, high] = [it.value, it.low, it.high].map(&text);
+            format!("{value}{unit} ({low}–{high})")
+        };
+        let line = |after: &str| format!("{what}: {} → {after}", text(&before));
+        let Some(after) = after else { return self.add(Move::RatioVanished, line("absent")) };
+        let is_apart = after.low > before.high || after.high < before.low;
+        let grew = after.value > before.value;
+        let factor = if grew { after.value / before.value } else { before.value / after.value };
+        if is_apart && factor - 1.0 > tolerance {
+            self.add(if grew == larger_is_better { Move::Better } else { Move::Worse }, line(&text(&after)));
+        }
+    }
+}
+
+fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tolerance: f64) {
+    for (which, results) in [("new run", new), ("baseline", old)] {
+        if !results.run.load.generator_kept_up {
+            comparison.ratios_unjudged =
+                Some(format!("in the {which} the load generator fell behind, so its figures are not the targets'"));
+            return;
+        }
+    }
+    let reference = figures::reference(old);
+    let groups = figures::groups(new);
+    // Below the resolution, a ratio moves by chance.
+    for ratio in old.ratios.iter().filter(|it| !groups.iter().any(|group| group.cannot_resolve(it))) {
+        // Put the reference into the denominator. Without a reference, keep the order of the run.
+        let turned = reference.as_deref() == Some(ratio.numerator.as_str());
+        let (target, other) =
+            if turned { (&ratio.denominator, &ratio.numerator) } else { (&ratio.numerator, &ratio.denominator) };
+        let Some(before) = figures::standing(ratio, target, other) else { continue };
+        let after = new
+            .ratios
+            .iter()
+            .filter(|it| it.experiment == ratio.experiment && it.variant == ratio.variant && it.stat == ratio.stat)
+            .find_map(|it| figures::standing(it, target, other));
+        comparison.ratios_compared += u64::from(after.is_some());
+        let mut what = format!("{} {}", ratio.experiment, ratio.stat);
+        if !ratio.variant.is_empty() {
+            what.push_str(&format!(" ({})", variant_words(&ratio.variant)));
+        }
+        let figure = Figure {
+            what: format!("{what}, {target} over {other}"),
+            before,
+            after,
+            tolerance,
+            larger_is_better: catalogue::larger_is_better(unit_of(&groups, &ratio.experiment, &ratio.variant)),
+        };
+        comparison.compare(figure, format::factor, "");
+    }
+}
+
+/// The processor time per 1,000 calls of every target except the reference.
+fn processor_times(results: &Results) -> impl Iterator<Item = &Measurement> {
+    let reference = figures::reference(results);
+    let of_servers = |it: &&Measurement| it.variant.get(PROCESSOR_TIME_OF).is_some_and(|it| it == SERVERS);
+    results.measurements.iter().filter(of_servers).filter(move |it| Some(&it.target) != reference.as_ref())
+}
+
+/// Compares the medians of the rounds. A target is slower when every round takes longer than all rounds of the baseline.
+fn compare_processor_time(comparison: &mut Comparison, new: &Results, old: &Results, tolerance: f64) {
+    // Another processor needs another time.
+    if (&new.run.host.cpu, new.run.host.cores) != (&old.run.host.cpu, old.run.host.cores) {
+        return;
+    }
+    let range = |it: &Measurement| {
+        let rounds = it.rounds.iter().filter(|it| it.samples > 0).map(|it| it.p50);
+        let all = Standing { value: it.p50, low: it.p50, high: it.p50, is_range: true };
+        rounds.fold(all, |all, it| Standing { low: all.low.min(it), high: all.high.max(it), ..all })
+    };
+    for row in processor_times(old) {
+        let mut same = processor_times(new).filter(|it| (&it.target, &it.experiment) == (&row.target, &row.experiment));
+        let figure = Figure {
+            what: format!("{} CPU time per 1,000 requests, {}", row.experiment, row.target),
+            before: range(row),
+            after: same.next().map(range),
+            tolerance: PROCESSOR_TIME_TOLERANCE.max(tolerance),
+            larger_is_better: false,
+        };
+        comparison.compare(figure, |ms| format!("{ms:.3}"), " ms");
+    }
+}
+
+fn unit_of<'a>(groups: &'a [Group], experiment: &str, variant: &BTreeMap<String, String>) -> &'a str {
+    let mut undirected = variant.clone();
+    undirected.remove(figures::DIRECTION);
+    groups.iter().find(|it| it.name == experiment && it.variant == undirected).map_or("ms", |it| it.unit.as_str())
+}

@@ -1,0 +1,64 @@
+//! Tests that errors for unusable results name the file and the problem.
+
+use std::io::Read as _;
+
+use super::fixture::sample;
+use crate::store::RESULTS_FILE;
+use crate::{load, write_results};
+
+fn error_for(text: &str) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join(RESULTS_FILE), text).unwrap();
+    format!("{:#}", load(dir.path()).unwrap_err())
+}
+
+#[test]
+fn unusable_results_say_what_is_wrong() {
+    let dir = tempfile::tempdir().unwrap();
+    let missing = format!("{:#}", load(dir.path()).unwrap_err());
+    assert!(missing.contains("no results at") && missing.contains(RESULTS_FILE), "{missing}");
+    for (text, says) in [
+        ("{", "not a JSON object"),
+        ("[]", "not a JSON object"),
+        ("{}", "no `schema` field"),
+        (r#"{"schema":"tandem-results/9"}"#, "its schema is `tandem-results/9`"),
+        (r#"{"schema":"tandem-results/1"}"#, "missing field `run`"),
+    ] {
+        let error = error_for(text);
+        assert!(error.contains(RESULTS_FILE) && error.contains(says), "{text}: {error}");
+    }
+}
+
+#[test]
+fn figures_that_json_cannot_hold_are_refused_before_anything_is_written() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut results = sample();
+    results.measurements[0].p50 = f64::NAN;
+    let error = format!("{:#}", write_results(&results, dir.path()).unwrap_err());
+    assert!(error.contains("would not be readable again"), "{error}");
+    assert!(!dir.path().join(RESULTS_FILE).exists());
+}
+
+#[test]
+fn results_survive_the_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = write_results(&sample(), dir.path()).unwrap();
+    let read = load(dir.path()).unwrap();
+    assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(sample()).unwrap());
+    assert_eq!(serde_json::to_value(load(&path).unwrap()).unwrap(), serde_json::to_value(read).unwrap());
+}
+
+#[test]
+fn results_are_unpacked_if_their_name_says_so() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = serde_json::to_vec(&sample()).unwrap();
+    let mut packed = Vec::new();
+    flate2::read::GzEncoder::new(&text[..], flate2::Compression::fast()).read_to_end(&mut packed).unwrap();
+    let loaded = |name: &str, bytes: &[u8]| {
+        std::fs::write(dir.path().join(name), bytes).unwrap();
+        load(&dir.path().join(name))
+    };
+    assert_eq!(loaded("run.json.gz", &packed).unwrap().run.id, sample().run.id);
+    assert!(loaded("run.json", &packed).is_err());
+    assert!(loaded("run.json.gz", &packed[..packed.len() - 3]).is_err());
+}

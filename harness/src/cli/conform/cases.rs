@@ -1,0 +1,192 @@
+//! `tandem conform` without a subcommand: every recorded request at a target, beside real Nacos.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, bail};
+use clap::{Args, ValueEnum};
+use tandem_conformance::case::{CaseSet, Topology, sequences_of};
+use tandem_conformance::runner::{self, Withheld};
+use tandem_conformance::session::Session;
+use tandem_results::{CaseResult, Conformance, Level};
+use tandem_targets::users::GENTLE_RATE;
+use tandem_targets::{LaunchOptions, TargetSpec};
+use tandem_text::typos;
+
+use super::guest::{AtUsed, Hosts};
+use super::verdicts::{Showing, finish};
+use super::{OutputArgs, id_of, reference_version, subjects};
+use crate::cli::LaunchArgs;
+use crate::cli::access_args::LoginArgs;
+use crate::compare::steps;
+use crate::compat;
+use crate::doctor::is_reference_required;
+use crate::run::stop::unless_stopped;
+
+#[derive(Debug, Args)]
+pub(super) struct CasesArgs {
+    /// Servers to judge, such as nacos@3.1.0 or mine=http://host:8848
+    #[arg(value_name = "TARGET", default_value = "tandem", value_parser = TargetSpec::of_user)]
+    targets: Vec<TargetSpec>,
+    /// Compare with Nacos 1.4.1, 2.3.2 or 3.1.0 [default: the nearest to a running server, else 2.3.2]
+    #[arg(long = "as", value_name = "VERSION")]
+    version: Option<String>,
+    /// Compare with the recordings, without starting real Nacos
+    #[arg(long)]
+    recordings_only: bool,
+    /// Differences that count
+    #[arg(long, value_enum, default_value_t = Level::Wire)]
+    level: Level,
+    /// Judge only areas with this text in their name; several separated by commas
+    #[arg(long = "area", value_name = "AREA", value_delimiter = ',')]
+    areas: Vec<String>,
+    /// Judge only the cases with these ids, and print the request and both responses
+    #[arg(long = "case", value_name = "ID", value_delimiter = ',', conflicts_with = "areas")]
+    cases: Vec<String>,
+    /// One server, a cluster of three, or both
+    #[arg(long, value_enum, default_value_t = Shape::Standalone, hide_short_help = true)]
+    topology: Shape,
+    /// Send every case to a running server that holds data. Cases then overwrite data of the same names, change
+    /// switches for minutes, and may copy configurations into the report
+    #[arg(long, hide_short_help = true)]
+    all_cases: bool,
+    /// Folder with cases and recordings [default: compat, or the copy in this program]
+    #[arg(long, value_name = "DIR", hide = true)]
+    compat: Option<PathBuf>,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    launch: LaunchArgs,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+/// Shape of the judged cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Shape {
+    /// One server
+    Standalone,
+    /// Three servers; requests go to the first
+    Cluster,
+    /// Both, one after the other
+    All,
+}
+
+impl CasesArgs {
+    fn is_filtered(&self) -> bool {
+        !self.areas.is_empty() || !self.cases.is_empty()
+    }
+
+    /// Whether the verdict on a case is asked for. The others of its sequence are sent too, because cases build on each other.
+    fn asks_for(&self, case: &CaseResult) -> bool {
+        let is_of_area = self.areas.is_empty() || self.areas.iter().any(|area| case.area.contains(area.as_str()));
+        is_of_area && (self.cases.is_empty() || self.cases.iter().any(|id| id == id_of(case)))
+    }
+
+    fn topologies(&self) -> Vec<Topology> {
+        match self.topology {
+            Shape::Standalone => vec![Topology::Standalone],
+            Shape::Cluster => vec![Topology::Cluster3],
+            Shape::All => vec![Topology::Standalone, Topology::Cluster3],
+        }
+    }
+}
+
+pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
+    let options = LaunchOptions { access: args.login.options(&args.targets)?, ..args.launch.options() };
+    let compat = compat::folder(args.compat.as_deref())?;
+    let version = reference_version(args.version.as_deref(), &args.targets, &options).await?;
+    check_version(&compat, &version)?;
+    let mut session = Session {
+        subjects: subjects(&args.targets)?,
+        live_reference: !args.recordings_only,
+        sequences: if args.is_filtered() {
+            sequences_with(&args, &compat, &version)?
+        } else {
+            sequences_of(&version).to_vec()
+        },
+        topologies: args.topologies(),
+        shown: args.cases.clone(),
+        version: version.clone(),
+        compat: compat.clone(),
+        launch: options.clone(),
+    };
+    let run = args.output.begin(&args.targets, &options)?;
+    let mut step = steps::conformance(&version);
+    step.expected = step.expected * (session.sequences.len() * session.topologies.len()) as u32
+        / sequences_of(&version).len() as u32;
+    run.progress.plan(vec![step.clone()]);
+    run.progress.step(&step.title);
+
+    let hosts = Hosts { targets: &args.targets, compat: &compat, options: &options };
+    let send = async |withheld: Withheld| {
+        session.launch.access.rate_max = (!withheld.is_empty()).then_some(GENTLE_RATE);
+        unless_stopped(&run.stop, session.run(withheld)).await
+    };
+    let mut verdicts = hosts.guard(if args.all_cases { AtUsed::All } else { AtUsed::Confined }, send).await?;
+    if args.is_filtered() {
+        let Conformance { reference, informative, mut cases, .. } = verdicts.conformance;
+        cases.retain(|case| args.asks_for(case));
+        verdicts.conformance = Conformance { informative, ..runner::summarised(reference, cases) };
+    }
+    if let Some(skipped) = verdicts.skipped.first().filter(|_| is_reference_required() && !args.recordings_only) {
+        bail!("real Nacos is required and {} was not judged beside it", skipped.what);
+    }
+    let showing = Showing {
+        level: args.level,
+        has_answers: !args.cases.is_empty(),
+        can_repeat: args.topology == Shape::Standalone,
+    };
+    finish(run, verdicts, &args.output, &showing)
+}
+
+/// A version without recordings has nothing to hold a target to.
+fn check_version(compat: &Path, version: &str) -> Result<()> {
+    let folder = compat.join("recordings");
+    if folder.join(version).is_dir() {
+        return Ok(());
+    }
+    let entries = std::fs::read_dir(&folder).with_context(|| format!("no recordings in {}", folder.display()))?;
+    let known: BTreeSet<String> =
+        entries.filter_map(|it| Some(it.ok()?.file_name().to_string_lossy().into_owned())).collect();
+    let known: Vec<&str> = known.iter().map(String::as_str).collect();
+    bail!("there are no recordings of Nacos {:?}, only of {}", version, known.join(", "))
+}
+
+/// The sequences with an area or a case that is asked for. Looked at first: a slip must not cost a run.
+fn sequences_with(args: &CasesArgs, compat: &Path, version: &str) -> Result<Vec<&'static str>> {
+    let mut known = BTreeSet::new();
+    let mut unknown: BTreeSet<&str> = args.cases.iter().map(String::as_str).collect();
+    let mut wanted = Vec::new();
+    let folder = compat.join("cases");
+    for &name in sequences_of(version) {
+        let mut cases = CaseSet::load(&folder.join(name))?.cases;
+        cases.retain(|case| case.applies_to(version));
+        let is_of_area = |area: &String| cases.iter().any(|case| case.area.contains(area.as_str()));
+        if args.areas.iter().any(is_of_area) || cases.iter().any(|case| args.cases.contains(&case.id)) {
+            wanted.push(name);
+        }
+        unknown.retain(|id| cases.iter().all(|case| case.id != *id));
+        known.extend(cases.into_iter().map(|case| case.area));
+    }
+    let known: BTreeSet<&str> = known.iter().map(String::as_str).collect();
+    args.areas.iter().try_for_each(|area| check_area(area, &known))?;
+    if let Some(id) = unknown.first() {
+        bail!("there is no case {id:?} for Nacos {} in {}", version, folder.display());
+    }
+    Ok(wanted)
+}
+
+/// A filter that matches nothing is a slip, not a run without failures.
+fn check_area(wanted: &str, areas: &BTreeSet<&str>) -> Result<()> {
+    if areas.iter().any(|area| area.contains(wanted)) {
+        return Ok(());
+    }
+    match typos::nearest(wanted, areas.iter().copied()) {
+        Some(area) => bail!("no area has {wanted:?} in its name; did you mean {area:?}?"),
+        None => {
+            bail!("no area has {wanted:?} in its name; there are {}", Vec::from_iter(areas.iter().copied()).join(", "))
+        }
+    }
+}
