@@ -51,7 +51,7 @@ impl Members {
         Some(format!(
             "the member {} is of a cluster of Nacos {}, and this node is not: instances would not be replicated. To \
              join that cluster, start a node in a new home with {MEMBER_KEY} set to that version \
-             (docs/operate-a-cluster.md). Otherwise give it a member list of its own",
+             (docs/move-from-nacos.md). Otherwise give it a member list of its own",
             peer.address,
             tandem_common::limits::truncated(peer.version()?, 32).escape_debug()
         ))

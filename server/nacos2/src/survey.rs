@@ -36,7 +36,7 @@ pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this
                                          nacos.core.auth.server.identity.key and .value";
 const MIGRATE: &str = "Give Tandem a member list of its own, and move with `tandem-server migrate` \
                        (docs/move-from-nacos.md)";
-const FINISH: &str = "`tandem-server finish` makes it an ordinary cluster (docs/operate-a-cluster.md)";
+const FINISH: &str = "`tandem-server finish` makes it an ordinary cluster (docs/move-from-nacos.md)";
 const TESTED: [Version; 3] = [Version::V2_2, Version::V2, Version::V3];
 /// How long a host may take to show whether it has a port for members.
 pub(crate) const REACH_MAX: Duration = Duration::from_millis(500);

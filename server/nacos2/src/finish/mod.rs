@@ -1,4 +1,4 @@
-//! Turns a cluster of Nacos 2.x or 3.x that has only Tandem nodes into an ordinary one (docs/operate-a-cluster.md).
+//! Turns a cluster of Nacos 2.x or 3.x that has only Tandem nodes into an ordinary one (docs/move-from-nacos.md).
 //!
 //! Each member keeps its stage in a file, and shows it in its state, where the others read it. A stage is entered only on
 //! the responses of members, and never after a timeout, so any member may stop at any moment. Only the restart of the first member
@@ -44,7 +44,7 @@ const PERIOD: Duration = Duration::from_millis(200);
 const REMINDER: Duration = Duration::from_secs(30);
 /// The word in the id of the new cluster, and in the name of the former folder.
 const REASON: &str = "finish";
-const CANCEL: &str = "cancel `tandem-server finish` at all members (docs/operate-a-cluster.md)";
+const CANCEL: &str = "cancel `tandem-server finish` at all members (docs/move-from-nacos.md)";
 
 /// The result of one request for the state of another member.
 struct Peer {

@@ -83,7 +83,7 @@ impl StoredData for Nacos2Data {
         ensure!(
             *storage != StorageSettings::Embedded,
             "a cluster of Nacos {version} needs a database server: set db.*, or first make it an ordinary cluster with \
-             `tandem-server finish` (docs/operate-a-cluster.md)"
+             `tandem-server finish` (docs/move-from-nacos.md)"
         );
         let own = Folder::of_home(home);
         ensure!(!self.is_in_use() && !own.is_in_use(), "a node runs in {}: stop it first", home.display());
