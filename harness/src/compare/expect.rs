@@ -350,8 +350,8 @@ mod tests {
         };
         let slip = one("measurement = { target = \"3xtandem\", experiment = \"sync-latancy\", stat = \"p50\" }");
         assert_eq!(slip.missing, "no experiment \"sync-latancy\" in this run; did you mean \"sync-latency\"?");
-        let slip = one("conformance = { target = \"tandem\", areas = [\"instnce\"] }");
-        assert_eq!(slip.missing, "no area \"instnce\" in this run; did you mean \"instance\"?");
+        let slip = one("conformance = { target = \"tandem\", areas = [\"consol\"] }");
+        assert_eq!(slip.missing, "no area \"consol\" in this run; did you mean \"console\"?");
         let other = one("measurement = { target = \"etcd\", experiment = \"sync-latency\", stat = \"p50\" }");
         assert_eq!(other.missing, "no target \"etcd\" in this run");
         assert_eq!((slip.held, other.held), (None, None));

@@ -25,7 +25,7 @@ fn the_committed_schema_is_the_generated_one() {
     let committed = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
         committed == generated,
-        "compat/results.schema.json is not the schema of harness/src/results. If the change to the results is \
+        "compat/results.schema.json is not the schema of harness/results. If the change to the results is \
          meant, run the test again with {ACCEPT}=1 and commit the file."
     );
 }
