@@ -102,6 +102,7 @@ struct Book {
 pub(super) struct Checks {
     services: usize,
     skew_ms: u64,
+    clocks_ahead_ms: Vec<i64>,
     /// Whether each node has the stream.
     stream: Vec<bool>,
     may_own_by_address: bool,
@@ -140,6 +141,7 @@ impl Checks {
         Checks {
             services: plan.services,
             skew_ms: plan.skew_ms(),
+            clocks_ahead_ms: plan.clocks_ahead_ms.clone(),
             stream: plan.stream.clone(),
             may_own_by_address: plan.may_own_by_address(),
             book: Arc::new(Mutex::new(book)),
@@ -175,7 +177,14 @@ impl Checks {
     /// Notes that a node answered a request.
     ///
     /// `others` are the other running nodes.
-    pub(super) fn ended(&self, call: &Call, open: &Open, (to, node): (usize, &Node), status: u16, others: &[Host]) {
+    pub(super) fn ended(
+        &self,
+        (from, call): (usize, &Call),
+        open: &Open,
+        (to, node): (usize, &Node),
+        status: u16,
+        others: &[Host],
+    ) {
         let mut book = self.book.lock();
         if status != 200 {
             return;
@@ -195,8 +204,11 @@ impl Checks {
         }
         for client in &open.clients {
             let answered_ms = std::mem::replace(&mut book.clients[*client].created_ms, elapsed_ms());
-            // A beat that another member answered counts from then, and not from the batch that brings it.
-            let beat_ms = if call.url.ends_with(BEATS) { answered_ms } else { elapsed_ms() };
+            // A beat that another member answered counts from then, by the clock of that member.
+            let beat_ms = match call.url.ends_with(BEATS) {
+                true => answered_ms.saturating_add_signed(self.clocks_ahead_ms[from] - self.clocks_ahead_ms[to]),
+                false => elapsed_ms(),
+            };
             let id = service_of(*client, self.services);
             // A beat of an unknown instance keeps nothing alive. The client is told to register again.
             let has =

@@ -311,7 +311,7 @@ impl Network {
             let state = self.state.lock();
             state.hosts.iter().filter(|(other, _)| **other != to).map(|(_, host)| host.clone()).collect()
         };
-        self.checks.ended(&call, &open, (to, &host.node), done.status().as_u16(), &others);
+        self.checks.ended((from, &call), &open, (to, &host.node), done.status().as_u16(), &others);
         drop(open);
         match self.draw(to, from) {
             Fate::Takes(takes) => sleep(takes).await,
