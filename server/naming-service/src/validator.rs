@@ -87,6 +87,14 @@ impl NamingService {
         self.compat.check(parameter, text).map_err(Rejection::Parameter)
     }
 
+    /// As [`Self::check_parameter`], for the names of clusters, with commas between them.
+    ///
+    /// # Errors
+    /// When one is invalid.
+    pub fn check_clusters(&self, names: &str) -> Result<(), Rejection> {
+        names.split(',').try_for_each(|name| self.check_parameter(Parameter::Cluster, name))
+    }
+
     /// As [`Self::check_parameter`], for metadata.
     ///
     /// # Errors

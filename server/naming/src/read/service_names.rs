@@ -81,6 +81,11 @@ pub fn later_page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Resul
     page(services, Query { selector: "", ..query })
 }
 
+/// Whether a text is a selector with an expression. Nacos 2.x takes any other text for no selector.
+pub fn has_expression(selector: &str) -> bool {
+    json::parse::<SelectorParameter>(selector).is_ok_and(|given| given.expression.get().is_some())
+}
+
 /// Keeps services that have a metadata value, or an instance with it.
 fn retain_selected(services: &mut Vec<Arc<Service>>, selector: &str) -> Result<(), NamingError> {
     let given: SelectorParameter = json::parse(selector)?;

@@ -51,8 +51,13 @@ struct Words {
     change: &'static str,
     key: &'static str,
     change_type: &'static str,
+    /// Of a name in a synchronisation.
     added: &'static str,
+    /// Of a name that comes later.
+    created: &'static str,
     removed: &'static str,
+    /// What the last message of a synchronisation has as its number, and as their total.
+    last_batch: usize,
 }
 
 fn words(kind: Kind) -> &'static Words {
@@ -64,7 +69,9 @@ fn words(kind: Kind) -> &'static Words {
             key: "serviceKey",
             change_type: "changedType",
             added: "ADD_SERVICE",
+            created: "ADD_SERVICE",
             removed: "DELETE_SERVICE",
+            last_batch: 1,
         },
         Kind::Configs => &Words {
             module: "config",
@@ -73,7 +80,9 @@ fn words(kind: Kind) -> &'static Words {
             key: "groupKey",
             change_type: "changeType",
             added: "ADD_CONFIG",
+            created: "CONFIG_CHANGED",
             removed: "DELETE_CONFIG",
+            last_batch: 0,
         },
     }
 }
@@ -133,7 +142,7 @@ impl Watcher {
             self.revision.changed().await.ok()?;
             let now = self.matches.now(&self.client.upgrade()?.node, &mut self.revision);
             for key in now.difference(&keys) {
-                self.change(key, self.words.added).await?;
+                self.change(key, self.words.created).await?;
             }
             self.removals(&keys, &now).await?;
             keys = now;
@@ -142,7 +151,7 @@ impl Watcher {
     }
 
     async fn synchronise(&self, asked: Asked, keys: &Keys) -> Option<()> {
-        let Words { module, synchronisation, key, added, .. } = *self.words;
+        let Words { module, synchronisation, key, added, last_batch, .. } = *self.words;
         let received: Keys = asked.received.0.into_iter().map(Arc::from).collect();
         let new: Vec<_> = keys.difference(&received).collect();
         let message = |sync_type, current_batch, batch: &[&Arc<str>]| Synchronisation {
@@ -160,7 +169,8 @@ impl Watcher {
         // The Java client takes every service in a synchronisation for an added one.
         self.removals(&received, keys).await?;
         if asked.is_initializing {
-            self.send(synchronisation, &message("FINISH_FUZZY_WATCH_INIT_NOTIFY", 0, &[])).await?;
+            let last = message("FINISH_FUZZY_WATCH_INIT_NOTIFY", last_batch, &[]);
+            self.send(synchronisation, &Synchronisation { total_batch: last_batch, ..last }).await?;
         }
         Some(())
     }

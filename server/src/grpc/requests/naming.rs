@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tandem_auth::resource::Action;
+use tandem_common::compat::Parameter;
 use tandem_common::java::jackson::bean;
-use tandem_common::{java, tasks};
+use tandem_common::tasks;
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, ServiceId};
 use tandem_naming::read::service_info::InfoQuery;
@@ -38,7 +39,7 @@ pub(super) struct Asked {
     group_name: String,
     kind: String,
     instance: Option<Instance>,
-    instances: List<Instance>,
+    instances: Option<List<Instance>>,
     is_subscribe: bool,
     /// Of a subscription.
     clusters: String,
@@ -113,7 +114,9 @@ pub(super) async fn batch(request: Request<'_>) -> Answer {
     if fields.kind != REGISTER_ALL {
         return Err(unsupported(&fields.kind));
     }
-    request.client.session.register(id, fields.instances.0).await?;
+    // An empty list removes the instances of the client, which a forgotten one must not.
+    let instances = fields.instances.ok_or_else(|| Refusal::answer(INVALID_PARAM, "Param 'instances' is required."))?;
+    request.client.session.register(id, instances.0).await?;
     Ok(answer_with_type(&fields.kind))
 }
 
@@ -134,6 +137,7 @@ pub(super) async fn persistent(request: Request<'_>) -> Answer {
 pub(super) async fn subscribe(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let (id, client) = (fields.service(&request, Action::Read).await?, request.client);
+    client.node.naming.check_clusters(&fields.clusters)?;
     // Subscribed before the list is read, so that no change falls between the two.
     if !fields.is_subscribe {
         client.unsubscribe(request.about, &id);
@@ -151,6 +155,7 @@ pub(super) async fn subscribe(request: Request<'_>) -> Answer {
 pub(super) async fn query(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let id = fields.service(&request, Action::Read).await?;
+    request.client.node.naming.check_clusters(&fields.cluster)?;
     Ok(with_list(success(), request.client, &id, &fields.cluster, fields.is_healthy_only))
 }
 
@@ -192,10 +197,11 @@ pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
 pub(super) async fn list(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let user = request.user().await?;
+    request.client.node.naming.check_parameter(Parameter::Group, &fields.group_name)?;
     let query = Query {
         namespace: rules::namespace(&fields.namespace),
         group: rules::group(&fields.group_name),
-        selector: java::trim(&fields.selector),
+        selector: if service_names::has_expression(&fields.selector) { &fields.selector } else { "" },
         page: fields.page,
         size: fields.page_size,
     };

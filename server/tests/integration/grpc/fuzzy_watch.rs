@@ -17,7 +17,7 @@ async fn a_watcher_learns_the_names_that_exist_and_those_that_come_and_go() {
     assert_eq!(known["contexts"], json!([{"groupKey": "shop-a+G+public", "changedType": "ADD_CONFIG"}]));
     client.done("ConfigPublishRequest", config("other")).await;
     for (request, name, change) in
-        [("ConfigPublishRequest", "shop-b", "ADD_CONFIG"), ("ConfigRemoveRequest", "shop-a", "DELETE_CONFIG")]
+        [("ConfigPublishRequest", "shop-b", "CONFIG_CHANGED"), ("ConfigRemoveRequest", "shop-a", "DELETE_CONFIG")]
     {
         client.done(request, config(name)).await;
         let told = client.told("ConfigFuzzyWatchChangeNotifyRequest").await;

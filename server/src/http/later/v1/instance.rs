@@ -4,7 +4,6 @@ use http::Method;
 use serde::Serialize;
 use smol_str::SmolStr;
 use tandem_auth::resource::Action::{Read, Write};
-use tandem_common::compat::Parameter;
 use tandem_common::java;
 use tandem_naming::model::{
     DEFAULT_CLUSTER, HEART_BEAT_INTERVAL, Instance, InstanceId, InstanceKey, Metadata, ServiceId, validate,
@@ -123,8 +122,7 @@ pub(super) async fn edit_metadata(node: &Node, request: &Request) -> Result<Resp
 
 pub(super) async fn list(node: &Node, request: &Request) -> Result<Response, ApiError> {
     let (id, params) = (service_of(node, request, Read)?, &request.params);
-    let mut named = params.get("clusters").unwrap_or_default().split(',');
-    named.try_for_each(|name| node.naming.check_parameter(Parameter::Cluster, name))?;
+    node.naming.check_clusters(params.get("clusters").unwrap_or_default())?;
     instance_list::subscribe(node, request, &id)?;
     let query = InfoQuery {
         clusters: &params.optional("clusters", ""),
