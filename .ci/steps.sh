@@ -131,9 +131,9 @@ lint_compose() {
 lint_javascript() {
   mkdir -p "$cache/js" && cp .ci/js/package*.json "$cache/js" &&
     npm ci --prefix "$cache/js" --ignore-scripts --no-audit --no-fund --prefer-offline --loglevel=error &&
-    "$cache/js/node_modules/.bin/biome" lint --error-on-warnings --vcs-enabled=false server/console/assets/*.js &&
+    "$cache/js/node_modules/.bin/biome" lint --error-on-warnings --vcs-enabled=false server/console/assets/*.js harness/report/src/assets/*.js &&
     "$cache/js/node_modules/.bin/tsc" --noEmit --allowJs --checkJs --strict --target es2022 --lib es2022,dom,dom.iterable \
-      --moduleDetection force server/console/assets/*.js
+      --moduleDetection force server/console/assets/*.js harness/report/src/assets/*.js
 }
 
 # The Python programs are tests, so they need no type checker.
@@ -144,7 +144,7 @@ lint_python() {
 
 # Fails for a new source file in a language that no step lints: its linter and type checker must be added with it.
 no_unlinted_language() {
-  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' ':!server/console/assets/*.js' \
+  if git ls-files '*.py' '*.js' '*.mjs' '*.ts' '*.go' '*.java' '*.c' ':!compat/clients/ecosystem/*.java' ':!*/assets/*.js' \
     ':!compat/clients/istio/*.go' ':!compat/clients/ecosystem/*.py' | grep -vxFf .ci/unlinted.txt; then
     echo "these files need their linter and type checker in .ci/run"
     return 1

@@ -93,7 +93,7 @@ fn http(bytes: &[u8]) {
 }
 
 fn http_seeds() -> Vec<Vec<u8>> {
-    let recorded = include_str!("../../compat/recordings/1.4.1/naming-cases.jsonl");
+    let recorded = include_str!("../../compat/recordings/1.4.1/naming-api-observed.jsonl");
     let mut seeds: Vec<Vec<u8>> = recorded.lines().filter_map(recorded_request).collect();
     let datum = r#"{"com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@s":{"key":"com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@s","value":{"instanceList":[{"ip":"1.1.1.1","port":80,"weight":1.0,"healthy":true,"enabled":true,"ephemeral":true,"clusterName":"DEFAULT","serviceName":"DEFAULT_GROUP@@s","metadata":{"a":"b"},"lastBeat":1795244586200}]},"timestamp":1}}"#;
     let changes = r#"{"session":"","sequence":1,"services":[{"namespace":"public","name":"DEFAULT_GROUP@@s","put":[],"gone":[{"ip":"1.1.1.1","port":80,"cluster":"DEFAULT","until":1}]}]}"#;

@@ -67,6 +67,8 @@ pub(crate) enum NotMeasured {
     NoTime,
     #[error("one node has nobody to agree with")]
     SingleNode,
+    #[error("its nodes share no configurations; `tandem bench config` gives them a database")]
+    NoSharedConfigurations,
     #[error("{0}, so its writes would be too cheap")]
     NoFsync(String),
 }

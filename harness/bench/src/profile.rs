@@ -9,6 +9,7 @@ use tandem_results::OVERVIEW;
 
 use crate::Experiment;
 use crate::burst_convergence::Burst;
+use crate::configs::notify::Notify;
 use crate::latency::{Change, Latency};
 use crate::load::{Calls, Load, LoadPlan};
 
@@ -79,6 +80,7 @@ impl Profile {
         let experiments = vec![
             Planned::new(Latency(Change::Register, 7), seconds(20)),
             Planned::new(Latency(Change::Push, 4), seconds(15)),
+            Planned::new(Notify(2), seconds(15)),
             Planned { is_only_last: true, ..Planned::new(Burst { instances: 2000, ..BURST }, seconds(12)) },
         ];
         Self { scenarios: &["dead-owner"], has_conformance: true, ..Self::of(OVERVIEW, 3, experiments) }
@@ -96,6 +98,7 @@ impl Profile {
             Planned::new(Latency(Change::Deregister, 10), seconds(30)),
             Planned::new(Latency(Change::Push, 8), seconds(30)),
             Planned::new(Latency(Change::Persist, 10), seconds(20)),
+            Planned::new(Notify(4), seconds(30)),
             load(Calls::Query, 300),
             load(Calls::Beat, 200),
             load(Calls::Register, REGISTER_RATE),

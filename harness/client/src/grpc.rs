@@ -289,6 +289,11 @@ impl GrpcClient {
         Ok((self, stream))
     }
 
+    /// Shows this token in later requests.
+    pub fn show(&mut self, token: &str) {
+        self.token = Some(Secret(token.to_owned()));
+    }
+
     /// Sends a request and waits for the answer, at most for [`ASK_LIMIT`].
     pub fn ask<'a>(&'a self, question: &'a Message) -> Exchange<'a, Message, Status> {
         Box::pin(self.ask_within(question, self.token.as_ref().map(|token| &*token.0), ASK_LIMIT))

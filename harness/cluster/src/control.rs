@@ -45,15 +45,11 @@ impl Cluster {
         self.prober.get_json(node, path).await
     }
 
-    /// Term and leader of the group of persistent instances, as a node reports them about itself (`compat/spec/jraft.md`
-    /// §14). `None` if it knows no leader, or does not respond.
+    /// Term and leader of the group of persistent instances, as a node reports them about itself. `None` if it knows no
+    /// leader, or does not respond.
     pub async fn leader_at(&self, node: &Node) -> Option<(i64, String)> {
-        let list = self.ask(node, node.members_path()).await.ok()?;
-        let itself = list["data"].as_array()?.iter().find(|it| it["address"] == node.address.as_str())?;
-        let group = &itself["extendInfo"]["raftMetaData"]["metaDataMap"][self.raft_group()];
-        let leader = group["leader"].as_str().filter(|it| !it.is_empty())?;
-        let term = group["term"].as_i64().or_else(|| group["term"].as_str()?.parse().ok()).unwrap_or_default();
-        Some((term, leader.to_owned()))
+        let leader = node.membership(self.raft_group()).await?.leader?;
+        Some((leader.term, leader.peer))
     }
 
     /// Sends JSON to a node that answers with a code of its own; fails unless that means success.

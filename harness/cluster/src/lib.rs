@@ -12,7 +12,7 @@
 //! - `runtime`: where a node runs, implemented by `local`, `docker` and [`kubernetes`]
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `swap`: the steps of the guide that replace one; `dump`: an operator's data; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
-//! - `ring`: the member that owns a service
+//! - `ring`: the member that owns a service; `membership`: the members as a node sees them
 //! - `guard`: releases everything when the harness itself is killed
 //! - [`network`]: a network between the nodes that the harness can break; [`nemesis`]: faults, each with a proof of its
 //!   effect; `recorder`: records the messages between members
@@ -41,6 +41,7 @@ mod launch;
 mod local;
 mod log_mark;
 pub mod mariadb;
+pub mod membership;
 pub mod nacos;
 pub mod nacos2;
 pub mod nemesis;

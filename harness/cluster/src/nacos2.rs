@@ -94,7 +94,7 @@ impl Cluster {
     }
 
     /// The Raft group of persistent instances.
-    pub(crate) fn raft_group(&self) -> &'static str {
+    pub fn raft_group(&self) -> &'static str {
         if self.is_nacos_2() { GROUP } else { tandem_client::raft::GROUP }
     }
 

@@ -285,7 +285,7 @@ impl Prober {
 }
 
 /// Status and body of the answer to a `GET`, with the node's credentials. `path` may have a query.
-async fn send(node: &Node, path: &str) -> Result<(u16, String), ClientError> {
+pub(super) async fn send(node: &Node, path: &str) -> Result<(u16, String), ClientError> {
     let call = Call::get(&node.context_path, path, &[])?.with_any_status();
     let reply = node.client().send_within(&call, REQUEST_TIMEOUT).await?;
     Ok((reply.status, String::from_utf8_lossy(&reply.body).into_owned()))

@@ -11,7 +11,9 @@ use tandem_results::cases::FIELD;
 use tandem_results::client_calls;
 use tandem_results::named;
 use tandem_targets::spec::is_first_generation;
+use tandem_text::Text;
 
+use super::expect::Expect;
 use super::hole::Hole;
 use super::kept::Kept;
 use super::later::Later;
@@ -84,6 +86,7 @@ pub enum Compare {
 #[serde(deny_unknown_fields)]
 pub struct Case {
     /// Stable id, unique over all files. The recording has the same id.
+    #[serde(default)]
     pub id: String,
     /// HTTP method; any token is allowed.
     #[serde(default)]
@@ -111,6 +114,11 @@ pub struct Case {
     /// Texts of the answer for later cases, by the name of their placeholder: regular expressions with one group.
     #[serde(default)]
     pub take: IndexMap<String, String>,
+    /// What the response must be, in a user's own file. Such a case needs no reference.
+    pub expect: Option<Expect>,
+    /// Ids of earlier cases that this one relies on, although it names nothing that they write. `*` stands for all.
+    #[serde(default)]
+    pub needs: Vec<String>,
     /// Pause before the request in seconds, for cases that rely on an asynchronously applied write.
     #[serde(default)]
     pub wait: f64,
@@ -175,6 +183,9 @@ pub struct Case {
     /// Area of the file.
     #[serde(skip)]
     pub area: String,
+    /// Whether the case may be sent while others of its kind are, as its file says.
+    #[serde(skip)]
+    pub is_independent: bool,
     /// Why the response is not judged for the version at hand.
     #[serde(skip)]
     pub unjudged: Option<String>,
@@ -221,6 +232,8 @@ struct CaseFile {
     #[serde(rename = "spec")]
     _spec: String,
     since: String,
+    #[serde(default)]
+    independent: bool,
     #[serde(default, rename = "case")]
     cases: Vec<Case>,
 }
@@ -236,14 +249,19 @@ impl Case {
     }
 
     /// Whether the request goes to the port of the console of Nacos 3, which has no context path.
-    pub(super) fn is_of_console(&self) -> bool {
+    pub fn is_of_console(&self) -> bool {
         self.path.starts_with("/v3/console/")
+    }
+
+    /// Whether the request changes nothing.
+    pub(super) fn is_read(&self) -> bool {
+        matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS" | "TRACE")
     }
 
     /// Whether repeating the request is harmless.
     pub fn may_repeat(&self, topology: Topology) -> bool {
         let poll = self.rule(topology).and_then(|rule| rule.poll).or(self.poll);
-        poll.unwrap_or(matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS" | "TRACE"))
+        poll.unwrap_or(self.is_read())
     }
 
     /// The additional rules for a cluster; none in standalone mode.
@@ -319,7 +337,7 @@ impl Case {
 
     /// Takes method and path from the first request line, unless the case names them. Requests of gRPC clients have a
     /// type instead.
-    fn read_raw(&mut self) {
+    pub(super) fn read_raw(&mut self) {
         let asked = self.raw.iter().find_map(|step| if let Step::Ask(text) = step { Some(text) } else { None });
         if let Some(kind) = asked.and_then(|text| text.split(' ').next()).filter(|_| self.method.is_empty()) {
             (self.method, self.path) = (client_calls::GRPC.to_owned(), kind.to_owned());
@@ -334,7 +352,7 @@ impl Case {
         }
     }
 
-    fn check(&self) -> Result<()> {
+    pub(super) fn check(&self) -> Result<()> {
         ensure!(!self.id.is_empty(), "has no id");
         let between_members =
             self.shows.is_some() || self.every.is_some() || self.wire.is_some() || !self.foreign.is_empty();
@@ -408,8 +426,15 @@ impl CaseSet {
         for (file, path) in files.into_values() {
             for mut case in file.cases {
                 case.inherit(&file.area, &file.since);
+                case.is_independent = file.independent;
                 case.read_raw();
                 case.check().with_context(|| format!("{}: case {}", path.display(), case.id))?;
+                ensure!(
+                    case.expect.is_none(),
+                    "{}: case {} has `expect`, and not a recording",
+                    path.display(),
+                    case.id
+                );
                 ensure!(seen.insert(case.id.clone()), "{}: case {} is there twice", path.display(), case.id);
                 cases.push(case);
             }
@@ -442,7 +467,8 @@ impl CaseSet {
 
 /// Reads a file of cases.
 pub(super) fn read_file<T: DeserializeOwned>(path: &Path) -> Result<T> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let read = || anyhow::Ok(Text::read(path)?.into_toml()?);
+    let text = read().with_context(|| format!("cannot read {}", path.display()))?;
     let file = toml::from_str(&text).map_err(|error| anyhow::Error::msg(tandem_text::typos::with_hint(error)));
     file.with_context(|| format!("{} is not a case file", path.display()))
 }

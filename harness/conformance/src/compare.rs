@@ -1,6 +1,6 @@
 //! Describes the differences between two answers.
 
-use tandem_results::{Differs, Level};
+use tandem_results::{Differs, Field, Level};
 
 use super::answer::{Answer, Origin, kept};
 use super::case::Compare;
@@ -36,6 +36,11 @@ pub fn differences(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Option<
 
 /// Lists the differences by level, including those that a client would notice. Returns an empty list for equal answers.
 pub(crate) fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<Differs> {
+    levels_and_fields(expected, observed, rules).0
+}
+
+/// As [`levels`], with the values of what a client would notice.
+pub(crate) fn levels_and_fields(expected: At<'_>, observed: At<'_>, rules: &Rules) -> (Vec<Differs>, Vec<Field>) {
     let rules = adapted(expected, observed, rules);
     let (a, b) = if rules.compare == Compare::All { bodies(expected, observed, &rules) } else { Default::default() };
     let expected_answers = bare_answers(&rules, expected.answer.status, &a);
@@ -47,8 +52,10 @@ pub(crate) fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<D
     }
     let noticed =
         meaning::differs(&expected_answers, &observed_answers, rules.client_call, |text| rules.readable(text));
-    let noticed = noticed.into_iter().map(|what| Differs { level: Level::Meaning, what });
-    noticed.chain(found.into_iter().map(|it| Differs { level: it.level, what: it.what })).collect()
+    let (descriptions, fields): (Vec<String>, Vec<Field>) = noticed.0.into_iter().unzip();
+    let of_meaning = descriptions.into_iter().map(|what| Differs { level: Level::Meaning, what });
+    let others = found.into_iter().map(|part| Differs { level: part.level, what: part.what });
+    (of_meaning.chain(others).collect(), fields)
 }
 
 /// Describes the differences that a client would notice. Returns `None` if there are none.

@@ -40,7 +40,7 @@ const FAMILIES: [&str; 4] = ["/nacos/v1", "/nacos/v2", "/nacos/v3/client", "/nac
 static PARAMETER: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#"(\w+)(?:=|"\s*:\s*")([^&\s"]+)"#).ok());
 
 /// The values of some parameters, wherever a case has them.
-fn values(case: &Case, names: &[&str]) -> BTreeSet<String> {
+pub(super) fn values(case: &Case, names: &[&str]) -> BTreeSet<String> {
     let sent = case.raw.iter().flat_map(|step| match step {
         Step::Send(text) | Step::Ask(text) => std::slice::from_ref(text),
         Step::Chunks(texts) => texts.as_slice(),
@@ -99,7 +99,7 @@ pub(super) fn withheld(cases: &[Case], taken: &BTreeSet<&str>) -> BTreeMap<Strin
     withheld
 }
 
-fn is_global(case: &Case) -> bool {
+pub(super) fn is_global(case: &Case) -> bool {
     case.tags.iter().any(|it| it == "mutates-global" || it.starts_with("destroy"))
 }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::Result;
 use serde::Deserialize;
 use tandem_results::cases::{KNOWN, REFUSED, UNLISTED, has_tag, is_known};
-use tandem_results::{CaseResult, Level, Outcome};
+use tandem_results::{CaseResult, Level, Listed, Outcome, Translated};
 
 use super::case::{Case, Topology, read_file};
 
@@ -40,8 +40,13 @@ struct Section {
 #[derive(Debug, Deserialize)]
 struct Row {
     id: String,
+    /// What Nacos does, where the difference is deliberate.
+    #[serde(default)]
+    nacos: String,
     /// What Tandem does.
     tandem: String,
+    /// What no longer works, where a request fails by the difference.
+    stops: Option<Translated>,
     #[serde(default)]
     cases: Vec<String>,
 }
@@ -51,6 +56,7 @@ struct Row {
 pub struct Differences {
     by_case: BTreeMap<String, Difference>,
     rows: BTreeMap<String, String>,
+    listed: BTreeMap<String, Listed>,
 }
 
 /// A difference in one case.
@@ -100,7 +106,8 @@ impl Differences {
                 let difference =
                     Difference { row: row.id.clone(), kept: section.kept.is_some(), reason: reason.clone() };
                 found.by_case.extend(row.cases.into_iter().map(|case| (case, difference.clone())));
-                found.rows.insert(row.id, reason);
+                found.rows.insert(row.id.clone(), reason);
+                found.listed.insert(row.id, Listed { nacos: row.nacos, tandem: row.tandem, stops: row.stops });
             }
         }
         Ok(found)
@@ -141,6 +148,12 @@ impl Differences {
             }
             (_, false) => {}
         }
+    }
+
+    /// The rows that these results name.
+    pub fn named_by(&self, results: &[CaseResult]) -> BTreeMap<String, Listed> {
+        let rows = results.iter().filter_map(|result| self.listed.get_key_value(result.difference.as_ref()?));
+        rows.map(|(id, listed)| (id.clone(), listed.clone())).collect()
     }
 
     /// Id of a row with the behaviour of Tandem.

@@ -109,6 +109,10 @@ impl Clients {
                 let answer = self.connected()?.client.ask(&Message::new(kind, place.fill(json))).await;
                 answer.map(|it| Some(shown(&it))).map_err(|error| failed("answer", &error))
             }
+            Step::Token(token) => {
+                self.connected()?.client.show(token);
+                Ok(None)
+            }
             Step::Told(kind) => Ok(Some(self.told(kind).await?)),
             Step::Leave => {
                 self.by_name.remove(&self.current);

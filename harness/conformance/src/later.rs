@@ -60,14 +60,19 @@ impl Later {
         Ok(later)
     }
 
+    /// Leaves out of a case's comparison what varies between any two servers of a later version.
+    pub(super) fn add_volatile(&self, case: &mut Case) {
+        case.volatile.extend(self.volatile.iter().cloned());
+        case.patterns.extend(self.patterns.iter().cloned());
+        case.unordered_keys.extend(self.unordered_keys.iter().cloned());
+        case.unordered.get_or_insert_with(|| self.unordered.clone());
+    }
+
     /// Adds the exceptions of a version to a case. A case that was written for later versions is judged in a cluster as at
     /// one server.
     pub(super) fn adapt(&self, case: &mut Case, version: &str) {
         if is_first_generation(&case.since) {
-            case.volatile.extend(self.volatile.iter().cloned());
-            case.patterns.extend(self.patterns.iter().cloned());
-            case.unordered_keys.extend(self.unordered_keys.iter().cloned());
-            case.unordered.get_or_insert_with(|| self.unordered.clone());
+            self.add_volatile(case);
             let is_for_case =
                 |it: &&Added| it.version == version && it.method == case.method && it.paths.contains(&case.path);
             for (name, value) in self.added.iter().find(is_for_case).into_iter().flat_map(|it| &it.params) {

@@ -17,6 +17,8 @@
 //! - `verdict`: the expected answer of a case and the verdict
 //! - [`session`]: the whole run, including the start and end of servers
 //! - `visit`: puts a running server back as it was; `confined`: the cases that a server with data gets
+//! - [`own`]: the cases of a user's files; [`expect`]: what such a case may demand
+//! - `needs`: the earlier cases that one relies on; `script`: the commands that show a difference again
 //! - `record`: new recordings
 //! - `clients`: conformance as official SDKs see it
 //! - [`random`]: random sequences on a reference and a subject; differences are shrunk to cases
@@ -34,6 +36,7 @@ mod confined;
 #[cfg(test)]
 mod data_tests;
 pub mod difference;
+pub mod expect;
 pub(crate) mod group;
 mod grpc;
 pub mod hole;
@@ -42,7 +45,9 @@ mod later;
 pub mod logins;
 pub(crate) mod meaning;
 pub mod members;
+pub mod needs;
 pub mod normal;
+pub mod own;
 pub mod place;
 pub mod play;
 pub mod random;
@@ -52,6 +57,7 @@ pub mod recording;
 pub mod runner;
 #[cfg(test)]
 mod runner_tests;
+mod script;
 pub mod session;
 mod taken;
 pub mod verdict;

@@ -9,9 +9,11 @@
 //! - Some values are the server's own choice, see [`is_as_good`].
 //! - Callers define the entries of `metadata`, so an additional entry counts there.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use serde_json::Value;
+use tandem_results::Field;
 use tandem_results::client_calls::ClientCall;
 
 use super::normal::MASKED;
@@ -23,39 +25,57 @@ const FREE: &str = "metadata";
 /// How soon official servers let clients ask for a list again, in milliseconds: with a push for each change, and without.
 const ASK_AGAIN: [f64; 2] = [10_000.0, 3000.0];
 
-/// Lists the differences that a client would notice, without values. `call` is the call of an official client, if it is
+/// The longest value of a [`Field`], in characters.
+const VALUE_CHARS_MAX: usize = 600;
+
+/// Stands for the value of a field that a response lacks.
+const ABSENT: &str = "(absent)";
+
+/// The differences that a client would notice: each description without values, and its first example.
+#[derive(Debug, Default)]
+pub(crate) struct Noticed(pub BTreeMap<String, Field>);
+
+impl Noticed {
+    fn add(&mut self, what: impl Into<String>, name: &str, expected: impl Display, observed: impl Display) {
+        let cut = |value: String| value.chars().take(VALUE_CHARS_MAX).collect();
+        let name = if name.is_empty() { "body" } else { name }.to_owned();
+        let field = || Field { name, expected: cut(expected.to_string()), observed: cut(observed.to_string()) };
+        self.0.entry(what.into()).or_insert_with(field);
+    }
+}
+
+/// Lists the differences that a client would notice. `call` is the call of an official client, if it is
 /// one. `readable` turns masked text into valid JSON.
 pub(crate) fn differs(
     expected: &[BareAnswer],
     observed: &[BareAnswer],
     call: Option<ClientCall>,
     readable: impl Fn(&str) -> String,
-) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
+) -> Noticed {
+    let mut found = Noticed::default();
     if expected.len() != observed.len() {
-        found.insert("another number of answers".to_owned());
+        found.add("another number of answers", "responses", expected.len(), observed.len());
     }
     for (a, b) in expected.iter().zip(observed) {
         let (a, b) = (&as_http(a), &as_http(b));
         match (class(a.status), class(b.status)) {
             (2, 2) | (0, 0) => bodies(&readable(&a.body), &readable(&b.body), call, &mut found),
             (a, b) if a == b || a.min(b) >= 4 => {}
-            (_, 2) => {
-                found.insert("succeeds where the reference refuses".to_owned());
-            }
-            _ if b.status == 0 => {
-                found.insert("no answer".to_owned());
-            }
-            _ => {
-                found.insert(format!("fails with status {}", b.status));
-            }
+            (_, 2) => found.add("succeeds where the reference refuses", "status", status(a), status(b)),
+            _ if b.status == 0 => found.add("no answer", "status", status(a), status(b)),
+            _ => found.add(format!("fails with status {}", b.status), "status", status(a), status(b)),
         }
     }
     found
 }
 
+/// The status, and for a failure its text.
+fn status(answer: &BareAnswer) -> String {
+    if class(answer.status) == 2 { answer.status.to_string() } else { format!("{} {}", answer.status, answer.body) }
+}
+
 /// A response to a gRPC client, `[TYPE] JSON`, as its `resultCode` and its JSON. Other answers stay as they are.
-fn as_http(answer: &BareAnswer) -> BareAnswer {
+pub(super) fn as_http(answer: &BareAnswer) -> BareAnswer {
     let json = answer.body.split_once("] ").filter(|_| answer.status == 0).map(|it| it.1);
     let Some(json) = json.filter(|it| it.starts_with('{')) else { return answer.clone() };
     let code = json.split_once("\"resultCode\":").and_then(|(_, rest)| rest.get(..3)?.parse().ok());
@@ -73,20 +93,20 @@ pub(super) fn is_failure(status: u32) -> bool {
     class(status) >= 4
 }
 
-fn bodies(expected: &str, observed: &str, call: Option<ClientCall>, found: &mut BTreeSet<String>) {
+fn bodies(expected: &str, observed: &str, call: Option<ClientCall>, found: &mut Noticed) {
     match (serde_json::from_str(expected), serde_json::from_str(observed)) {
         (Ok(expected), Ok(observed)) => values("", &expected, &observed, call, found),
         _ if expected.trim() == observed.trim() => {}
         (Ok(Value::Object(_) | Value::Array(_)), Err(_)) => {
-            found.insert("text instead of JSON".to_owned());
+            found.add("text instead of JSON", "", expected, observed);
         }
         _ => {
-            found.insert("another text".to_owned());
+            found.add("another text", "", expected, observed);
         }
     }
 }
 
-fn values(path: &str, expected: &Value, observed: &Value, call: Option<ClientCall>, found: &mut BTreeSet<String>) {
+fn values(path: &str, expected: &Value, observed: &Value, call: Option<ClientCall>, found: &mut Noticed) {
     let name = if path.is_empty() { "the answer".to_owned() } else { format!("`{path}`") };
     match (expected, observed) {
         _ if is_masked(expected) || is_masked(observed) => {}
@@ -97,44 +117,48 @@ fn values(path: &str, expected: &Value, observed: &Value, call: Option<ClientCal
                     Some(other) => values(&below(key), value, other, call, found),
                     None if is_default(value) => {}
                     None => {
-                        found.insert(format!("no `{}`", below(key)));
+                        found.add(format!("no `{}`", below(key)), &below(key), value, ABSENT);
                     }
                 }
             }
             let is_free = path.rsplit('.').next() == Some(FREE);
             if is_free && observed.keys().any(|key| !expected.contains_key(key)) {
-                found.insert(format!("more entries in {name}"));
+                found.add(
+                    format!("more entries in {name}"),
+                    path,
+                    Value::Object(expected.clone()),
+                    Value::Object(observed.clone()),
+                );
             }
         }
         (Value::Array(expected), Value::Array(observed)) => {
             if expected.len() != observed.len() {
-                found.insert(format!("another number of entries in {name}"));
+                found.add(
+                    format!("another number of entries in {name}"),
+                    path,
+                    unmatched(path, expected, observed, call),
+                    unmatched(path, observed, expected, call),
+                );
                 return;
             }
             elements(path, expected, observed, call, found);
         }
         _ if is_default(expected) && is_default(observed) || is_as_good(path, expected, observed) => {}
         _ => {
-            found.insert(format!("another value of {name}"));
+            found.add(format!("another value of {name}"), path, expected, observed);
         }
     }
 }
 
 /// Compares lists in any order. Equal entries are paired first, and the remaining ones are compared one by one.
-fn elements(
-    path: &str,
-    expected: &[Value],
-    observed: &[Value],
-    call: Option<ClientCall>,
-    found: &mut BTreeSet<String>,
-) {
+fn elements(path: &str, expected: &[Value], observed: &[Value], call: Option<ClientCall>, found: &mut Noticed) {
     let mut left: Vec<&Value> = observed.iter().collect();
     let mut unmatched = Vec::new();
     for value in expected {
         let alike = left.iter().position(|other| {
-            let mut found = BTreeSet::new();
+            let mut found = Noticed::default();
             values(path, value, other, call, &mut found);
-            found.is_empty()
+            found.0.is_empty()
         });
         match alike {
             Some(at) => {
@@ -144,6 +168,20 @@ fn elements(
         }
     }
     unmatched.into_iter().zip(left).for_each(|(value, other)| values(path, value, other, call, found));
+}
+
+/// The length of a list, and the first of its entries that the other list lacks.
+fn unmatched(path: &str, list: &[Value], other: &[Value], call: Option<ClientCall>) -> String {
+    let is_alike = |entry: &Value, candidate: &Value| {
+        let mut found = Noticed::default();
+        values(path, entry, candidate, call, &mut found);
+        found.0.is_empty()
+    };
+    let lacking = list.iter().find(|entry| !other.iter().any(|candidate| is_alike(entry, candidate)));
+    match lacking.filter(|_| list.len() > other.len()) {
+        Some(entry) => format!("{} entries, among them {entry}", list.len()),
+        None => format!("{} entries", list.len()),
+    }
 }
 
 fn is_masked(value: &Value) -> bool {
@@ -194,7 +232,7 @@ mod tests {
     fn noticed(expected: (u32, &str), observed: (u32, &str)) -> String {
         let answers = |(status, body): (u32, &str)| [BareAnswer { status, body: body.to_owned() }];
         let found = differs(&answers(expected), &answers(observed), None, str::to_owned);
-        found.into_iter().collect::<Vec<_>>().join("; ")
+        found.0.into_keys().collect::<Vec<_>>().join("; ")
     }
 
     #[test]

@@ -94,6 +94,11 @@ impl Place {
         Self { members, open_port, closed_port, udp_port, context_path: usual_context() }
     }
 
+    /// A server at the usual address, with the ports of the first recording.
+    pub(super) fn usual() -> Self {
+        Self::of(vec!["127.0.0.1:8848".to_owned()], [OPEN_PORT, CLOSED_PORT, UDP_PORT])
+    }
+
     /// Address of the server that receives the requests.
     pub(crate) fn asked(&self) -> &str {
         self.members.first().map_or("", String::as_str)

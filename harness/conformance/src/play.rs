@@ -1,8 +1,10 @@
 //! Sends the cases of a sequence to one server, one by one.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use regex::RegexBuilder;
 use tandem_client::Access;
@@ -20,6 +22,12 @@ use super::taken::Taken;
 /// Characters that `application/x-www-form-urlencoded` does not encode. A space becomes `%20`, which every server
 /// accepts.
 const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
+/// The type of a body with `form = true`, unless the case names another.
+const FORM_TYPE: &str = "application/x-www-form-urlencoded";
+
+/// The most independent cases that are under way at a server. They mostly wait.
+const AT_ONCE: usize = 12;
 
 /// Time limits of a sequence.
 #[derive(Debug, Clone)]
@@ -92,13 +100,24 @@ pub(crate) struct Player<'a> {
     failures: u32,
     gone: Option<String>,
     taken: Taken,
+    /// The answers of the cases that were sent ahead, by id.
+    ahead: HashMap<String, Result<Answer, WireError>>,
 }
 
 impl<'a> Player<'a> {
     /// Begins a sequence.
     pub(crate) fn new(place: &'a Place, pace: &'a Pace) -> Self {
         let access = Arc::default();
-        Self { place, pace, access, in_vain: Duration::ZERO, failures: 0, gone: None, taken: Taken::default() }
+        Self {
+            place,
+            pace,
+            access,
+            in_vain: Duration::ZERO,
+            failures: 0,
+            gone: None,
+            taken: Taken::default(),
+            ahead: HashMap::new(),
+        }
     }
 
     /// The same, with TLS and the user of a running cluster. Cases log in by themselves at the servers that the harness
@@ -106,6 +125,23 @@ impl<'a> Player<'a> {
     pub(super) fn at(self, cluster: &Cluster) -> Self {
         let running = cluster.nodes.first().filter(|node| node.kind == NodeKind::Url);
         Self { access: running.map_or(self.access, |node| Arc::clone(&node.access)), ..self }
+    }
+
+    /// If the first of these cases is independent, sends it beside those that follow it and are independent too.
+    /// [`Self::ask`] then has their answers.
+    pub(super) async fn send_ahead<'c>(&mut self, coming: impl Iterator<Item = &'c Case>) {
+        if !self.ahead.is_empty() || self.gone.is_some() {
+            return;
+        }
+        let independent = coming.take_while(|case| case.is_independent);
+        let filled: Vec<Case> =
+            independent.map(|case| self.taken.filled(case).unwrap_or_else(|| case.clone())).collect();
+        let send = async |case: Case| {
+            let answer = exchange(&case, self.place, &self.access, &self.pace.limits).await;
+            (case.id, answer)
+        };
+        let answers = futures::stream::iter(filled).map(send).buffer_unordered(AT_ONCE).collect().await;
+        self.ahead = answers;
     }
 
     /// Sends the request of a case. A read is repeated until `expected` returns true or its deadline has passed; the
@@ -120,6 +156,9 @@ impl<'a> Player<'a> {
         hopeless: bool,
         expected: impl Fn(&Answer) -> bool,
     ) -> Result<Answer, String> {
+        if let Some(answer) = self.ahead.remove(&case.id) {
+            return answer.map_err(|error| error.to_string());
+        }
         if let Some(gone) = &self.gone {
             return Err(gone.clone());
         }
@@ -208,10 +247,14 @@ pub fn request(case: &Case, place: &Place) -> Request {
         Some(query) => format!("{path}?{query}"),
         None => path,
     };
+    let mut headers: Vec<_> = case.headers.iter().map(|(name, value)| (name.clone(), place.fill(value))).collect();
+    if case.form && !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("content-type")) {
+        headers.push(("Content-Type".to_owned(), FORM_TYPE.to_owned()));
+    }
     Request {
         method: case.method.clone(),
         target: target.into_bytes(),
-        headers: case.headers.iter().map(|(name, value)| (name.clone(), place.fill(value))).collect(),
+        headers,
         body: if case.form {
             Some(pairs.into_bytes())
         } else {
@@ -253,6 +296,7 @@ fn shown(step: &Step) -> String {
         Step::Ask(text) => text.clone(),
         Step::SetUp(json) => format!("ConnectionSetupRequest {json}"),
         Step::Client(name) | Step::Silent(name) | Step::Stranger(name) => format!("{name}:"),
+        Step::Token(token) => format!("[token {token}]"),
         Step::Told(kind) => format!("[wait for {kind}]"),
         other => format!("[{other:?}]").to_lowercase(),
     }
@@ -282,6 +326,7 @@ mod tests {
         assert_eq!(String::from_utf8_lossy(&made.target), "/n/v1?x=[1]#%2");
         let made = request(&case("method = \"PUT\"\npath = \"/p\"\nparams = { a = \"1\" }\nform = true"), &place());
         assert_eq!((made.target.as_slice(), made.body.as_deref()), (b"/p".as_slice(), Some(b"a=1".as_slice())));
+        assert_eq!(made.headers, [("Content-Type".to_owned(), FORM_TYPE.to_owned())]);
     }
 
     #[tokio::test]

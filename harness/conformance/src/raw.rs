@@ -60,6 +60,8 @@ pub enum Step {
     SetUp(String),
     /// Sends a request of the gRPC client, `TYPE JSON`, and reads the answer.
     Ask(String),
+    /// Has the gRPC client show this token in its later requests.
+    Token(String),
     /// Waits for requests of this type from the server, and shows the last one.
     Told(String),
     /// Closes the connection of the gRPC client.
@@ -137,6 +139,7 @@ impl Talk<'_> {
             | Step::Stranger(_)
             | Step::SetUp(_)
             | Step::Ask(_)
+            | Step::Token(_)
             | Step::Told(_)
             | Step::Leave
             | Step::Tls => match self.clients.step(step, self.place, self.access).await {

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::answer::{KEPT_BODY, WHOLE_BODY};
 use super::case::{Case, CaseSet, Topology};
 use super::place::Fixture;
-use super::play::{Pace, Player, described};
+use super::play::{Pace, Player};
 use super::recording::{Line, RecordedWith, WITH_FILE, cases_file};
 use super::runner::{place, topology};
 use super::session::NO_CONSOLE;
@@ -64,7 +64,8 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
     if !unreachable.is_empty() {
         tracing::warn!("{} cases are not recorded: {NO_CONSOLE}", unreachable.len());
     }
-    for case in asked {
+    for (position, case) in asked.iter().enumerate() {
+        player.send_ahead(asked.iter().skip(position).copied()).await;
         if let Some(seconds) = case.deadline {
             sleep(Duration::from_secs_f64(seconds)).await;
         }
@@ -106,18 +107,13 @@ pub async fn record(target: &Cluster, cases: &CaseSet, recording: &Recording<'_>
     Ok(lines.len())
 }
 
-/// A line with the request and an empty answer.
+/// The line of a case, with an empty answer.
 pub(super) fn blank(case: &Case, topology: Topology) -> Line {
     Line {
         id: case.id.clone(),
         topology,
         method: case.method.clone(),
         path: case.path.clone(),
-        params: case.params.iter().map(|(name, value)| (name.clone(), value.clone())).collect(),
-        sent_in: case.form.then(|| "form".to_owned()),
-        raw_query: case.raw_query.clone(),
-        body_sent: if case.raw.is_empty() { case.body.clone() } else { Some(described(case)) },
-        headers: case.headers.clone(),
         status: 0,
         reason_phrase: false,
         content_type: None,

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use tandem_client::wire::Framing;
 
@@ -69,23 +68,13 @@ pub(crate) struct RecordedWith {
     pub places: BTreeMap<String, Place>,
 }
 
-/// A line of a recording. The request fields are for human readers only, and the harness ignores them.
+/// A line of a recording. Method and path are for human readers; the case has the whole request.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Line {
     pub(super) id: String,
     pub(super) topology: Topology,
     pub(super) method: String,
     pub(super) path: String,
-    #[serde(default)]
-    pub(super) params: Vec<(String, String)>,
-    #[serde(default, rename = "in", skip_serializing_if = "Option::is_none")]
-    pub(super) sent_in: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) raw_query: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) body_sent: Option<String>,
-    #[serde(default)]
-    pub(super) headers: IndexMap<String, String>,
     pub(super) status: u32,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) reason_phrase: bool,

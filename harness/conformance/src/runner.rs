@@ -9,7 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use tandem_results::{CaseResult, Conformance, Counts, Outcome};
+use tandem_results::{CaseResult, Conformance, Level, Outcome};
 use tandem_targets::spec::is_first_generation;
 use tandem_targets::{Cluster, NodeKind};
 use tokio::sync::mpsc;
@@ -21,6 +21,7 @@ use super::logins;
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
 use super::recording::Recordings;
+use super::script::Scripts;
 use super::verdict::{Expected, Given, Verdict};
 
 /// Tags of cases that stop the Raft group of a real cluster permanently (`compat/spec/naming-api.md` §17, 15), and of
@@ -51,6 +52,10 @@ pub struct Options {
     pub informative: BTreeSet<String>,
     /// Ids of cases whose results have both answers even if they pass.
     pub shown: Vec<String>,
+    /// Whether the servers were started with authentication.
+    pub has_logins: bool,
+    /// The differences that get a script.
+    pub level: Level,
     /// Time limits that replace the topology's defaults.
     pub pace: Option<Pace>,
     /// Callback after each case.
@@ -66,6 +71,8 @@ impl Default for Options {
             withheld: Withheld::new(),
             informative: BTreeSet::new(),
             shown: Vec::new(),
+            has_logins: false,
+            level: Level::default(),
             pace: None,
             progress: None,
         }
@@ -137,12 +144,8 @@ pub fn conformance(reference: Option<&Cluster>, recordings: &Recordings, cases: 
 
 /// Adds counts by target and area to the results.
 pub fn summarised(reference: String, cases: Vec<CaseResult>) -> Conformance {
-    let mut summary: BTreeMap<String, BTreeMap<String, Counts>> = BTreeMap::new();
-    for case in &cases {
-        let areas = summary.entry(case.target.clone()).or_default();
-        areas.entry(case.area.clone()).or_default().add(case.outcome);
-    }
-    Conformance { reference, informative: Vec::new(), cases, summary }
+    let conformance = Conformance { reference, cases, ..Conformance::default() };
+    Conformance { summary: conformance.counted(), ..conformance }
 }
 
 /// The topology of a cluster; `None` when there are no recordings for its size.
@@ -221,7 +224,14 @@ impl<'a> Sequence<'a> {
         let beside_later = known.filter(|_| !is_first_generation(&options.version));
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
+        let withheld = |case: &Case| {
+            let by_caller = options.withheld.get(target).and_then(|withheld| withheld.get(&case.id)).copied();
+            by_caller.or_else(|| logins::withheld_from_user(case).filter(|_| has_user))
+        };
         for (index, case) in asked.iter().enumerate() {
+            if withheld(case).is_none() {
+                player.send_ahead(asked.iter().skip(index).copied().filter(|case| withheld(case).is_none())).await;
+            }
             let of_user = has_user.then(|| logins::of_user(case));
             let case = of_user.as_ref().unwrap_or(case);
             let is_v1_of_later = beside_later.is_some() && is_first_generation(&case.since);
@@ -237,9 +247,7 @@ impl<'a> Sequence<'a> {
                 Some(feed) => Some(feed.recv().await),
                 None => None,
             };
-            let withheld = options.withheld.get(target).and_then(|it| it.get(&case.id)).copied();
-            let withheld = withheld.or_else(|| logins::withheld_from_user(case).filter(|_| has_user));
-            if let Some(reason) = withheld.or((case.is_retired && known.is_some()).then_some(RETIRED)) {
+            if let Some(reason) = withheld(case).or((case.is_retired && known.is_some()).then_some(RETIRED)) {
                 out.extend(verdict.result(Outcome::Skip, reason));
                 continue;
             }
@@ -262,8 +270,7 @@ impl<'a> Sequence<'a> {
                 None => verdict.judge(&expected, &observed, older, &place),
             };
             if let Some(result) = result.as_mut().filter(|_| options.shown.contains(&case.id)) {
-                result.expected = expected.answer().map(Answer::to_result);
-                result.observed = observed.as_ref().ok().map(Answer::to_result);
+                expected.show(result, &observed);
             }
             if let Some((result, listed)) = result.as_mut().zip(beside_later) {
                 listed.hold(result, (case, topology, &options.version), expected.is_as_recorded());
@@ -274,8 +281,29 @@ impl<'a> Sequence<'a> {
                 progress(target, index + 1, asked.len());
             }
         }
+        add_scripts(&mut out, cluster, &asked, options);
         out
     }
+}
+
+fn add_scripts(results: &mut [CaseResult], cluster: &Cluster, asked: &[&Case], options: &Options) {
+    let is_alone = cluster.nodes.len() == 1;
+    let mut arguments = format!("--as {} --recordings-only", options.version);
+    if !is_alone {
+        arguments.push_str(" --topology cluster");
+    }
+    if options.level != Level::default() {
+        arguments.push_str(&format!(" --level {}", options.level.name()));
+    }
+    let is_running = cluster.nodes.iter().any(|node| node.kind == NodeKind::Url);
+    let scripts = Scripts {
+        sequence: asked,
+        launched: (!is_running).then(|| cluster.target.trim_start_matches("3x")),
+        arguments,
+        is_for_curl: is_alone && !options.has_logins,
+        level: options.level,
+    };
+    scripts.add_to(results);
 }
 
 fn is_destructive(case: &Case) -> bool {

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use futures::future::{OptionFuture, join_all};
 use tandem_results::cases::FIELD;
-use tandem_results::{CaseResult, ClientRun, Conformance, Skipped, Target};
+use tandem_results::{CaseResult, ClientRun, Conformance, Level, Skipped, Target};
 use tandem_targets::nacos::is_naming_only;
 use tandem_targets::options::PUSH_DELAY;
 use tandem_targets::reference::FIRST_VERSION;
@@ -19,6 +19,7 @@ use tandem_targets::{Cluster, LaunchOptions, Mode, NodeKind, TargetSpec, launch}
 use super::case::{ALL_SEQUENCES, CONFIG, CaseSet, GRPC, SEQUENCES, Topology};
 use super::difference::Differences;
 use super::logins::{self, AUTH};
+use super::needs;
 use super::recording::Recordings;
 use super::runner;
 
@@ -48,8 +49,10 @@ pub struct Session {
     pub sequences: Vec<&'static str>,
     /// The topologies to run, one after the other.
     pub topologies: Vec<Topology>,
-    /// Ids of cases whose results have both answers even if they pass.
-    pub shown: Vec<String>,
+    /// Ids of the only cases to send, with those that they rely on. Their results have both answers even if they pass.
+    pub only: Vec<String>,
+    /// The differences that count.
+    pub level: Level,
     /// Version that the subjects must match.
     pub version: String,
     /// Folder with `cases`, `recordings` and `differences.toml`.
@@ -88,7 +91,8 @@ impl Session {
             // Clusters of this session are discarded afterwards. A cluster behind a URL must survive.
             destructive: !self.subjects.iter().any(|kind| matches!(kind, Kind::Url(_))),
             withheld,
-            shown: self.shown.clone(),
+            shown: self.only.clone(),
+            level: self.level,
             progress: Some(std::sync::Arc::new(move |target: &str, done, all| {
                 progress.status(&format!("{target}: {done} of {all} cases"));
             })),
@@ -122,6 +126,8 @@ impl Session {
         if let Some(reference) = all.reference {
             conformance.reference = reference;
         }
+        conformance.level = self.level;
+        conformance.listed = judged.differences.named_by(&conformance.cases);
         conformance.informative = all.informative.into_iter().collect();
         Ok(Outcome { conformance, skipped: all.skipped, targets: all.targets, clients: Vec::new() })
     }
@@ -133,6 +139,8 @@ impl Session {
         recordings: &Recordings,
         judged: &runner::Options,
     ) -> Result<Gathered> {
+        let narrowed = (!self.only.is_empty()).then(|| self.narrowed(cases, topology));
+        let cases = narrowed.as_ref().unwrap_or(cases);
         let mut all = Gathered::default();
         let mut options = launch_options(name, &self.version, &self.compat, &self.launch)?;
         if self.subjects.iter().any(|it| matches!(it, Kind::Nacos(_)) && !it.is_nacos_1()) {
@@ -168,7 +176,8 @@ impl Session {
                 all.informative.insert(cluster.target.clone());
             }
         }
-        let mut judged = runner::Options { informative: all.informative.clone(), ..judged.clone() };
+        let mut judged =
+            runner::Options { informative: all.informative.clone(), has_logins: name == AUTH, ..judged.clone() };
         let has_expectations = reference.as_ref().is_none_or(|it| it.has_consoles);
         for cluster in subjects.iter().chain(&reference).filter(|it| !(it.has_consoles && has_expectations)) {
             let of_console = cases.cases.iter().filter(|it| it.is_of_console()).map(|it| (it.id.clone(), NO_CONSOLE));
@@ -181,6 +190,11 @@ impl Session {
             cluster.shutdown().await?;
         }
         Ok(all)
+    }
+
+    fn narrowed(&self, cases: &CaseSet, topology: Topology) -> CaseSet {
+        let selected: Vec<_> = cases.select(&self.version, topology).into_iter().cloned().collect();
+        CaseSet { cases: needs::only(&selected, &self.only) }
     }
 
     /// Whether a subject gets the requests of a sequence.

@@ -30,7 +30,9 @@ impl Taken {
         let mut filled = case.clone();
         let mut is_changed = false;
         let headers = filled.headers.values_mut().chain(filled.params.values_mut());
-        let sent = filled.raw.iter_mut().filter_map(|step| if let Step::Send(text) = step { Some(text) } else { None });
+        let sent = filled.raw.iter_mut().filter_map(|step| {
+            if let Step::Send(text) | Step::Ask(text) | Step::Token(text) = step { Some(text) } else { None }
+        });
         for text in headers.chain(sent).chain(&mut filled.raw_query).chain(&mut filled.body) {
             for (name, value) in self.0.iter().filter(|(name, _)| text.contains(name.as_str())).collect::<Vec<_>>() {
                 *text = text.replace(name, value);

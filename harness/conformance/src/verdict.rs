@@ -6,7 +6,7 @@ use tandem_targets::spec::is_first_generation;
 
 use super::answer::Answer;
 use super::case::{Case, Topology};
-use super::compare::{At, differences, levels};
+use super::compare::{At, differences, levels, levels_and_fields};
 use super::difference::Differences;
 use super::group;
 use super::kept::Kept;
@@ -14,10 +14,14 @@ use super::meaning;
 use super::normal::Rules;
 use super::place::Place;
 use super::play::described;
+use super::raw::{self, BareAnswer};
 use super::recording::Recordings;
 
 /// Why a case that is due has no verdict.
 pub const NO_EXPECTATION: &str = "there is no recording and no reference";
+
+/// The most fields of one difference that a result keeps.
+const FIELDS_MAX: usize = 8;
 
 /// An answer, or the reason for its absence.
 pub(super) type Given = Result<Answer, String>;
@@ -69,6 +73,12 @@ impl Expected {
         self.answer.as_ref()?.0.as_ref().ok()
     }
 
+    /// Gives a result both answers, even if they are the same.
+    pub(super) fn show(&self, result: &mut CaseResult, observed: &Given) {
+        result.expected = self.answer().map(Answer::to_result);
+        result.observed = observed.as_ref().ok().map(Answer::to_result);
+    }
+
     /// Whether the expectation is the recorded answer, or a live one like it.
     pub(super) fn is_as_recorded(&self) -> bool {
         self.recorded.is_none()
@@ -84,7 +94,8 @@ impl Expected {
 
     /// Adds both answers and their differences to the result.
     fn shown(&self, mut result: CaseResult, expected: At<'_>, observed: At<'_>) -> CaseResult {
-        result.differs = levels(expected, observed, &self.rules);
+        (result.differs, result.fields) = levels_and_fields(expected, observed, &self.rules);
+        result.fields.truncate(FIELDS_MAX);
         result.expected = Some(expected.answer.to_result());
         result.observed = Some(observed.answer.to_result());
         result
@@ -163,7 +174,7 @@ impl Verdict<'_> {
                 (_, reason) => format!("{reason} ({note})"),
             };
         }
-        if expected.answer().is_some_and(|it| meaning::is_failure(it.status)) {
+        if expected.answer().is_some_and(|answer| meaning::is_failure(last_response(self.case, answer).status)) {
             result.tags.push(REFUSED.to_owned());
         }
         if let (Some(hole), Ok(answer)) = (&self.case.hole, observed) {
@@ -245,6 +256,13 @@ impl Verdict<'_> {
             ..open_result(self.case, self.case.result_id(self.topology), self.target)
         })
     }
+}
+
+/// The response to the last request of a case. That of a gRPC client has its `resultCode` as the status.
+pub(super) fn last_response(case: &Case, answer: &Answer) -> BareAnswer {
+    let whole = || BareAnswer { status: answer.status, body: answer.body.clone() };
+    let last = raw::bare_answers(&answer.body).pop().filter(|_| !case.raw.is_empty());
+    last.map_or_else(whole, |last| meaning::as_http(&last))
 }
 
 /// Whether a comparison ended better than a failed one. Beside 2.x and 3.x most equivalent answers fail in text or headers.

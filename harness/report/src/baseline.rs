@@ -7,13 +7,13 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 use tandem_results::experiments::load::{PROCESSOR_TIME_OF, SERVERS};
-use tandem_results::{Answer, CaseResult, Fault, Measurement, Outcome, Results};
+use tandem_results::{Answer, CaseResult, Fault, Level, Measurement, Outcome, Results};
 
 use super::figures::{self, Group, Standing, variant_words};
-use super::score;
+use super::page::{Block, Cell, Tone};
+use super::render::Renderer;
 use super::{catalogue, format};
 
 /// Smallest relative growth of the processor time per call that counts as a regression. Runs of the same program differ
@@ -102,23 +102,24 @@ impl Comparison {
         format!("{verdict} against {}: {moved}.", self.baseline)
     }
 
-    /// The comparison as Markdown, for reports and terminals.
-    pub fn markdown(&self) -> String {
-        let mut out = String::new();
-        // Writing to a string cannot fail.
-        let _ = writeln!(out, "{}\n", super::markdown::escape(&self.verdict()));
-        if let Some(reason) = &self.ratios_unjudged {
-            let _ = writeln!(out, "Ratios were not compared: {}\n", super::markdown::escape(reason));
-        }
-        for (title, lines) in self.lists() {
-            super::markdown::list(&mut out, title, lines.iter().cloned());
-        }
-        out
+    /// The comparison as Markdown, for terminals and pull requests.
+    ///
+    /// # Errors
+    /// When the template does not render.
+    pub fn markdown(&self) -> anyhow::Result<String> {
+        Renderer::new()?.markdown_of(&self.blocks())
     }
 
-    /// The lines of all changes with their headings.
-    pub(super) fn lists(&self) -> impl Iterator<Item = (&'static str, &[String])> {
-        self.moved.iter().map(|(it, lines)| (it.words().0, lines.as_slice()))
+    pub(super) fn blocks(&self) -> Vec<Block> {
+        let tone = if self.regressed() { Tone::Bad } else { Tone::Good };
+        let mut blocks = vec![Block::Text(Cell::new(self.verdict()).tone(tone))];
+        blocks.extend(
+            self.ratios_unjudged.iter().map(|reason| Block::text(&format!("Ratios were not compared: {reason}"))),
+        );
+        for (kind, lines) in &self.moved {
+            blocks.extend([Block::heading(kind.words().0), Block::lines(lines)]);
+        }
+        blocks
     }
 
     /// The lines of one kind of change.
@@ -140,7 +141,8 @@ pub fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Compariso
     aligned(new, old)?;
     let baseline = format!("{} ({})", old.run.id, old.run.git_commit);
     let mut comparison = Comparison { baseline, ..Comparison::default() };
-    compare_cases(&mut comparison, &judged_cases(new), &judged_cases(old));
+    let level = new.conformance.as_ref().map(|conformance| conformance.level).unwrap_or_default();
+    compare_cases(&mut comparison, &judged_cases(new, level), &judged_cases(old, level));
     compare_cases(&mut comparison, &scenarios(new), &scenarios(old));
     compare_ratios(&mut comparison, new, old, tolerance);
     compare_processor_time(&mut comparison, new, old, tolerance);
@@ -187,11 +189,24 @@ fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
 /// Cases by target and id.
 type Cases<'a> = BTreeMap<(&'a str, &'a str), Cow<'a, CaseResult>>;
 
-fn judged_cases(results: &Results) -> Cases<'_> {
+fn judged_cases(results: &Results, level: Level) -> Cases<'_> {
     // Other versions of Nacos are only reported, not judged.
     let held = |it: &&CaseResult| results.conformance.iter().all(|all| !all.informative.contains(&it.target));
     let cases = results.conformance.iter().flat_map(|it| &it.cases).filter(held);
-    cases.map(|case| ((case.target.as_str(), case.id.as_str()), Cow::Borrowed(case))).collect()
+    cases.map(|case| ((case.target.as_str(), case.id.as_str()), at_level(case, level))).collect()
+}
+
+/// A case without the differences that do not count at a level.
+fn at_level(case: &CaseResult, level: Level) -> Cow<'_, CaseResult> {
+    if case.differs.iter().all(|differs| differs.level <= level) {
+        return Cow::Borrowed(case);
+    }
+    let mut seen = case.clone();
+    seen.differs.retain(|differs| differs.level <= level);
+    if seen.differs.is_empty() {
+        (seen.outcome, seen.reason) = (Outcome::Pass, String::new());
+    }
+    Cow::Owned(seen)
 }
 
 /// Fault scenarios as cases: one that held and does not any more is a regression.
@@ -233,7 +248,7 @@ fn compare_cases(comparison: &mut Comparison, new: &Cases<'_>, old: &Cases<'_>) 
 
 /// `A017 at 3xtandem (POST /…): pass → fail, reason`.
 fn case_line(before: Option<&CaseResult>, after: Option<&CaseResult>) -> String {
-    let word = |it: Option<&CaseResult>| it.map_or("absent", |it| score::word(it.outcome));
+    let word = |it: Option<&CaseResult>| it.map_or_else(|| "absent".to_owned(), |it| Cell::verdict(it.outcome).text);
     let Some(case) = after.or(before) else { return String::new() };
     let line = format!("{} at {} ({}): {} → {}", case.id, case.target, case.endpoint, word(before), word(after));
     match after {

@@ -1,91 +1,161 @@
-//! Compatibility with one version of Nacos at a glance: a row for each API, and the differences that nothing explains.
+//! Counts the API cases of a run. Every table, sentence, badge and exit code takes its numbers from here.
 
-use std::collections::BTreeMap;
+use indexmap::IndexSet;
+use tandem_results::cases::{EXPECTATIONS, FIELD, Likeness, PROGRAM, REFUSED, has_tag, is_open};
+use tandem_results::client_calls::{ClientCall, GRPC};
+use tandem_results::{CaseResult, Conformance, Level, Results};
 
-use serde::Serialize;
-use tandem_results::cases::{is_known, is_open};
-use tandem_results::client_calls::GRPC;
-use tandem_results::{CaseResult, Conformance, Level, Outcome, Results, Tally};
+use super::format;
 
-use super::html::headline::subjects;
-use super::score::Score;
-use super::{format, levels};
+/// A server with its cases.
+#[derive(Debug)]
+pub(crate) struct Server<'a> {
+    pub(crate) target: &'a str,
+    /// Whether it is another version of Nacos, whose differences are no faults.
+    pub(crate) is_informative: bool,
+    pub(crate) cases: Vec<&'a CaseResult>,
+}
 
-/// The headings of [`Compatibility::rows`].
-const COLUMNS: [&str; 5] = ["API", "equivalent", "differ on purpose", "known differences", "unexplained"];
+/// The API cases of a run beside a version of Nacos. The steps of programs are none.
+pub(crate) fn beside_nacos(results: &Results) -> Option<&Conformance> {
+    let conformance = results.conformance.as_ref()?;
+    let has_api_cases = conformance.cases.iter().any(|case| !case.area.starts_with(PROGRAM));
+    version(conformance).filter(|_| has_api_cases).map(|_| conformance)
+}
 
-/// The responses of one server, compared in what a client notices.
-#[derive(Debug, Serialize)]
-pub(super) struct Compatibility {
-    /// `Compatibility of tandem with Nacos 2.3.2`.
-    pub(super) title: String,
-    /// The share among the requests of official clients, as a sentence.
-    pub(super) clients: Option<String>,
-    pub(super) columns: [&'static str; 5],
-    pub(super) rows: Vec<[String; 5]>,
+/// The servers that were compared with the reference; the reference itself if there is no other.
+pub(crate) fn servers(conformance: &Conformance) -> Vec<Server<'_>> {
+    let mut targets: IndexSet<&str> = conformance.cases.iter().map(|case| case.target.as_str()).collect();
+    if targets.len() > 1 {
+        targets.shift_remove(conformance.reference.as_str());
+    }
+    let server = |target| Server {
+        target,
+        is_informative: conformance.informative.iter().any(|name| name == target),
+        cases: conformance.cases.iter().filter(|case| case.target == target).collect(),
+    };
+    targets.into_iter().map(server).collect()
+}
+
+/// The cases that fail a run: they differ at its level, and no row of the list says so.
+pub fn unexplained(results: &Results) -> Vec<&CaseResult> {
+    let Some(conformance) = &results.conformance else { return Vec::new() };
+    let held = servers(conformance).into_iter().filter(|server| !server.is_informative);
+    held.flat_map(|server| server.cases).filter(|case| is_open(case, conformance.level)).collect()
 }
 
 /// The version of the reference: `1.4.1` for `nacos@1.4.1`, `3xnacos@1.4.1` or `recordings/1.4.1`.
-pub(super) fn version(conformance: &Conformance) -> &str {
-    conformance.reference.rsplit(['@', '/', ':']).next().unwrap_or_default()
+pub(crate) fn version(conformance: &Conformance) -> Option<&str> {
+    conformance
+        .reference
+        .rsplit(['@', '/', ':'])
+        .next()
+        .filter(|version| version.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-/// Whether a response differs, neither on purpose nor in a known way. Beside 1.x every byte counts, and beside later
-/// versions the meaning (`compat/DIFFERENCES.md`).
-pub(super) fn is_unexplained(conformance: &Conformance, case: &CaseResult) -> bool {
-    let level = if version(conformance).starts_with(['2', '3']) { Level::Meaning } else { Level::Wire };
-    is_open(case, level)
-}
-
-/// The judged servers with their cases, without those that were skipped.
-fn tried(results: &Results) -> Vec<(String, Vec<&CaseResult>)> {
-    let cases = || results.conformance.iter().flat_map(|it| &it.cases).filter(|it| it.outcome != Outcome::Skip);
-    let targets = Score::of(results).map(|it| subjects(results, &it)).unwrap_or_default();
-    targets
-        .into_iter()
-        .map(|(_, target)| (target.clone(), cases().filter(|it| it.target == target).collect()))
-        .collect()
-}
-
-/// The unexplained differences of all judged servers.
-pub fn unexplained(results: &Results) -> Vec<&CaseResult> {
-    let cases = tried(results).into_iter().flat_map(|it| it.1);
-    cases.filter(|case| results.conformance.iter().any(|it| is_unexplained(it, case))).collect()
-}
-
-/// A table for each judged server.
-pub(super) fn tables(results: &Results) -> Vec<Compatibility> {
-    let Some(conformance) = &results.conformance else { return Vec::new() };
-    let table = |(target, cases): (String, Vec<&CaseResult>)| {
-        let mut by_api: BTreeMap<&str, Vec<&CaseResult>> = BTreeMap::new();
-        cases.into_iter().for_each(|it| by_api.entry(api(it)).or_default().push(it));
-        let share = levels::levels_of(&target, conformance).and_then(|it| it.meaning());
-        Compatibility {
-            title: format::one_line(&format!("Compatibility of {target} with Nacos {}", version(conformance)), 200),
-            clients: share.map(|it| format!("{it} requests of official clients get an equivalent response.")),
-            columns: COLUMNS,
-            rows: by_api.into_iter().rev().map(|(api, cases)| row(api, &cases)).collect(),
-        }
-    };
-    tried(results).into_iter().map(table).collect()
-}
-
-fn api(case: &CaseResult) -> &'static str {
-    match case.area.split('-').next() {
-        _ if case.endpoint.starts_with(GRPC) => "gRPC",
-        Some("grpc") => "gRPC",
-        Some("v2") => "/v2",
-        Some("v3") => "/v3",
-        _ => "/v1",
+/// `Nacos 2.3.2`, or whatever else the responses were held to.
+pub(crate) fn reference_name(conformance: &Conformance) -> String {
+    match version(conformance) {
+        Some(version) => format!("Nacos {version}"),
+        None if conformance.reference == EXPECTATIONS => "the file's expectation".to_owned(),
+        None => conformance.reference.clone(),
     }
 }
 
-fn row(api: &str, cases: &[&CaseResult]) -> [String; 5] {
-    let differing = || cases.iter().filter(|it| !it.is_alike(Level::Meaning));
-    let (all, differ) = (cases.len() as u64, differing().count() as u64);
-    let kept = differing().filter(|it| it.outcome == Outcome::Kept).count() as u64;
-    let known = differing().filter(|it| is_known(it)).count() as u64;
-    let open = cases.iter().filter(|it| is_open(it, Level::Meaning)).count() as u64;
-    let share = levels::share(&Tally { alike: all - differ, kept, judged: all });
-    [api.to_owned(), share, format::count(kept), format::count(known), format::count(open)]
+/// So many of all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Share {
+    pub(crate) same: u64,
+    pub(crate) all: u64,
+}
+
+impl Share {
+    /// `690 of 857 (80.5 %)`.
+    pub(crate) fn words(self) -> String {
+        match self.all {
+            0 => format::NONE.to_owned(),
+            all => {
+                format!("{} of {} ({})", format::count(self.same), format::count(all), format::percent(self.same, all))
+            }
+        }
+    }
+}
+
+/// The counts of some cases at a level.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Sum {
+    /// The requests that work at the reference.
+    pub(crate) working: Share,
+    /// Those that it refuses. A server that refuses everything is the same there too.
+    pub(crate) refused: Share,
+    pub(crate) on_purpose: u64,
+    pub(crate) known: u64,
+    /// With those that got no response.
+    pub(crate) unexplained: u64,
+    pub(crate) skipped: u64,
+}
+
+impl Sum {
+    pub(crate) fn of<'a>(cases: impl IntoIterator<Item = &'a CaseResult>, level: Level) -> Self {
+        let mut sum = Self::default();
+        for case in cases {
+            let likeness = Likeness::of(case, level);
+            match likeness {
+                Likeness::Unexplained | Likeness::Unknown => sum.unexplained += 1,
+                Likeness::Known => sum.known += 1,
+                Likeness::OnPurpose => sum.on_purpose += 1,
+                Likeness::Same => {}
+                Likeness::Skipped => sum.skipped += 1,
+            }
+            let share = if has_tag(case, REFUSED) { &mut sum.refused } else { &mut sum.working };
+            share.same += u64::from(likeness == Likeness::Same);
+            share.all += u64::from(likeness != Likeness::Skipped);
+        }
+        sum
+    }
+
+    pub(crate) fn tried(&self) -> u64 {
+        self.working.all + self.refused.all
+    }
+
+    pub(crate) fn differing(&self) -> u64 {
+        self.on_purpose + self.known + self.unexplained
+    }
+}
+
+impl Server<'_> {
+    /// The counts of the cases that meet a condition.
+    pub(crate) fn sum(&self, level: Level, is_counted: impl Fn(&CaseResult) -> bool) -> Sum {
+        Sum::of(self.cases.iter().copied().filter(|case| is_counted(case)), level)
+    }
+
+    /// The requests that official clients send, and that work at the reference.
+    pub(crate) fn of_clients(&self, level: Level) -> Share {
+        self.sum(level, is_of_clients).working
+    }
+}
+
+/// Whether official clients send such a request.
+pub(crate) fn is_of_clients(case: &CaseResult) -> bool {
+    case.area != FIELD && ClientCall::of(&case.endpoint).is_some()
+}
+
+/// Whether a request that works at the reference fails, or gets no response.
+pub(crate) fn has_stopped(case: &CaseResult) -> bool {
+    let is_failure = |what: &str| what.starts_with("fails with status") || what == "no answer";
+    !has_tag(case, REFUSED) && case.differs.iter().any(|differs| is_failure(&differs.what))
+}
+
+/// The APIs in the order of reports.
+pub(crate) const APIS: [&str; 4] = ["gRPC", "/v3", "/v2", "/v1"];
+
+/// The one of [`APIS`] that a case uses. Paths without a version count as `/v1`.
+pub(crate) fn api(case: &CaseResult) -> &'static str {
+    match case.area.split('-').next() {
+        _ if case.endpoint.starts_with(GRPC) => "gRPC",
+        Some("grpc") => "gRPC",
+        _ if case.endpoint.contains("/v3/") => "/v3",
+        _ if case.endpoint.contains("/v2/") => "/v2",
+        _ => "/v1",
+    }
 }

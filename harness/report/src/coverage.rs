@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tandem_results::cases::FIELD;
 use tandem_results::{CaseResult, Conformance, Coverage, Outcome, Random, Results, Tally};
 
-use super::{figures, format};
+use super::figures;
 
 /// The counts of every target, in the order of the targets. Targets without any evidence are omitted.
 pub fn coverage(results: &Results) -> Vec<Coverage> {
@@ -15,7 +15,7 @@ pub fn coverage(results: &Results) -> Vec<Coverage> {
 }
 
 /// The counts of one target.
-pub fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Random]) -> Coverage {
+fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Random]) -> Coverage {
     let cases = conformance.iter().flat_map(|it| &it.cases);
     let cases: Vec<_> = cases.filter(|it| it.target == target && it.outcome != Outcome::Skip).collect();
     let (field_steps, recorded): (Vec<_>, Vec<_>) = cases.into_iter().partition(|it| it.area == FIELD);
@@ -25,20 +25,6 @@ pub fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Ra
         field: field(&field_steps),
         generated: generated(target, random),
     }
-}
-
-/// `1,190 of 1,213 recorded calls; 21 of 23 field cases; no generated requests`.
-pub fn coverage_text(it: &Coverage) -> String {
-    parts(it).join("; ")
-}
-
-/// The three numbers as separate texts.
-pub(super) fn parts(it: &Coverage) -> [String; 3] {
-    let of = |tally: &Tally, what: &str| match tally.judged {
-        0 => format!("no {what}"),
-        judged => format!("{} of {} {what}", format::count(tally.alike), format::count(judged)),
-    };
-    [of(&it.recorded, "recorded requests"), of(&it.field, "field cases"), of(&it.generated, "generated requests")]
 }
 
 fn tally(outcomes: impl Iterator<Item = Outcome>) -> Tally {
@@ -60,7 +46,7 @@ fn field(steps: &[&CaseResult]) -> Tally {
 }
 
 /// Id of a step's case: `UN03` for the step `UN03.2`.
-pub(super) fn case_of(step: &str) -> &str {
+fn case_of(step: &str) -> &str {
     step.split('.').next().unwrap_or(step)
 }
 
@@ -112,9 +98,7 @@ mod tests {
         ];
         let all = coverage(&results);
         let it = all.iter().find(|it| it.target == "t").unwrap();
-        assert_eq!(coverage_text(it), "1 of 2 recorded requests; 1 of 2 field cases; 98 of 100 generated requests");
-        assert_eq!(it.recorded.kept, 1);
-        results.random.clear();
-        assert!(coverage_text(&coverage(&results)[0]).ends_with("; no generated requests"));
+        let counts = [&it.recorded, &it.field, &it.generated].map(|tally| (tally.alike, tally.judged));
+        assert_eq!((counts, it.recorded.kept), ([(1, 2), (1, 2), (98, 100)], 1));
     }
 }

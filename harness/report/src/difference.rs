@@ -14,7 +14,7 @@ const AFTER_CHARS: usize = 80;
 
 /// A text, split into its equal and differing parts. Control characters are replaced by visible ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Marked {
+pub(crate) struct Marked {
     /// Equal text before the difference, possibly shortened at its start.
     pub(super) before: String,
     /// Differing text; empty when the other text only has something in addition.

@@ -248,12 +248,6 @@ impl Group {
         format!("{}{failed}{}", self.shown(target, stat), if not_warm { ", not warm" } else { "" })
     }
 
-    /// Variant and statistic, e.g. `rate 500/s, p99`.
-    pub(super) fn detail(&self) -> String {
-        let variant = self.variant_words();
-        if variant.is_empty() { self.stat().to_owned() } else { format!("{variant}, {}", self.stat()) }
-    }
-
     /// Ratio of `target` to `reference` in `stat`. The ratio comes from the results and is never computed here, because
     /// a ratio without an interval has little value.
     pub(super) fn standing(&self, results: &Results, stat: &str, target: &str, reference: &str) -> Option<Standing> {
@@ -264,12 +258,6 @@ impl Group {
             .filter(|it| !self.cannot_resolve(it))
             .find_map(|it| standing(it, target, reference))
     }
-}
-
-/// The first group with a figure of `target`, and that figure with its unit.
-pub(super) fn leading<'a>(groups: &'a [Group], target: &str) -> Option<(&'a Group, String)> {
-    let group = groups.iter().find(|group| group.of(target).is_some_and(|it| it.stat(group.stat()).is_some()))?;
-    Some((group, group.shown(target, group.stat())))
 }
 
 /// What the two ends beside the ratios of a run are.
@@ -368,30 +356,6 @@ fn rows(results: &Results) -> Vec<Measurement> {
 fn few(target: &str, experiment: &str, unit: &str, values: &[f64]) -> Option<Measurement> {
     let rounds = values.iter().filter(|it| it.is_finite()).map(|it| Round::of([*it])).collect();
     Distribution { rounds, ..Distribution::default() }.measurement(target, experiment, &Variant::new(), unit)
-}
-
-/// A row of the table of figures.
-pub(super) struct Row {
-    /// Name of the measurement.
-    pub(super) title: String,
-    /// The statistic, e.g. `p50`.
-    pub(super) stat: &'static str,
-    /// A value per target, with its unit and the number of failed calls.
-    pub(super) cells: Vec<String>,
-}
-
-/// The figures of all targets, two statistics per measurement.
-pub(super) fn table<'a>(groups: impl Iterator<Item = &'a Group>, targets: &[String]) -> Vec<Row> {
-    let rows = groups.flat_map(|group| {
-        // For a few values, the 99th percentile equals the maximum.
-        let stats = if group.shape() == Shape::Curve && group.has("p99") { ["p50", "p99"] } else { ["p50", "max"] };
-        stats.map(|stat| Row {
-            title: group.title(),
-            stat,
-            cells: targets.iter().map(|target| group.cell(target, stat)).collect(),
-        })
-    });
-    rows.collect()
 }
 
 /// Labels of `results.json` that reports word differently, with their values.

@@ -160,6 +160,12 @@ pub(super) fn cut(text: &str, limit: usize) -> String {
     }
 }
 
+/// The beginning of a text on one line, with `…` if it goes on.
+pub(super) fn beginning(text: &str, limit: usize) -> String {
+    let start: String = text.chars().take(limit).collect();
+    one_line(&start, limit) + if start.len() < text.len() { "…" } else { "" }
+}
+
 /// Escapes text for HTML, SVG and XML. Control characters are illegal in XML even when escaped, so visible signs replace
 /// them.
 pub(super) fn markup(text: &str) -> String {

@@ -1,12 +1,11 @@
 //! The headline figures, and the names that people have for the targets.
 
 use indexmap::IndexSet;
-use tandem_results::TUNED;
 use tandem_results::experiments::latency::FROM_REQUEST;
 use tandem_results::{Results, Target, TargetNode};
 
 use super::figures::{self, Group};
-use super::{format, score};
+use super::format;
 
 /// A headline figure: its label, the experiment, and the variant without the number of connections.
 pub(super) type Headline = (&'static str, &'static str, Option<(&'static str, &'static str)>);
@@ -14,9 +13,10 @@ pub(super) type Headline = (&'static str, &'static str, Option<(&'static str, &'
 const SATURATION: Option<(&str, &str)> = Some(("mode", "saturation"));
 
 /// The headline figures; each is a median.
-pub(super) const HEADLINES: [Headline; 11] = [
+pub(super) const HEADLINES: [Headline; 12] = [
     ("Sync latency", "sync-latency", Some(FROM_REQUEST)),
     ("Push latency", "push-latency", Some(FROM_REQUEST)),
+    ("Change of a configuration", "config-notify", None),
     ("Burst of registrations", "burst-convergence", Some(("from", "first request"))),
     ("Registrations", "load-register", SATURATION),
     ("Heartbeats", "load-beat", SATURATION),
@@ -46,20 +46,6 @@ pub(super) fn measured(groups: &[Group]) -> Vec<(String, &Group)> {
     HEADLINES.iter().filter_map(found).collect()
 }
 
-/// A label for each fault scenario, and the verdict at each of these targets.
-pub(super) fn faults(results: &Results, targets: &[&str]) -> Vec<(String, Vec<String>)> {
-    let tried = results.faults.iter().filter(|it| targets.contains(&it.target.as_str()));
-    let scenarios: IndexSet<&str> = tried.map(|it| it.scenario.as_str()).collect();
-    let row = |scenario: &str| {
-        let verdict = |target: &&str| {
-            let fault = results.faults.iter().find(|it| it.scenario == scenario && it.target == *target);
-            fault.map_or(format::NONE, |it| score::word(it.outcome)).to_owned()
-        };
-        (format!("Fault: {}", format::one_line(scenario, 80)), targets.iter().map(verdict).collect())
-    };
-    scenarios.into_iter().map(row).collect()
-}
-
 /// `Tandem`, `Nacos 2.3.2`; `None` for an image or a URL.
 fn product(node: &TargetNode) -> Option<String> {
     match node.kind.as_str() {
@@ -72,6 +58,12 @@ fn product(node: &TargetNode) -> Option<String> {
 
 fn products(target: &Target) -> IndexSet<String> {
     target.nodes.iter().map(|it| product(it).unwrap_or_else(|| target.target.clone())).collect()
+}
+
+/// What people call a target: `Tandem`, or `Nacos 2.3.2 + Tandem`.
+pub(super) fn product_name(results: &Results, target: &str) -> String {
+    let declared = results.targets.iter().find(|declared| declared.target == target);
+    declared.map_or_else(|| target.to_owned(), |declared| Vec::from_iter(products(declared)).join(" + "))
 }
 
 /// The title of a run: `Tandem and Nacos 2.3.2`.
@@ -88,9 +80,10 @@ pub(super) fn title(results: &Results) -> String {
 }
 
 /// A heading for each target: its products if these tell all targets apart, and otherwise its name on the command line.
+#[cfg(test)]
 pub(super) fn headings(results: &Results) -> Vec<String> {
     let heading = |it: &Target| {
-        let tuned = if it.target.ends_with(TUNED) { ", tuned" } else { "" };
+        let tuned = if it.target.ends_with(tandem_results::TUNED) { ", tuned" } else { "" };
         Vec::from_iter(products(it)).join(" + ") + tuned
     };
     let is_distinct = results.targets.iter().map(heading).collect::<IndexSet<_>>().len() == results.targets.len();

@@ -1,84 +1,51 @@
 //! Turns `results.json` into reports for human readers.
 //!
-//! Everything here is a function of a [`Results`] value. This module does not measure, does not read other sources, and
-//! does not invent missing figures. Text from results is untrusted, so it is escaped or stripped wherever it is
-//! written.
+//! Everything here is a function of a [`Results`] value. It does not measure, reads no other source, and invents no
+//! missing figure. Text from results is untrusted.
 //!
-//! # Layout
 //! - `store`: reads and writes `results.json`
-//! - `catalogue`: names and methods of the experiments
-//! - `figures`: measurements arranged for comparison; `precision`: their resolution, and the samples that a percentile needs
-//! - `scaling`, `growth`: how figures depend on a parameter, and the law of it in words
-//! - `score`, `difference`: conformance cases by area and endpoint, and the differing parts of two answers
-//! - `levels`: equal answers by level (meaning, text, wire), and the most frequent differences
-//! - `coverage`: the evidence for compatibility, in three numbers
-//! - `table`: a table of verdicts for all formats, built by
-//!   - `agreement`: whether the nodes of a target agreed
-//!   - `window`: whether changes of health came at the same time as on official nodes
-//!   - `random`: generated sequences of calls
-//!   - `clients`: runs of official clients
-//!   - `upgrade`: what breaks between two versions of Nacos
-//!   - `hostile`: attacks and their effect on a normal client
-//! - `headlines`, `compatibility`: the tables at the top; `verdict`: the sentences at the top
-//! - `baseline`: comparison with an earlier run
-//! - `html`, `plot`, `markdown`, `junit`: the report formats
-//! - `brief`, `terminal`: the headline figures, or all of them, at the end of a run
-//! - `site`, `badge`: a folder with many runs for publication
+//! - what the results say: `compatibility`, `feature`, `coverage` and `difference` about API cases; `figures`, `headlines`,
+//!   `catalogue`, `precision`, `scaling` and `growth` about measurements; `conditions` about the machine; `baseline` about
+//!   an earlier run
+//! - `page`: the one model of a report; `sections`: builds it; `plot`: its drawings
+//! - `render`: a template for each format; `junit`: the tests of a run; `terminal`: the parts that commands print
+//! - `site`: a folder with such pages for many runs
 
-mod agreement;
-mod badge;
 mod baseline;
-mod brief;
 mod catalogue;
-mod clients;
 mod compatibility;
+mod conditions;
 mod coverage;
 mod difference;
+mod feature;
 mod figures;
 pub mod format;
 mod growth;
 mod headlines;
-mod hostile;
-mod html;
 mod junit;
-mod levels;
-mod markdown;
+mod page;
 mod plot;
 mod precision;
-mod random;
+mod render;
 mod scaling;
-mod score;
+mod sections;
 mod site;
 mod store;
-mod table;
 mod terminal;
 #[cfg(test)]
 pub mod tests;
-mod upgrade;
-mod verdict;
-mod window;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-
 pub use baseline::{Comparison, Move, against};
-pub use brief::brief;
-pub use brief::medians;
-pub use clients::clients_text;
 pub use compatibility::unexplained;
-pub use coverage::{coverage, coverage_of, coverage_text};
+pub use coverage::coverage;
 pub use format::one_line;
-pub use hostile::hostile_text;
-pub use levels::levels_of;
-pub use random::random_text;
 pub use site::{objections, publish, reservations};
-pub use store::load;
-pub use store::write_results;
-pub use terminal::summary;
-pub use upgrade::upgrade_text;
-
+pub use store::{load, write_results};
 use tandem_results::Results;
+pub use terminal::{brief, cases_text, compatibility_text, hostile_text, medians, random_text, summary};
 
 /// Paths of a rendered report's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,8 +67,9 @@ pub fn render(results: &Results, comparison: Option<&Comparison>, out: &Path) ->
     std::fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let rendered =
         Rendered { html: out.join("report.html"), markdown: out.join("report.md"), junit: out.join("junit.xml") };
-    store::write_atomically(&rendered.html, html::html(results, comparison)?.as_bytes())?;
-    store::write_atomically(&rendered.markdown, markdown::markdown(results, comparison).as_bytes())?;
-    store::write_atomically(&rendered.junit, junit::junit(results).as_bytes())?;
+    let (page, renderer) = (sections::report(results, comparison)?, render::Renderer::new()?);
+    store::write_atomically(&rendered.html, renderer.html(&page)?.as_bytes())?;
+    store::write_atomically(&rendered.markdown, renderer.markdown(&page)?.as_bytes())?;
+    store::write_atomically(&rendered.junit, junit::junit(results, &renderer)?.as_bytes())?;
     Ok(rendered)
 }

@@ -71,17 +71,6 @@ impl Scaling {
     pub(super) fn heading(&self) -> String {
         format!("{} over {}; {}", self.title, self.varied, self.detail)
     }
-
-    /// The header and a row for each line, as text.
-    pub(super) fn table(&self) -> Vec<Vec<String>> {
-        let values = self.values();
-        let header = [self.varied.clone()].into_iter().chain(values.iter().map(|it| format::number(*it)));
-        let row = |line: &Line| {
-            let cells = values.iter().map(|it| self.shown(line, *it));
-            [line.name.clone()].into_iter().chain(cells).chain([line.growth()]).collect()
-        };
-        [header.chain(["Growth".to_owned()]).collect()].into_iter().chain(self.lines.iter().map(row)).collect()
-    }
 }
 
 /// Groups that differ only in one parameter, in ascending order.
@@ -234,10 +223,8 @@ mod tests {
         let scaling = &scalings[0];
         assert_eq!((scaling.varied.as_str(), scaling.detail.as_str()), ("connections", "saturation, p50"));
         assert_eq!(scaling.values(), [8.0, 64.0, 256.0]);
-        let table = scaling.table();
-        assert_eq!(table[0], ["connections", "8", "64", "256", "Growth"]);
-        assert_eq!((table.len(), table[1][0].as_str()), (3, TANDEM));
-        assert!(table[1][4].starts_with("constant"), "{table:?}");
+        assert_eq!((scaling.lines.len(), scaling.lines[0].name.as_str()), (2, TANDEM));
+        assert!(scaling.lines[0].growth().starts_with("constant"));
     }
 
     #[test]
@@ -251,9 +238,9 @@ mod tests {
         let groups = figures::groups(&results);
         let (scalings, shown) = scalings(&results, &groups);
         assert_eq!((scalings.len(), shown.len()), (1, 0));
-        let table = scalings[0].table();
-        assert_eq!((table.len(), table[0].join(" "), table[1][0].as_str()), (2, "nodes 1 3 5 Growth".into(), "tandem"));
-        assert!(table[1][4].starts_with("linear"), "{table:?}");
+        let [line] = scalings[0].lines.as_slice() else { panic!("{scalings:?}") };
+        assert_eq!((scalings[0].values(), line.name.as_str()), (vec![1.0, 3.0, 5.0], "tandem"));
+        assert!(line.growth().starts_with("linear"));
     }
 
     #[test]

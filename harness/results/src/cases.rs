@@ -1,12 +1,15 @@
 //! The tags and areas of API cases, and what they mean for a verdict.
 
-use crate::{CaseResult, Level, Outcome};
+use crate::{CaseResult, Level, Outcome, named};
 
 /// Area of the cases that repeat what users have reported.
 pub const FIELD: &str = "field";
 
 /// Area of the cases that try known security holes.
 pub const SECURITY: &str = "security";
+
+/// Start of the areas whose cases are the steps of a program on an official SDK.
+pub const PROGRAM: &str = "client-";
 
 /// Tag of a failed case with a known shortcoming.
 pub const KNOWN: &str = "known-difference";
@@ -16,6 +19,47 @@ pub const UNLISTED: &str = "not-as-listed";
 
 /// Tag of a case whose request the reference refuses. A server that refuses everything is right there, too.
 pub const REFUSED: &str = "refused";
+
+/// The reference of cases that all say what they expect.
+pub const EXPECTATIONS: &str = "expectations";
+
+named! {
+    /// How a response stands to that of the reference. Every count, table and exit code is made of these.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Likeness {
+        /// It differs, and nothing explains that.
+        Unexplained = "differs",
+        /// There was no response, or nothing to compare it with.
+        Unknown = "unknown",
+        /// It differs by a listed shortcoming.
+        Known = "known",
+        /// It differs as the list says it should.
+        OnPurpose = "on purpose",
+        /// It is the same at this level.
+        Same = "same",
+        /// The request was not sent, or is not judged.
+        Skipped = "skipped",
+    }
+}
+
+impl Likeness {
+    /// The likeness of a case at a level.
+    pub fn of(case: &CaseResult, level: Level) -> Self {
+        match case.outcome {
+            Outcome::Skip => Self::Skipped,
+            Outcome::Error if is_open(case, level) => Self::Unknown,
+            _ if is_open(case, level) => Self::Unexplained,
+            _ if case.is_alike(level) => Self::Same,
+            Outcome::Kept => Self::OnPurpose,
+            _ => Self::Known,
+        }
+    }
+
+    /// Whether the request was sent, and did not get the same response.
+    pub fn is_difference(self) -> bool {
+        self < Self::Same
+    }
+}
 
 /// Whether a failed case has a known shortcoming.
 pub fn is_known(case: &CaseResult) -> bool {

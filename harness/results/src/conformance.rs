@@ -17,10 +17,56 @@ pub struct Conformance {
     /// Where they differ, the versions of Nacos do.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub informative: Vec<String>,
+    /// The differences that count in this run. Results up to 0.2.0 have none, and count by meaning.
+    #[serde(default)]
+    pub level: Level,
+    /// The rows of `compat/DIFFERENCES.md` that cases name, by id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub listed: BTreeMap<String, Listed>,
     /// One entry per case and target.
     pub cases: Vec<CaseResult>,
     /// Counts by target, then area.
     pub summary: BTreeMap<String, BTreeMap<String, Counts>>,
+}
+
+impl Conformance {
+    /// Keeps these cases, and counts them again.
+    pub fn retain(&mut self, is_kept: impl Fn(&CaseResult) -> bool) {
+        self.cases.retain(is_kept);
+        self.summary = self.counted();
+    }
+
+    /// What [`Self::summary`] must be.
+    pub fn counted(&self) -> BTreeMap<String, BTreeMap<String, Counts>> {
+        let mut summary: BTreeMap<String, BTreeMap<String, Counts>> = BTreeMap::new();
+        for case in &self.cases {
+            let areas = summary.entry(case.target.clone()).or_default();
+            areas.entry(case.area.clone()).or_default().add(case.outcome);
+        }
+        summary
+    }
+}
+
+/// An expected difference of Tandem.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Listed {
+    /// What Nacos does; empty for a shortcoming.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub nacos: String,
+    /// What Tandem does.
+    pub tandem: String,
+    /// What no longer works, in a sentence for the first page. Absent if no request fails by it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stops: Option<Translated>,
+}
+
+/// A text in the languages of the first page.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Translated {
+    /// English.
+    pub en: String,
+    /// Simplified Chinese.
+    pub zh: String,
 }
 
 /// Counts of outcomes.
@@ -122,11 +168,11 @@ named! {
     #[serde(rename_all = "lowercase")]
     pub enum Level {
         /// What a client makes of it: success or failure, and the data
+        #[default]
         Meaning = "meaning",
         /// Status and body, to the byte
         Text = "text",
         /// Everything that is sent: headers, framing and reason phrase as well
-        #[default]
         Wire = "wire",
     }
 }
@@ -138,6 +184,17 @@ pub struct Differs {
     pub level: Level,
     /// What, without the values: equal differences of many cases have the same text.
     pub what: String,
+}
+
+/// A part of a response in which a client notices a difference.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Field {
+    /// `status`, `body`, or the path of a JSON field, such as `hosts.weight`.
+    pub name: String,
+    /// The value at the reference, cut to 600 characters.
+    pub expected: String,
+    /// The value at the target.
+    pub observed: String,
 }
 
 /// One case at one target.
@@ -169,6 +226,12 @@ pub struct CaseResult {
     /// compared by level.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differs: Vec<Differs>,
+    /// The first of the parts in which a client notices a difference.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<Field>,
+    /// A shell script that shows the difference at a fresh server. Empty where the run's level sees none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub script: String,
     /// The request line and what was sent with it.
     pub request: String,
     /// What the reference answered; absent on a pass to keep the file small.
@@ -180,6 +243,11 @@ pub struct CaseResult {
 }
 
 impl CaseResult {
+    /// The id of the case, without the name of a cluster behind an `@`.
+    pub fn case_id(&self) -> &str {
+        self.id.split('@').next().unwrap_or_default()
+    }
+
     /// Whether the answer is the reference's, looked at that closely.
     pub fn is_alike(&self, level: Level) -> bool {
         let is_compared = !self.differs.is_empty();

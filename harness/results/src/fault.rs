@@ -35,6 +35,12 @@ pub struct Fault {
     /// Requests and observations per interval, in order; empty when they were not counted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub samples: Vec<TimelineSample>,
+    /// What each node did, in the order of the nodes. Empty up to 0.2.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lanes: Vec<Lane>,
+    /// What the nodes logged around the violations, in order of time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub log: Vec<LogLine>,
     /// The verdict of each check, in the order of reports; empty when the scenario has a single verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<FaultCheck>,
@@ -96,8 +102,48 @@ pub struct FaultEvidence {
     pub line: u64,
     /// Since the start of the scenario, ms.
     pub at_ms: f64,
+    /// Position of the node, if the event happened at one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<usize>,
     /// The event in words.
     pub what: String,
+}
+
+/// What happened at one node during a scenario.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Lane {
+    /// `node 1 (tandem)`.
+    pub name: String,
+    /// The faults that harmed it.
+    pub faults: Vec<TimelineEvent>,
+    /// Whom it took for the leader: `leads`, `follows node 0` or `no leader`. Empty if it does not tell.
+    pub leaders: Vec<TimelineEvent>,
+    /// When it missed members, as `misses node 2`, or was silent itself, as `no response`.
+    pub members: Vec<TimelineEvent>,
+    /// The writes that it acknowledged in each interval of the samples.
+    pub writes: Vec<u64>,
+    /// The most live instances that it lacked in each of these intervals.
+    pub missing: Vec<u64>,
+}
+
+impl Lane {
+    /// The event of a node that takes itself for the leader.
+    pub const LEADS: &str = "leads";
+    /// The event of a node that knows no leader.
+    pub const NO_LEADER: &str = "no leader";
+}
+
+/// A line of a node's log. Members have their names in it in place of their addresses.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct LogLine {
+    /// When the harness first saw it, since the start of the scenario, ms.
+    pub at_ms: f64,
+    /// Position of the node.
+    pub node: usize,
+    /// Name of the log.
+    pub file: String,
+    /// The line without its time.
+    pub text: String,
 }
 
 /// A distribution measured in a scenario.
@@ -183,6 +229,8 @@ mod tests {
             violations: Vec::new(),
             timeline: Vec::new(),
             samples: Vec::new(),
+            lanes: Vec::new(),
+            log: Vec::new(),
             checks,
             figures: Vec::new(),
             history: String::new(),

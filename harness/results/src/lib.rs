@@ -29,12 +29,13 @@ mod shell;
 pub mod stats;
 
 pub use conformance::{
-    Answer, CaseResult, ClientRun, ClientStep, Conformance, Counts, Coverage, Differs, Hostile, Level, Random,
-    RandomDifference, Tally,
+    Answer, CaseResult, ClientRun, ClientStep, Conformance, Counts, Coverage, Differs, Field, Hostile, Level, Listed,
+    Random, RandomDifference, Tally, Translated,
 };
 pub use examination::Examination;
 pub use fault::{
-    Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, TimelineEvent, TimelineSample, unseen_bugs,
+    Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, Lane, LogLine, TimelineEvent, TimelineSample,
+    unseen_bugs,
 };
 pub use measurement::{Agreement, Measurement, PairCheck, Ratio, RoundStats, WindowCheck};
 pub use observation::{Observation, keep_first};

@@ -1,11 +1,12 @@
 //! `tandem conform`: the responses of a server beside those of real Nacos.
 //!
-//! - `cases`: the recorded requests; `clients`: official SDKs; `random`: generated requests
+//! - `cases`: the recorded requests; `own`: those of a user's files; `clients`: official SDKs; `random`: generated requests
 //! - [`guest`]: guards a running server; [`verdicts`]: prints and judges
 
 mod cases;
 mod clients;
 pub mod guest;
+mod own;
 mod random;
 pub mod verdicts;
 
@@ -15,7 +16,6 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use tandem_conformance::case::GRPC_REFERENCES;
-use tandem_results::CaseResult;
 use tandem_targets::reference::{DEFAULT_VERSION, FIRST_VERSION};
 use tandem_targets::spec::Kind;
 use tandem_targets::{LaunchOptions, TargetSpec, remote};
@@ -24,7 +24,9 @@ use crate::run::{Beginning, Run};
 
 /// Compare the responses of a server to every recorded request with those of real Nacos.
 ///
-/// Exits with 1 when a response differs and the difference is not listed, and with 2 without a verdict. Real Nacos of
+/// With a file of cases, only those are sent, and they stay at a running server.
+///
+/// Exits with 1 when a client would notice a difference that is not listed, and with 2 without a verdict. Real Nacos of
 /// another version than `--as` shows what an upgrade breaks, and does not affect the exit code.
 ///
 /// A running server gets its switches back, and the data of the cases is removed. If it holds data or has clients, it gets
@@ -91,11 +93,6 @@ async fn reference_version(asked: Option<&str>, targets: &[TargetSpec], options:
     Ok(nearest.unwrap_or(DEFAULT_VERSION).to_owned())
 }
 
-/// The id of a case. In a result, the name of a cluster may follow it behind an `@`.
-fn id_of(case: &CaseResult) -> &str {
-    case.id.split('@').next().unwrap_or_default()
-}
-
 /// The kind of server of each target.
 ///
 /// # Errors
@@ -105,7 +102,7 @@ pub fn subjects(targets: &[TargetSpec]) -> Result<Vec<Kind>> {
         .iter()
         .map(|target| match target.groups.as_slice() {
             [group] if group.count == 1 => Ok(group.kind.clone()),
-            _ => bail!("conform judges one kind of server: write for example `tandem` rather than `{target}`"),
+            _ => bail!("the recorded cases are for one kind of server, such as `tandem`, not `{target}`; --topology cluster starts three"),
         })
         .collect()
 }

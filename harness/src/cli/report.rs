@@ -68,7 +68,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     for Run { dir, results, comparison } in runs {
         let rendered = report::render(&results, comparison.as_ref(), &dir)?;
         if let Some(comparison) = &comparison {
-            println!("{}", comparison.markdown().trim_end());
+            println!("{}", comparison.markdown()?.trim_end());
             regressed |= comparison.regressed();
             unjudged |= comparison.ratios_unjudged.is_some();
         }

@@ -91,7 +91,7 @@ pub struct Cases {
     /// Only cases with this tag; all when absent.
     pub tag: Option<String>,
     /// How closely answers are looked at: `meaning`, `text` or `wire`.
-    #[serde(default)]
+    #[serde(default = "every_byte")]
     pub level: Level,
 }
 
@@ -254,6 +254,10 @@ impl Figure {
             }
         }
     }
+}
+
+fn every_byte() -> Level {
+    Level::Wire
 }
 
 impl Cases {

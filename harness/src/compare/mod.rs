@@ -157,7 +157,10 @@ impl Runner<'_> {
     fn show_medians(&self) {
         let results = self.run.record.results();
         for running in &self.clusters {
-            self.run.progress.line(&report::medians(&results, self.run.record.name_of(&running.cluster.target)));
+            let medians = report::medians(&results, self.run.record.name_of(&running.cluster.target));
+            if !medians.is_empty() {
+                self.run.progress.line(&medians);
+            }
         }
     }
 
@@ -235,13 +238,7 @@ impl Runner<'_> {
             tokio::time::timeout(CONFORMANCE_LIMIT, self.parts.conformance(&self.plan.targets, self.plan.version));
         let Some(outcome) = self.stop.run_until_cancelled(work).await else { return Ok(()) };
         match outcome {
-            Ok(Ok(done)) => {
-                let subjects = done.conformance.summary.keys().filter(|it| **it != done.conformance.reference);
-                for levels in subjects.filter_map(|it| report::levels_of(it, &done.conformance)) {
-                    self.run.progress.line(&format!("{}:\n  {}", levels.target, levels.text().join("\n  ")));
-                }
-                self.run.record.conformance(done.conformance, done.skipped);
-            }
+            Ok(Ok(done)) => self.run.record.conformance(done.conformance, done.skipped),
             Ok(Err(error)) => self.run.record.skip("conformance", &format!("{error:#}")),
             Err(_) => {
                 self.run.record.skip("conformance", &format!("it took more than {} s", CONFORMANCE_LIMIT.as_secs()))

@@ -6,6 +6,7 @@ use anyhow::Result;
 use tandem_conformance::case::{Topology, sequences_of};
 use tandem_conformance::runner::Withheld;
 use tandem_conformance::session::{Outcome, Session, subject_kinds};
+use tandem_results::Level;
 use tandem_targets::guest::sweep_runs;
 use tandem_targets::spec::Kind;
 use tandem_targets::{Cluster, LaunchOptions, NodeKind, Step, TargetSpec, launch, missing_tools, obtain};
@@ -108,7 +109,8 @@ impl Parts {
             live_reference: true,
             sequences: sequences_of(version).to_vec(),
             topologies: vec![Topology::Standalone],
-            shown: Vec::new(),
+            only: Vec::new(),
+            level: Level::Meaning,
             version: version.to_owned(),
             compat: self.compat.clone(),
             launch: LaunchOptions { with_mariadb: false, ..self.options.clone() },

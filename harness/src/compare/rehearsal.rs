@@ -51,11 +51,10 @@ pub(crate) async fn play(cluster: &mut Cluster, scenario: &Scenario, context: Co
         }
         std::future::pending().await
     };
-    let (events, _) = tokio::select! {
-        played = scenario::run(cluster, scenario, context, attendants) => played?,
+    tokio::select! {
+        played = scenario::run(cluster, scenario, context, attendants) => played,
         never = inspect => never,
-    };
-    JudgedRun::of(events)
+    }
 }
 
 struct Inspector<'a> {

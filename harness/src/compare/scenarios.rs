@@ -267,12 +267,8 @@ async fn judged(cluster: &mut Cluster, scenario: &Scenario, context: scenario::C
         let programs = installed(sdks, context.options).await?;
         scenario::run(cluster, scenario, context, Attendants { programs, inspections: None }).await
     };
-    let outcome = run.await;
-    match outcome.and_then(|(events, costs)| Ok((JudgedRun::of(events)?, costs))) {
-        Ok((mut judged, costs)) => {
-            judged.judgement.figures.extend(costs);
-            Done::Ran(Box::new(judged))
-        }
+    match run.await {
+        Ok(judged) => Done::Ran(Box::new(judged)),
         Err(error) => {
             let (scenario, reason) = (scenario.name.clone(), format!("{error:#}"));
             Done::Skipped { scenario, target, is_unsuitable: false, reason }

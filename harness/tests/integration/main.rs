@@ -7,6 +7,7 @@ use crate::common::{bench, options, results_in};
 #[path = "../common/mod.rs"]
 mod common;
 mod compare;
+mod conform;
 mod containers;
 mod fault;
 mod fleet;

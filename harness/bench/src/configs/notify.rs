@@ -17,11 +17,12 @@ use tandem_client::{Api, NacosClient};
 use tandem_results::experiments::About;
 use tandem_results::experiments::notify::{ABOUT, ELSEWHERE, NAME};
 use tandem_results::stats::Round;
-use tandem_targets::Node;
+use tandem_targets::nacos::is_naming_only;
+use tandem_targets::{Cluster, Node, NodeKind};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{LIMIT, publish, until_served};
-use crate::{Done, Experiment, Observation, Session, bulk, is_mixed};
+use crate::{Done, Experiment, NotMeasured, Observation, Session, bulk, is_mixed};
 
 /// Measures so many publishes at each node in a round.
 #[derive(Debug, Clone, Copy)]
@@ -39,6 +40,7 @@ impl Experiment for Notify {
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
+            ensure!(shares_configurations(session.cluster), NotMeasured::NoSharedConfigurations);
             let (id, planned) = (format!("{}-{NAME}", session.tag), self.0 * session.clients.len());
             let mut note = None;
             let goes_on = |done| {
@@ -51,6 +53,12 @@ impl Experiment for Notify {
             Ok(bulk::remove_all(session, |api: &Api, id: &String| api.remove(id), &[id], rows).await?.into())
         })
     }
+}
+
+/// Tandem nodes take no part in the embedded storage of official ones.
+fn shares_configurations(cluster: &Cluster) -> bool {
+    let has_none = cluster.nodes.iter().any(|node| node.kind == NodeKind::Nacos && is_naming_only(&node.version));
+    !has_none && (!is_mixed(&cluster.nodes) || cluster.database_pid().is_some())
 }
 
 /// The node that took a publish, and the time until the listener of each node was told.

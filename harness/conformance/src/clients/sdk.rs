@@ -97,7 +97,7 @@ impl Sdk {
 
     /// Area of the client's verdicts.
     pub(super) fn area(self) -> String {
-        format!("client-{self}")
+        format!("{}{self}", tandem_results::cases::PROGRAM)
     }
 }
 

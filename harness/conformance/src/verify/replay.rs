@@ -23,10 +23,11 @@ pub(super) async fn read(readers: &[Reader], target: &str) -> Vec<Result<Reading
     let mut known: Vec<([BareAnswer; 1], String)> = Vec::new();
     let mut read = |reply: Reply, reader: &Reader| {
         let answer = [comparable(&reply, is_naming)];
-        let differs = |other: &[BareAnswer]| meaning::differs(other, &answer, call, str::to_owned);
+        let differs = |other: &[BareAnswer]| meaning::differs(other, &answer, call, str::to_owned).0;
         let value = known.iter().find(|it| differs(&it.0).is_empty()).map(|it| it.1.clone()).unwrap_or_else(|| {
             // The names of fields may be those of a content.
-            let how = known.first().filter(|_| is_naming).map(|it| Vec::from_iter(differs(&it.0)).join(", "));
+            let how =
+                known.first().filter(|_| is_naming).map(|it| Vec::from_iter(differs(&it.0).into_keys()).join(", "));
             let body = if is_naming {
                 format!("MD5 {}", md5(answer[0].body.as_bytes()))
             } else {

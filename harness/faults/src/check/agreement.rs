@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use tandem_results::history::{Phase, Us};
 
-use super::finding::{Check, Figure, Finding, ms, seconds, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::looks::Seen;
 use super::{origin, replacement};
@@ -75,7 +75,7 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
                 finding.of_tandem += u64::from(history.was_tandem(node, healed));
                 finding.violated(history, || (says(), vec![*first, *last]));
             }
-            [only] => finding.unknown(format!("{name} was looked at once after the heal (line {only}), unanswered")),
+            [_] => finding.unknown(format!("{name} was looked at once after the heal, unanswered")),
         }
         return None;
     }
@@ -162,7 +162,7 @@ fn disagrees(history: &HistoryIndex<'_>, node: usize, service: usize, bad: usize
     let Some(wrong) = wrong(history, node, service, look) else { return };
     finding.violated(history, || {
         let verb = if wrong.is_missing { "lacks" } else { "shows" };
-        let (name, at) = (history.node_name_at(node, look.sent), when(look.done, look.line));
+        let (name, at) = (history.node_name_at(node, look.sent), seconds(look.done));
         let ack = || history.last_ack(wrong.instance, look.sent).map(|it| it.1);
         let says = format!("{name} {verb} instance {} of service {service} at {at}, {how}", wrong.instance);
         (says, wrong.departure.or_else(ack).into_iter().chain([look.line]).collect())
@@ -221,7 +221,7 @@ fn unhealthy_at_the_end(history: &HistoryIndex<'_>, calm: Us, finding: &mut Find
             // The history does not tell who has marked them.
             finding.of_tandem += 1;
             finding.violated(history, || {
-                let (name, at, count) = (history.node_name(node), when(last.done, last.line), unhealthy.len());
+                let (name, at, count) = (history.node_name(node), seconds(last.done), unhealthy.len());
                 let ack = history.last_ack(*first, last.sent);
                 let says = format!("{name} shows {count} instances of service {service} as unhealthy at {at}, e.g. {first}, whose client beats");
                 (says, ack.map(|it| it.1).into_iter().chain([last.line]).collect())

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tandem_results::history::{ConfigRead, Event, Outcome, Phase, Publish, Us};
 
-use super::finding::{Finding, when};
+use super::finding::{Finding, seconds};
 use super::history_index::{HistoryIndex, Line};
 
 /// A configuration. Its publishes follow each other, and only the last one can be without acknowledgement.
@@ -29,11 +29,11 @@ pub(super) fn content(publish: &Publish) -> Option<&str> {
     Some(publish.content.as_str()).filter(|it| !it.is_empty())
 }
 
-/// `configuration 7: node 1 (tandem) answers "200 true" to "value=7" at 12.031 s (line 812)`.
-pub(super) fn published(history: &HistoryIndex<'_>, (line, publish): (Line, &Publish)) -> String {
+/// `configuration 7: node 1 (tandem) answers "200 true" to "value=7" at 12.031 s`.
+pub(super) fn published(history: &HistoryIndex<'_>, (_, publish): (Line, &Publish)) -> String {
     let Publish { config, node, response, done, .. } = publish;
     let change = content(publish).map_or_else(|| "its removal".to_owned(), |it| format!("{it:?}"));
-    let (name, at) = (history.node_name_at(*node, *done), when(*done, line));
+    let (name, at) = (history.node_name_at(*node, *done), seconds(*done));
     format!("configuration {config}: {name} answers {response:?} to {change} at {at}")
 }
 
@@ -72,9 +72,9 @@ pub(super) fn content_name(content: Option<&str>) -> String {
     content.map_or_else(|| "nothing".to_owned(), |it| format!("{it:?}"))
 }
 
-/// `node 2 (tandem) reads nothing at 30.112 s (line 4021)`.
-pub(super) fn reads(history: &HistoryIndex<'_>, (line, read): (Line, &ConfigRead)) -> String {
-    let (content, at) = (content_name(read.content.as_deref()), when(read.done, line));
+/// `node 2 (tandem) reads nothing at 30.112 s`.
+pub(super) fn reads(history: &HistoryIndex<'_>, (_, read): (Line, &ConfigRead)) -> String {
+    let (content, at) = (content_name(read.content.as_deref()), seconds(read.done));
     let node = history.node_name_at(read.node, read.sent);
     if read.is_listener {
         format!("the listener at {node} has {content} at {at}")

@@ -5,6 +5,7 @@ use tandem_results::{TimelineEvent, TimelineSample};
 
 use super::finding::ms;
 use super::history_index::HistoryIndex;
+use super::looks::Looks;
 
 /// Maximum number of intervals. An interval is a second, or longer if there would be more intervals than this.
 const SAMPLES_MAX: u64 = 900;
@@ -35,7 +36,7 @@ pub(super) fn timeline(history: &HistoryIndex<'_>) -> Vec<TimelineEvent> {
 /// Requests per interval, by due time, and the largest number of missing instances. A request counts as answered when
 /// the first server that was asked answered.
 pub(super) fn samples(history: &HistoryIndex<'_>) -> Vec<TimelineSample> {
-    let length = (history.end / SAMPLES_MAX).max(1_000_000).next_multiple_of(1_000_000);
+    let length = interval(history);
     let place = |at: Us| (at / length) as usize;
     let empty = |it: u64| TimelineSample { at_ms: ms(it * length), ..TimelineSample::default() };
     let mut samples: Vec<_> = (0..=history.end / length).map(empty).collect();
@@ -55,30 +56,43 @@ pub(super) fn samples(history: &HistoryIndex<'_>) -> Vec<TimelineSample> {
         }
     }
     for looks in &history.nodes {
-        let answered =
-            looks.answered().map(|(service, it)| (it.done, Some((service, it.short(history.settled).count() as u64))));
-        let mut moments: Vec<_> = answered.chain(looks.unanswered.iter().map(|it| (it.0, None))).collect();
-        moments.sort_unstable();
-        let mut missing = vec![0; looks.services.len()];
-        let mut sum = 0;
-        for (at, seen) in moments {
-            match seen {
-                // A node without an answer counts as complete, because its content is unknown.
-                None => {
-                    missing.fill(0);
-                    sum = 0;
-                }
-                Some((service, count)) => {
-                    if let Some(before) = missing.get_mut(service) {
-                        sum = sum + count - *before;
-                        *before = count;
-                    }
-                    if let Some(sample) = samples.get_mut(place(at)) {
-                        sample.missing = sample.missing.max(Some(sum));
-                    }
-                }
-            }
+        for (sample, missing) in samples.iter_mut().zip(missing(history, looks)) {
+            sample.missing = sample.missing.max(missing);
         }
     }
     samples
+}
+
+/// The length of an interval.
+pub(super) fn interval(history: &HistoryIndex<'_>) -> Us {
+    (history.end / SAMPLES_MAX).max(1_000_000).next_multiple_of(1_000_000)
+}
+
+/// The most instances that a node lacked in each interval. `None` where it answered no look.
+pub(super) fn missing(history: &HistoryIndex<'_>, looks: &Looks<'_>) -> Vec<Option<u64>> {
+    let length = interval(history);
+    let mut most = vec![None; (history.end / length) as usize + 1];
+    let answered = looks
+        .answered()
+        .map(|(service, look)| (look.done, Some((service, look.short(history.settled).count() as u64))));
+    let mut moments: Vec<_> = answered.chain(looks.unanswered.iter().map(|(sent, _)| (*sent, None))).collect();
+    moments.sort_unstable();
+    let mut by_service = vec![0; looks.services.len()];
+    let mut sum = 0;
+    for (at, seen) in moments {
+        let Some((service, count)) = seen else {
+            // A node without an answer counts as complete, because its content is unknown.
+            by_service.fill(0);
+            sum = 0;
+            continue;
+        };
+        if let Some(before) = by_service.get_mut(service) {
+            sum = sum + count - *before;
+            *before = count;
+        }
+        if let Some(most) = most.get_mut((at / length) as usize) {
+            *most = Some(sum).max(*most);
+        }
+    }
+    most
 }

@@ -14,7 +14,7 @@ use std::collections::HashMap;
 
 use tandem_results::history::{Event, Phase, Push, Us};
 
-use super::finding::{Check, Figure, Finding, ms, seconds, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::looks::Seen;
 
@@ -68,13 +68,14 @@ fn service_empties(
         finding.violated(history, || {
             let alive: Vec<u32> = look.short(history.settled).map(|it| history.instance(service, it)).collect();
             let ack = alive.first().and_then(|it| history.last_ack(*it, look.sent));
-            let example = alive.first().zip(ack).map(|(instance, (at, line))| {
-                format!(", e.g. instance {instance}, acknowledged at {}", when(at, line))
-            });
+            let example = alive
+                .first()
+                .zip(ack)
+                .map(|(instance, (at, _))| format!(", e.g. instance {instance}, acknowledged at {}", seconds(at)));
             let says = format!(
                 "{} shows service {service} empty at {}, for {}, while clients keep {} alive{}",
                 history.node_name_at(node, look.sent),
-                when(look.done, look.line),
+                seconds(look.done),
                 seconds(length),
                 count(alive.len()),
                 example.unwrap_or_default()
@@ -134,12 +135,12 @@ fn empty_push(history: &HistoryIndex<'_>, push: &Push, line: Line, finding: &mut
     finding.of_tandem += u64::from(by_tandem);
     finding.violated(history, || {
         let ack = history.last_ack(instance, push.at);
-        let alive = ack.map(|it| format!(", acknowledged at {},", when(it.0, it.1))).unwrap_or_default();
+        let alive = ack.map(|it| format!(", acknowledged at {},", seconds(it.0))).unwrap_or_default();
         let says = format!(
             "an empty service {} is pushed to subscriber {} at {} while instance {instance}{alive} is kept alive",
             push.service,
             push.subscriber,
-            when(push.at, line)
+            seconds(push.at)
         );
         (says, ack.map(|it| it.1).into_iter().chain([line]).collect())
     });

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use tandem_results::history::{Action, Event, LOCK, Outcome, Persistent, Us};
 
-use super::finding::{Finding, when};
+use super::finding::{Finding, seconds};
 use super::history_index::{HistoryIndex, Line};
 
 /// After a change of the leader, a refused request may count as granted (`compat/spec/members-2.md` §5), and so once more after the next.
@@ -104,9 +104,9 @@ fn overlaps(history: &HistoryIndex<'_>, tenures: &[Tenure<'_>], finding: &mut Fi
                     "lock {}: {} grants it at {}, while the client that got it from {} at {} still holds it",
                     second.register,
                     history.node_name(second.node),
-                    when(second.done, line),
+                    seconds(second.done),
                     history.node_name(first.node),
-                    when(first.done, *first_line)
+                    seconds(first.done)
                 );
                 (says, vec![*first_line, line])
             });
@@ -128,7 +128,7 @@ fn never_expired(history: &HistoryIndex<'_>, operations: &[Operation<'_>], findi
     };
     if let Some((line, op, _)) = acquisitions().find(|it| it.1.outcome == Outcome::Value(None) && !is_explained(it.1)) {
         finding.violated(history, || {
-            let (node, at) = (history.node_name(op.node), when(op.done, line));
+            let (node, at) = (history.node_name(op.node), seconds(op.done));
             (format!("lock {}: {node} refuses it at {at}, although nobody can hold it", op.register), vec![line])
         });
     }

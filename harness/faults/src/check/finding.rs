@@ -90,6 +90,8 @@ pub struct Evidence {
     pub line: Line,
     /// When the event ended.
     pub at: Us,
+    /// The node at which it happened.
+    pub node: Option<usize>,
     /// The event in words.
     pub what: String,
 }
@@ -248,11 +250,6 @@ impl Finding {
 /// A time as shown in reports: `12.031 s`.
 pub(super) fn seconds(at: Us) -> String {
     format!("{}.{:03} s", at / 1_000_000, at % 1_000_000 / 1_000)
-}
-
-/// `12.031 s (line 812)`.
-pub(super) fn when(at: Us, line: Line) -> String {
-    format!("{} (line {line})", seconds(at))
 }
 
 /// Microseconds as milliseconds.

@@ -224,7 +224,7 @@ impl<'a> HistoryIndex<'a> {
     /// The event at a line, as evidence.
     pub(super) fn evidence(&self, line: Line) -> Option<Evidence> {
         let event = self.event(line)?;
-        Some(Evidence { line, at: latest(event), what: describe(event) })
+        Some(Evidence { line, at: latest(event), node: node_of(event), what: describe(event) })
     }
 }
 
@@ -275,7 +275,8 @@ fn numbered<'a, 'b>(spells: &'b mut [Spell<'a>], number: usize) -> Option<&'b mu
 /// When an event ended.
 pub(super) fn latest(event: &Event) -> Us {
     match event {
-        Event::Run(_) => 0,
+        // These must not move the end of a history.
+        Event::Run(_) | Event::View { .. } | Event::Logged(_) => 0,
         Event::Phase { at, .. }
         | Event::Healed { at, .. }
         | Event::Proof { at, .. }
@@ -294,6 +295,21 @@ pub(super) fn latest(event: &Event) -> Us {
         Event::ConfigRead(it) => it.done,
         Event::Change(it) => it.shown.unwrap_or(it.done).max(it.done),
         Event::Unsent { due } => *due,
+    }
+}
+
+/// The node at which an event happened.
+pub(super) fn node_of(event: &Event) -> Option<usize> {
+    match event {
+        Event::Op(op) => op.tries.last().map(|attempt| attempt.node),
+        Event::Look(look) => Some(look.node),
+        Event::Push(push) => push.node,
+        Event::Persistent(op) => Some(op.node),
+        Event::Publish(publish) => Some(publish.node),
+        Event::ConfigRead(read) => Some(read.node),
+        Event::Change(change) => Some(change.to),
+        Event::SnapshotLoaded { node, .. } | Event::ClientDropped { node, .. } => Some(*node),
+        _ => None,
     }
 }
 
@@ -328,14 +344,8 @@ fn describe(event: &Event) -> String {
             format!("{what} instance {}, sent at {}: {ended}{last}", op.instance, seconds(op.sent))
         }
         Event::Look(it) => match &it.present {
-            Some(present) => format!(
-                "node {} asked for service {} at {}: shows {} instances",
-                it.node,
-                it.service,
-                seconds(it.sent),
-                present.len()
-            ),
-            None => format!("node {} asked for service {} at {}: no answer", it.node, it.service, seconds(it.sent)),
+            Some(present) => format!("node {} shows {} instances of service {}", it.node, present.len(), it.service),
+            None => format!("node {} does not respond to a query of {}", it.node, seconds(it.sent)),
         },
         Event::Push(it) => {
             let count = it.present.len();
@@ -380,6 +390,8 @@ fn describe(event: &Event) -> String {
             let (from, to, sent) = (it.from, it.to, seconds(it.sent));
             format!("change at node {from}, sent at {sent}: {made} at {}, {shown} by node {to}", seconds(it.done))
         }
+        Event::View { node, .. } => format!("node {node} has another view of the cluster"),
+        Event::Logged(line) => line.text.clone(),
         Event::Unsent { .. } => "due and not sent".to_owned(),
         Event::GaveUp { reason, .. } => format!("given up: {reason}"),
     }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use tandem_results::history::{Phase, Us};
 
-use super::finding::{Check, Figure, Finding, ms, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::looks::{Looks, Seen};
 use super::{origin, replacement};
@@ -47,13 +47,13 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         add_early_expiries(history, &mut lost);
     }
     for (instance, nodes) in &lost {
-        let Some((_, at, line)) = nodes.first().copied() else { continue };
+        let Some((_, at, _)) = nodes.first().copied() else { continue };
         finding.of_tandem += u64::from(!origin::is_official(history, *instance, at, true));
         finding.violated(history, || {
             let names: Vec<_> = nodes.iter().map(|it| history.node_name(it.0)).collect();
             let ack = history.last_ack(*instance, at);
-            let alive = ack.map(|it| format!(", last acknowledged at {},", when(it.0, it.1))).unwrap_or_default();
-            let says = format!("instance {instance}{alive} is not shown by {} at {}", names.join(", "), when(at, line));
+            let alive = ack.map(|it| format!(", last acknowledged at {},", seconds(it.0))).unwrap_or_default();
+            let says = format!("instance {instance}{alive} is not shown by {} at {}", names.join(", "), seconds(at));
             (says, ack.map(|it| it.1).into_iter().chain(nodes.iter().map(|it| it.2)).collect())
         });
     }

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tandem_results::history::{SETTINGS, Us};
 
-use super::finding::{Check, Finding, when};
+use super::finding::{Check, Finding, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::linear::{self, Call, Order, Value};
 use super::registers::{self, Entry, Register, value_name};
@@ -77,7 +77,7 @@ fn at_the_end(
     finding.of_tandem += u64::from(by_tandem && (is_lost_by_most || is_lost_by_tandem));
     finding.violated(history, || {
         let nodes: Vec<_> = wrong.iter().map(|it| history.node_name(it.op.node)).collect();
-        let reads = format!("{} reads {} at {}", nodes.join(", "), value_name(value), when(read.op.done, read.line));
+        let reads = format!("{} reads {} at {}", nodes.join(", "), value_name(value), seconds(read.op.done));
         let lines = wrong.iter().map(|it| it.line);
         let Some(lost) = lost else {
             return (format!("register {number}: {reads}, which nobody wrote"), lines.collect());
@@ -125,7 +125,7 @@ fn overwritten(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>,
             let says = format!(
                 "register {number}: {} and gone: before the next write at {} every node reads {}, and nobody ever reads it",
                 write.acknowledged(),
-                when(until, next.line),
+                seconds(until),
                 read.join(" or ")
             );
             let lines: Vec<Line> = seen.values().map(|it| it.line).chain([write.line, next.line]).collect();

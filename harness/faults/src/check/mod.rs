@@ -6,8 +6,8 @@
 //! passes. It is unknown, whatever the checks find, when the load was not sent, when a fault had no effect, or when the
 //! run did not reach its end. The run then did not test what the scenario describes.
 
-use tandem_results::history::{Event, Header};
-use tandem_results::{TimelineEvent, TimelineSample};
+use tandem_results::history::{Event, Header, Us};
+use tandem_results::{Lane, LogLine, TimelineEvent, TimelineSample};
 
 mod agreement;
 mod availability;
@@ -17,6 +17,7 @@ mod emptied;
 mod exclusion;
 mod finding;
 mod history_index;
+mod lanes;
 mod lifetimes;
 mod linear;
 mod looks;
@@ -74,11 +75,22 @@ pub struct Judgement {
     pub timeline: Vec<TimelineEvent>,
     /// Answered requests and missing instances over time.
     pub samples: Vec<TimelineSample>,
+    /// What each node did.
+    pub lanes: Vec<Lane>,
+    /// What the nodes logged around the violations.
+    pub log: Vec<LogLine>,
     /// The verdict on the scenario.
     pub verdict: Verdict,
 }
 
 impl Judgement {
+    /// The times of the events that prove the first violation of each demanded check.
+    pub(crate) fn moments(&self) -> Vec<Us> {
+        let demanded = self.findings.iter().filter(|finding| finding.is_demanded);
+        let violations = demanded.filter_map(|finding| finding.violations.first());
+        violations.flat_map(|violation| &violation.evidence).map(|evidence| evidence.at).collect()
+    }
+
     /// The result of a check.
     pub fn finding(&self, check: Check) -> Option<&Finding> {
         self.findings.iter().find(|it| it.check == check)
@@ -105,6 +117,11 @@ pub fn judge(events: &[Event]) -> Option<Judgement> {
         figures: visibility::figures(&history),
         timeline: curves::timeline(&history),
         samples: curves::samples(&history),
+        lanes: lanes::lanes(&history),
+        log: events
+            .iter()
+            .filter_map(|event| if let Event::Logged(line) = event { Some(line.clone()) } else { None })
+            .collect(),
         verdict,
     })
 }

@@ -6,7 +6,7 @@
 
 use tandem_results::history::Us;
 
-use super::finding::{Check, Figure, Finding, ms, seconds, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::HistoryIndex;
 use super::linear::{self, Call, Order, Value};
 use super::registers::{self, Entry, Register, value_name};
@@ -41,7 +41,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
                     "register {number}: {} reads {} at {}, {} after {}",
                     history.node_name(read.op.node),
                     value_name(read.read().flatten()),
-                    when(read.op.done, read.line),
+                    seconds(read.op.done),
                     seconds(behind),
                     by.acknowledged()
                 );
@@ -77,7 +77,7 @@ fn otherwise(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, f
                 let setter = entry.read().flatten().and_then(|it| register.setter(it));
                 let says = format!(
                     "register {number}: no order of all reads and writes explains {what} at {name} at {}",
-                    when(entry.op.done, entry.line)
+                    seconds(entry.op.done)
                 );
                 (says, setter.map(|it| it.line).into_iter().chain([entry.line]).collect())
             });

@@ -43,6 +43,8 @@ impl Judgement {
             violations: self.unready.iter().cloned().chain(wrong).collect(),
             timeline: self.timeline.clone(),
             samples: self.samples.clone(),
+            lanes: self.lanes.clone(),
+            log: self.log.clone(),
             checks: self.findings.iter().map(check).collect(),
             figures: figures.filter_map(|(check, it)| figure(check, it)).collect(),
             history: history.to_owned(),
@@ -56,7 +58,7 @@ fn check(finding: &Finding) -> FaultCheck {
         evidence: it
             .evidence
             .iter()
-            .map(|it| FaultEvidence { line: it.line as u64, at_ms: ms(it.at), what: it.what.clone() })
+            .map(|it| FaultEvidence { line: it.line as u64, at_ms: ms(it.at), node: it.node, what: it.what.clone() })
             .collect(),
     };
     FaultCheck {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use tandem_results::history::{Action, Event, LOCK, Outcome, Persistent, Phase, Us};
 
 use super::finding::Finding;
-use super::finding::when;
+use super::finding::seconds;
 use super::history_index::{HistoryIndex, Line, action_name};
 use super::linear::{Act, Call, Value};
 
@@ -34,10 +34,10 @@ impl Entry<'_> {
         }
     }
 
-    /// `Set(17) at node 1, acknowledged at 12.031 s (line 812)`.
+    /// `Set(17) at node 1, acknowledged at 12.031 s`.
     pub(super) fn acknowledged(&self) -> String {
         let action = action_name(self.op.action);
-        format!("{action} at node {}, acknowledged at {}", self.op.node, when(self.op.done, self.line))
+        format!("{action} at node {}, acknowledged at {}", self.op.node, seconds(self.op.done))
     }
 }
 

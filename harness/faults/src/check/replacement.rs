@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use tandem_results::history::{Event, OpKind, Us};
 
-use super::finding::{Figure, Finding, when};
+use super::finding::{Figure, Finding, seconds};
 use super::history_index::{HistoryIndex, Spell};
 use super::looks::Seen;
 use super::origin;
@@ -45,7 +45,7 @@ fn replacements<'a, 'b>(history: &'b HistoryIndex<'a>) -> impl Iterator<Item = &
 pub(super) fn failed_checks(history: &HistoryIndex<'_>, finding: &mut Finding) {
     for &(at, line, what) in replacements(history).flat_map(|spell| &spell.failed_checks) {
         finding.of_tandem += 1;
-        finding.violated(history, || (format!("{what}, at {}", when(at, line)), vec![line]));
+        finding.violated(history, || (format!("{what}, at {}", seconds(at)), vec![line]));
     }
 }
 
@@ -65,7 +65,7 @@ pub(super) fn gaps(history: &HistoryIndex<'_>, finding: &mut Finding) -> Option<
                 } else if reported.insert(instance) {
                     finding.of_tandem += 1;
                     finding.violated(history, || {
-                        let (name, at) = (history.node_name_at(node, look.sent), when(look.done, look.line));
+                        let (name, at) = (history.node_name_at(node, look.sent), seconds(look.done));
                         let verb = if is_missing { "lacks" } else { "shows as unhealthy" };
                         let ack = history.last_ack(instance, look.sent).map(|it| it.1);
                         let says = format!("{name} {verb} instance {instance} at {at}, whose client lives");

@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use tandem_results::history::{Phase, Us};
 
-use super::finding::{Check, Figure, Finding, ms, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::lifetimes::Departed;
 use super::looks::Seen;
@@ -95,9 +95,9 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             }
         }
         finding.violated(history, || {
-            let left = when(back.departed.at, back.departed.line);
-            let (name, shown) = (history.node_name_at(back.node, back.sent), when(back.shown.0, back.shown.1));
-            let before = back.gone.map(|it| format!(", after it had been gone there at {}", when(it.0, it.1)));
+            let left = seconds(back.departed.at);
+            let (name, shown) = (history.node_name_at(back.node, back.sent), seconds(back.shown.0));
+            let before = back.gone.map(|it| format!(", after it had been gone there at {}", seconds(it.0)));
             let how = before.unwrap_or_else(|| " at the end".to_owned());
             let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is shown by {name} at {shown}{how}");
             let lines = [back.departed.line, back.shown.1].into_iter().chain(back.gone.map(|it| it.1));

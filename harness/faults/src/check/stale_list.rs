@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use tandem_results::history::{Event, Push, Us};
 
-use super::finding::{Finding, seconds, when};
+use super::finding::{Finding, seconds};
 use super::history_index::{HistoryIndex, Line};
 
 /// The time in which a subscriber must have the list of its node.
@@ -39,10 +39,10 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
             let says = format!(
                 "subscriber {} keeps its list of {} for over {}, although {} has another one from {} on",
                 held.subscriber,
-                when(held.at, held_line),
+                seconds(held.at),
                 seconds(STALE_MAX),
                 history.node_name_at(node, since),
-                when(since, line)
+                seconds(since)
             );
             (says, vec![held_line, line])
         });

@@ -6,7 +6,7 @@
 
 use tandem_results::history::{Change, Event, Phase, Us};
 
-use super::finding::{Check, Figure, Finding, ms, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 
 /// Largest accepted ratio of the latency during the faults to the latency before.
@@ -41,7 +41,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.of_tandem += u64::from(history.was_tandem(change.from, change.sent));
         finding.violated(history, || {
             let (from, to) = (history.node_name(change.from), history.node_name(change.to));
-            let at = when(change.done, *line);
+            let at = seconds(change.done);
             (format!("{to} did not show in time what {from} acknowledged at {at}"), vec![*line])
         });
     }

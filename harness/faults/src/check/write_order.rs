@@ -17,7 +17,7 @@ use std::collections::{HashMap, HashSet};
 
 use tandem_results::history::Us;
 
-use super::finding::{Check, Finding, when};
+use super::finding::{Check, Finding, seconds};
 use super::history_index::HistoryIndex;
 use super::linear::{self, Call, Order};
 use super::registers::{self, Entry, Register, value_name};
@@ -61,7 +61,7 @@ fn at_the_end(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, 
             finding.violated(history, || {
                 let reads = last.values().map(|it| {
                     let value = value_name(it.read().flatten());
-                    format!("{} reads {value} at {}", history.node_name(it.op.node), when(it.op.done, it.line))
+                    format!("{} reads {value} at {}", history.node_name(it.op.node), seconds(it.op.done))
                 });
                 let reads: Vec<_> = reads.collect();
                 let after = last_write.map(|it| format!(" after {}", it.acknowledged())).unwrap_or_default();
@@ -134,7 +134,7 @@ fn back_again(
         finding.of_tandem += u64::from(setter.is_some_and(|it| history.was_tandem(it.op.node, it.op.sent)));
         finding.violated(history, || {
             let (name, other_value) = (history.node_name(*node), value_name(other.read().flatten()));
-            let (first, then) = (when(other.op.done, other.line), when(read.op.done, read.line));
+            let (first, then) = (seconds(other.op.done), seconds(read.op.done));
             let says = format!("register {number}: {name} reads {other_value} at {first} and {value} again at {then}");
             (says, setter.map(|it| it.line).into_iter().chain([other.line, read.line]).collect())
         });
@@ -160,7 +160,7 @@ fn backwards(
                     found = true;
                     finding.of_tandem += u64::from(history.was_tandem(write.op.node, write.op.sent));
                     finding.violated(history, || {
-                        let (first, then) = (when(shown.op.done, shown.line), when(read.op.done, read.line));
+                        let (first, then) = (seconds(shown.op.done), seconds(read.op.done));
                         let (old, new) = (value_name(Some(*value)), value_name(newer.written().flatten()));
                         let says = format!(
                             "register {number}: {} reads {new} at {first} and {old} for the first time at {then}, but {} \

@@ -6,7 +6,7 @@
 
 use tandem_results::history::{Phase, Us};
 
-use super::finding::{Check, Figure, Finding, ms, seconds, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line, Spell};
 use super::registers;
 
@@ -65,7 +65,7 @@ fn judge(history: &HistoryIndex<'_>, node: usize, (from, to): (Ack, Ack), findin
     }
     finding.of_tandem += u64::from(history.was_tandem(node, 0) || history.was_tandem(node, history.end));
     finding.violated(history, || {
-        let since = if from.1 == 0 { seconds(from.0) } else { when(from.0, from.1) };
+        let since = seconds(from.0);
         let (name, pause, limit) = (history.node_name(node), seconds(pause), seconds(limit));
         let says = format!("{name} acknowledges no write for {pause} after {since}, where {limit} are allowed");
         (says, [from.1, to.1].into_iter().filter(|it| *it > 0).collect())

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use tandem_results::history::{Phase, Us};
 
-use super::finding::{Check, Figure, Finding, ms, seconds, when};
+use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::lifetimes::Abandoned;
 use super::looks::Seen;
@@ -98,7 +98,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.of_tandem += u64::from(by_tandem.get(&instance).is_some_and(|it| *it > official));
         finding.violated(history, || {
             let by = gone_by(history, instance, abandoned, node);
-            let (last, shown) = (when(abandoned.at, abandoned.line), when(at, line));
+            let (last, shown) = (seconds(abandoned.at), seconds(at));
             let (name, by) = (history.node_name(node), seconds(by));
             let says = format!(
                 "instance {instance}, whose client was last heard of at {last}, is shown by {name} at {shown}; \

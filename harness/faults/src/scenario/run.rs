@@ -28,6 +28,7 @@ use super::leader;
 use super::official_subscribers::OfficialSubscribers;
 use super::rehearsal::{Attendants, Rehearsal};
 use super::timeline::Timeline;
+use super::verdict::JudgedRun;
 use crate::check::Figure;
 use crate::workload::{
     Configs, Load, Locks, Observer, Population, Probe, RegisterPlan, Registers, Server, Settings, Stay, Subscribers,
@@ -90,7 +91,7 @@ pub fn is_rehearsal(cluster: &Cluster, scenario: &Scenario) -> bool {
     scenario.replaces() && cluster.is_nacos_2()
 }
 
-/// Runs `scenario` at `cluster` and returns the history and the costs of each node, even if the run ended early. All
+/// Runs `scenario` at `cluster` and judges it, even if the run ended early. All
 /// faults are healed before the return. Only a rehearsal, or a scenario with official subscribers, has `attendants`.
 ///
 /// # Errors
@@ -101,7 +102,7 @@ pub async fn run(
     scenario: &Scenario,
     context: Context<'_>,
     attendants: Attendants,
-) -> Result<(Vec<Event>, Vec<Figure>)> {
+) -> Result<JudgedRun> {
     let shape = shape_of(cluster);
     if let Some(reason) = unsuitable(cluster, scenario, &context.options.access) {
         bail!("{reason}");
@@ -155,6 +156,8 @@ pub async fn run(
         random,
     );
     timeline.rehearsal = rehearsal;
+    let witness = timeline.witness.clone();
+    witness.start(&mut tasks, &over);
     let phases = Phases { scenario, shape, clients: &clients, working, context: &context };
     let outcome = phases.all(&mut timeline, official_subscribers).await;
     timeline.heal_all().await;
@@ -174,7 +177,11 @@ pub async fn run(
     if !scenario.upgrades() {
         clients.clear().await;
     }
-    Ok((recorder.take(), outcome.unwrap_or_default()))
+    let mut judged = JudgedRun::of(recorder.take())?;
+    judged.judgement.figures.extend(outcome.unwrap_or_default());
+    judged.judgement.log = witness.quote(&judged.judgement.moments());
+    judged.events.extend(judged.judgement.log.iter().cloned().map(Event::Logged));
+    Ok(judged)
 }
 
 async fn finish(mut tasks: JoinSet<()>) {

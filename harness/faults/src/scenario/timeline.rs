@@ -20,6 +20,7 @@ use super::rehearsal::Rehearsal;
 use super::run::Context;
 use super::sides::Sides;
 use super::snapshot_watch::SnapshotWatch;
+use super::witness::Witness;
 use crate::workload::Observer;
 
 /// Precision of the end of faults.
@@ -64,6 +65,7 @@ pub(super) struct Timeline<'a> {
     faults: usize,
     /// What goes with each replacement of a node.
     pub(super) rehearsal: Option<Arc<Rehearsal>>,
+    pub(super) witness: Arc<Witness>,
 }
 
 impl<'a> Timeline<'a> {
@@ -76,7 +78,19 @@ impl<'a> Timeline<'a> {
         random: StdRng,
     ) -> Self {
         let services = services.to_vec();
-        Self { cluster, context, recorder, observers, services, random, active: Vec::new(), faults: 0, rehearsal: None }
+        let witness = Arc::new(Witness::new(cluster, recorder.clone()));
+        Self {
+            cluster,
+            context,
+            recorder,
+            observers,
+            services,
+            random,
+            active: Vec::new(),
+            faults: 0,
+            rehearsal: None,
+            witness,
+        }
     }
 
     pub(super) fn cluster(&self) -> &Cluster {
@@ -242,6 +256,7 @@ impl<'a> Timeline<'a> {
 
     /// Lets time pass, and ends faults that are due.
     async fn pass_until(&mut self, end: Instant) -> Result<()> {
+        self.witness.follow(self.cluster);
         loop {
             let now = Instant::now();
             self.end(|it| it.until.is_some_and(|until| until <= now)).await?;

@@ -66,7 +66,7 @@ pub(crate) async fn run(args: AttackArgs) -> Result<ExitCode> {
     if args.output.json {
         println!("{}", serde_json::to_string_pretty(&results.hostile)?);
     } else {
-        say!("{}{}", tandem_report::hostile_text(&results), run.place());
+        say!("{}\n{}", tandem_report::hostile_text(&results), run.place());
     }
     ensure!(!run.stop.is_cancelled(), "the run was interrupted");
     Ok(pass_if(!results.hostile.iter().any(is_failure)))

@@ -11,7 +11,7 @@ use tandem::compat;
 use tandem::run::stop::unless_stopped;
 use tandem_conformance::runner;
 use tandem_conformance::session::Outcome as Verdicts;
-use tandem_results::Skipped;
+use tandem_results::{Level, Skipped};
 use tandem_targets::TargetSpec;
 use tandem_targets::reference::FIRST_VERSION;
 
@@ -54,5 +54,6 @@ pub(crate) async fn run(args: MembersArgs) -> Result<ExitCode> {
         cases.extend(judged.cases);
     }
     verdicts.conformance = runner::summarised(verdicts.conformance.reference, cases);
+    verdicts.conformance.level = Level::Wire;
     finish(run, verdicts, &args.output, &Showing::default())
 }

@@ -12,7 +12,7 @@ use tandem_conformance::play::Pace;
 use tandem_conformance::recording::Recordings;
 use tandem_conformance::runner;
 use tandem_report as report;
-use tandem_results::{CaseResult, Level, Outcome, Results};
+use tandem_results::{CaseResult, Conformance, Level, Outcome, Results};
 use tandem_targets::Cluster;
 use tandem_targets::reference::FIRST_VERSION;
 
@@ -68,12 +68,13 @@ pub(super) async fn complaints(
     runs.iter().map(|run| judged(run, baseline, &expectations)).collect()
 }
 
-/// The results of one subject, as `tandem conform` would write them.
+/// The results of one subject, as `tandem conform --level wire` would write them.
 fn results(subject: &Cluster, played: &[CaseResult], recordings: &Recordings) -> Results {
     let of_subject = played.iter().filter(|it| it.target == subject.target);
     let cases = of_subject.map(|it| CaseResult { target: TARGET.to_owned(), ..it.clone() }).collect();
     let mut record = record();
-    record.conformance(runner::conformance(None, recordings, cases), Vec::new());
+    let conformance = Conformance { level: Level::Wire, ..runner::conformance(None, recordings, cases) };
+    record.conformance(conformance, Vec::new());
     record.results()
 }
 

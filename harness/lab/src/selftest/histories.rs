@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use futures::future::try_join_all;
 use tandem_client::Protocol;
-use tandem_faults::check::{Check, MUTUAL_EXCLUSION, Verdict, judge};
+use tandem_faults::check::{Check, MUTUAL_EXCLUSION, Verdict};
 use tandem_faults::scenario::{self, Context, Scenario};
 use tandem_targets::{Cluster, LaunchOptions, Silent, launch};
 use tokio::sync::Semaphore;
@@ -133,8 +133,7 @@ pub(super) async fn play(
 ) -> Result<Vec<Complaint>> {
     let stop = CancellationToken::new();
     let context = Context { tag: format!("bug{number}"), seed: 1, options, stop: &stop, progress: &Silent };
-    let (events, _) = scenario::run(cluster, scenario, context, scenario::Attendants::default()).await?;
-    let judgement = judge(&events).context("the history has no beginning")?;
+    let judgement = scenario::run(cluster, scenario, context, scenario::Attendants::default()).await?.judgement;
     let unready = judgement.unready.iter().map(|it| Complaint { by: None, says: it.clone() });
     let findings = judgement.findings.iter().filter(|it| part.is_for(it.check)).filter_map(|it| {
         // A check that could not judge has not noticed anything.

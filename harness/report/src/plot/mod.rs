@@ -1,4 +1,4 @@
-//! Plots as inline SVG: [`curves`], [`scaling`], [`timeline`].
+//! Plots as inline SVG: [`curves`], [`scaling`].
 //!
 //! The drawings use the colours of the light scheme. The style sheet of the page replaces each colour by its dark
 //! counterpart, so a drawing works in both schemes. Every plot has a wide and a narrow drawing, because the text of a
@@ -6,7 +6,6 @@
 
 mod curves;
 mod scaling;
-mod timeline;
 
 use plotters::coord::ranged1d::{DefaultFormatting, KeyPointHint, Ranged};
 use plotters::prelude::*;
@@ -14,9 +13,8 @@ use plotters::prelude::*;
 use super::format;
 pub(super) use curves::{Line, curves};
 pub(super) use scaling::{Point, ScalingLine, over_time, scaling};
-pub(super) use timeline::{Lane, timeline};
 
-/// Line colours by series, light scheme. `report.css` lists the same values with their dark counterparts.
+/// Line colours by series, light scheme. `page.css` lists the same values with their dark counterparts.
 pub(super) const PALETTE: [RGBColor; 6] = [
     RGBColor(0x0B, 0x62, 0xB5),
     RGBColor(0xC2, 0x4A, 0x0A),
@@ -29,9 +27,6 @@ pub(super) const PALETTE: [RGBColor; 6] = [
 const INK: RGBColor = RGBColor(0x5B, 0x63, 0x70);
 /// Colour of grid lines.
 const GRID: RGBColor = RGBColor(0xE1, 0xE4, 0xE9);
-
-/// Background colour during a fault.
-const BAND: RGBColor = RGBColor(0xF4, 0xE6, 0xCF);
 
 /// Screen size of a drawing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,7 +117,7 @@ fn colour(place: usize) -> RGBColor {
 }
 
 /// About `many` round values from zero to `high`.
-fn steps(high: f64, many: usize) -> Vec<f64> {
+pub(super) fn steps(high: f64, many: usize) -> Vec<f64> {
     if !high.is_finite() || high <= 0.0 {
         return vec![0.0];
     }

@@ -5,8 +5,9 @@ use tandem_results::{Answer, Differs, Level, Outcome, Results, RoundStats};
 
 use super::fixture::{NACOS, TANDEM, sample};
 use super::unmoved;
-use crate::against;
 use crate::baseline::Move;
+use crate::render::Renderer;
+use crate::{against, sections};
 
 fn set_outcome(results: &mut Results, id: &str, target: &str, outcome: Outcome) {
     let cases = &mut results.conformance.as_mut().unwrap().cases;
@@ -48,7 +49,7 @@ fn a_difference_that_is_kept_now_is_told_and_one_that_broke_regresses() {
     let comparison = against(&new, &sample(), 0.1).unwrap();
     assert!(!comparison.regressed(), "{}", comparison.verdict());
     assert_eq!((comparison.of(Move::NowKept).len(), comparison.of(Move::NewlyFailing).len()), (1, 0));
-    assert!(comparison.markdown().contains("A001"), "it is still told");
+    assert!(comparison.markdown().unwrap().contains("A001"), "it is still told");
     for (outcome, failing, unjudged) in [(Outcome::Fail, 1, 0), (Outcome::Error, 0, 1), (Outcome::Skip, 0, 1)] {
         let mut new = sample();
         set_outcome(&mut new, "A017", TANDEM, outcome);
@@ -65,6 +66,7 @@ fn a_difference_that_is_kept_now_is_told_and_one_that_broke_regresses() {
 fn a_server_that_fails_every_case_can_still_get_worse() {
     let dressed = Differs { level: Level::Wire, what: "reason phrase".into() };
     let mut old = sample();
+    old.conformance.as_mut().unwrap().level = Level::Wire;
     for case in &mut old.conformance.as_mut().unwrap().cases {
         (case.outcome, case.differs) = (Outcome::Fail, vec![dressed.clone()]);
     }
@@ -76,6 +78,8 @@ fn a_server_that_fails_every_case_can_still_get_worse() {
     let comparison = against(&new, &old, 0.1).unwrap();
     assert_eq!((comparison.regressed(), comparison.of(Move::FurtherOff).len()), (true, all));
     assert!(!against(&old, &new, 0.1).unwrap().regressed());
+    new.conformance.as_mut().unwrap().level = Level::Meaning;
+    assert!(!against(&new, &old, 0.1).unwrap().regressed(), "no client would notice");
 }
 
 /// A copy of a server's results, in which only the answers are others.
@@ -186,7 +190,12 @@ fn ratios_are_not_judged_when_a_generator_fell_behind() {
     scale(&mut new, "sync-latency", "p50", false, 10.0);
     let comparison = against(&new, &sample(), 0.1).unwrap();
     assert!(!comparison.regressed());
-    assert!(comparison.markdown().contains("Ratios were not compared: in the new run the load generator fell behind"));
+    assert!(
+        comparison
+            .markdown()
+            .unwrap()
+            .contains("Ratios were not compared: in the new run the load generator fell behind")
+    );
 }
 
 #[test]
@@ -213,9 +222,9 @@ fn the_comparison_reads_well() {
     set_outcome(&mut new, "A003", TANDEM, Outcome::Pass);
     scale(&mut new, "sync-latency", "p50", false, 1.5);
     let comparison = against(&new, &sample(), 0.1).unwrap();
-    insta::assert_snapshot!("comparison.md", comparison.markdown());
-    let html = crate::html::html(&new, Some(&comparison)).unwrap();
-    assert!(html.contains("id=\"baseline\"") && html.contains("Newly failing (1)"));
+    insta::assert_snapshot!("comparison.md", comparison.markdown().unwrap());
+    let html = Renderer::new().unwrap().html(&sections::report(&new, Some(&comparison)).unwrap()).unwrap();
+    assert!(html.contains("id=\"baseline\"") && html.contains("Newly failing"));
 }
 
 #[test]

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use tandem_results::Results;
 use tandem_results::experiments::fleet;
 use tandem_results::experiments::load::PROCESSOR_TIME_OF;
+use tandem_results::{Level, Results};
 
 use crate::headlines::{HEADLINES, Headline, group_of, headings};
-use crate::html::site::by_version;
-use crate::{figures, format, load, markdown, objections, plot, reservations};
+use crate::render::Renderer;
+use crate::sections::counts;
+use crate::site::boards;
+use crate::{figures, format, load, objections, plot, reservations};
 
 /// Environment variable that makes the tests write the files.
 const ACCEPT: &str = "TANDEM_ACCEPT_FIGURES";
@@ -214,12 +216,12 @@ fn the_plot_of_the_readmes_is_that_of_the_published_run() {
 
 #[test]
 fn the_compatibility_report_is_that_of_the_published_runs() {
-    let (mut tables, mut reasons) = (String::new(), String::new());
-    by_version(&RUNS).iter().for_each(|it| markdown::by_api(&mut tables, it));
-    let mut of_tandem = published("conform", "nacos@2.3.2").clone();
-    of_tandem.conformance.as_mut().unwrap().cases.retain(|it| it.target != "rnacos");
-    markdown::by_level(&mut reasons, &of_tandem);
-    compare_parts("compat/reports/compatibility.md", &[tables, reasons]);
+    let boards = boards::of(&RUNS);
+    let judged = boards.iter().flat_map(|board| &board.columns).filter(|column| !column.server.is_informative);
+    let blocks: Vec<_> =
+        judged.flat_map(|it| counts::of_server(&it.server, it.conformance, Level::Meaning, "")).collect();
+    let tables = Renderer::new().unwrap().markdown_of(&blocks).unwrap();
+    compare_parts("compat/reports/compatibility.md", &[tables.replace("### ", "## ")]);
 }
 
 /// Compares what stands between each pair of [`MARKS`].

@@ -8,8 +8,9 @@ use rand::{RngExt, SeedableRng};
 use tandem_results::stats::Round;
 use tandem_results::{
     Agreement, Answer, CaseResult, ClientRun, ClientStep, Conformance, Fault, FaultCheck, FaultEvidence, FaultFigure,
-    FaultViolation, Host, Hostile, MachineLoad, Measurement, Outcome, PairCheck, Random, RandomDifference, Ratio,
-    Results, RoundStats, Run, SCHEMA, Skipped, Target, TargetNode, TimelineEvent, TimelineSample, WindowCheck,
+    FaultViolation, Host, Hostile, Lane, LogLine, MachineLoad, Measurement, Outcome, PairCheck, Random,
+    RandomDifference, Ratio, Results, RoundStats, Run, SCHEMA, Skipped, Target, TargetNode, TimelineEvent,
+    TimelineSample, WindowCheck,
 };
 
 pub(crate) const TANDEM: &str = "3xtandem";
@@ -307,10 +308,15 @@ fn checks(target: &str) -> Vec<FaultCheck> {
         ..FaultCheck::default()
     };
     let lost = FaultViolation {
-        says: "Set(17) at node 1, acknowledged at 6.031 s (line 812), never overwritten; node 0 reads 12".into(),
+        says: "Set(17) at node 1, acknowledged at 6.031 s, never overwritten; node 0 reads 12".into(),
         evidence: vec![
-            FaultEvidence { line: 812, at_ms: 6_031.0, what: "Set(17) on register 0: acknowledged".into() },
-            FaultEvidence { line: 4_711, at_ms: 40_200.0, what: "Read at node 0: reads <12>".into() },
+            FaultEvidence {
+                line: 812,
+                at_ms: 6_031.0,
+                node: Some(1),
+                what: "Set(17) on register 0: acknowledged".into(),
+            },
+            FaultEvidence { line: 4_711, at_ms: 20_200.0, node: Some(0), what: "Read at node 0: reads <12>".into() },
         ],
     };
     let writes = match target {
@@ -323,6 +329,20 @@ fn checks(target: &str) -> Vec<FaultCheck> {
     };
     let stale = FaultCheck { count: 3, ..check("linearizable-reads", false, Outcome::Fail) };
     vec![check("agreement", true, Outcome::Pass), writes, stale]
+}
+
+/// Node 0 leads, is cut off, and then follows node 1.
+fn lane(node: u64) -> Lane {
+    let event = |event: &str, at_ms, until_ms| TimelineEvent { at_ms, event: event.into(), until_ms: Some(until_ms) };
+    let role = |leader| if leader == node { Lane::LEADS.to_owned() } else { format!("follows node {leader}") };
+    Lane {
+        name: format!("node {node} (nacos)"),
+        faults: Vec::from_iter((node == 0).then(|| event("leader cut off", 5_000.0, 15_000.0))),
+        leaders: vec![event(&role(0), 0.0, 7_000.0), event(&role(1), 7_000.0, 25_000.0)],
+        members: Vec::from_iter((node > 0).then(|| event("misses node 0", 6_000.0, 15_500.0))),
+        writes: (0..50).map(|interval| if node == 0 && (10..30).contains(&interval) { 0 } else { 12 }).collect(),
+        missing: (0..50).map(|interval| u64::from(node == 2 && (12..20).contains(&interval)) * 7).collect(),
+    }
 }
 
 fn faults() -> Vec<Fault> {
@@ -342,6 +362,8 @@ fn faults() -> Vec<Fault> {
             },
         ],
         samples: samples(if target == TANDEM { 2_000.0 } else { 14_000.0 }, if target == TANDEM { 12 } else { 160 }),
+        lanes: (0..3).map(lane).collect(),
+        log: vec![LogLine { at_ms: 6_200.0, node: 1, file: "nacos.log".into(), text: "WARN node 0 is down".into() }],
         checks: checks(target),
         figures: vec![FaultFigure {
             check: Some("no-lost-write".into()),

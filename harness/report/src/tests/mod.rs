@@ -3,15 +3,21 @@
 mod baseline;
 mod brief;
 mod browser;
+mod decision;
 mod figures;
 pub mod fixture;
+mod measure;
 mod page;
 mod precision;
 mod schema;
 mod site;
 mod store;
+mod timeline;
 
-use super::Comparison;
+use tandem_results::Results;
+
+use super::render::Renderer;
+use super::{Comparison, sections};
 
 /// Environment variable with a folder for the reports of the made-up run. By default they are in a temporary folder.
 const SAMPLE_DIR: &str = "TANDEM_SAMPLE_REPORT";
@@ -30,11 +36,21 @@ fn every_file_is_written_and_the_results_read_back() {
     assert_eq!(left.len(), 4, "temporary files are left: {left:?}");
 }
 
+fn html(results: &Results) -> String {
+    Renderer::new().unwrap().html(&sections::report(results, None).unwrap()).unwrap()
+}
+
+fn markdown(results: &Results) -> String {
+    Renderer::new().unwrap().markdown(&sections::report(results, None).unwrap()).unwrap()
+}
+
+fn junit(results: &Results) -> String {
+    crate::junit::junit(results, &Renderer::new().unwrap()).unwrap()
+}
+
 #[test]
-fn markdown_and_junit_keep_their_shape() {
-    let results = fixture::sample();
-    insta::assert_snapshot!("report.md", super::markdown::markdown(&results, None));
-    insta::assert_snapshot!("junit.xml", super::junit::junit(&results));
+fn markdown_keeps_its_shape() {
+    insta::assert_snapshot!("report.md", markdown(&fixture::sample()));
 }
 
 #[test]
@@ -52,16 +68,14 @@ fn a_run_of_one_experiment_without_anything_to_compare_still_renders() {
     results.faults.clear();
     results.ratios.clear();
     results.skipped.clear();
-    let markdown = super::markdown::markdown(&results, None);
-    assert!(markdown.contains("3xtandem was not measured: see what was skipped."), "{markdown}");
-    let html = super::html::html(&results, None).unwrap();
-    assert!(html.contains("was not measured") && !html.contains("id=\"compatibility\""));
-    assert!(super::junit::junit(&results).contains("tests=\"0\""));
+    assert!(markdown(&results).contains("## Repeat"));
+    assert!(!html(&results).contains("id=\"compatibility\"") && !html(&results).contains("in place of"));
+    assert!(junit(&results).contains("tests=\"0\""));
 }
 
 #[test]
 fn junit_is_well_formed_and_has_no_character_that_xml_forbids() {
-    let xml = super::junit::junit(&fixture::sample());
+    let xml = junit(&fixture::sample());
     assert!(xml.chars().all(|c| matches!(c, '\n' | '\t' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..)));
     assert!(xml.contains("&lt;/script&gt;&lt;img src=x onerror=alert(1)&gt;]]&gt;␀␛[31m"));
     let mut open: Vec<&str> = Vec::new();
@@ -82,26 +96,11 @@ fn a_generator_that_fell_behind_is_said_first() {
     let mut results = fixture::sample();
     results.run.load.generator_kept_up = false;
     results.run.load.generator_lag_p99_ms = Some(812.0);
-    let markdown = super::markdown::markdown(&results, None);
+    let markdown = markdown(&results);
     let warning = markdown.find("The load generator fell behind its schedule (812 ms late at p99)").unwrap();
-    assert!(warning < markdown.find("## Summary").unwrap());
-    let html = super::html::html(&results, None).unwrap();
+    assert!(warning < markdown.find("What gets better").unwrap());
+    let html = html(&results);
     assert!(html.find("class=\"banner\"").unwrap() < html.find("<h1>").unwrap());
-}
-
-#[test]
-fn the_verdict_states_figure_ratio_and_interval() {
-    let results = fixture::sample();
-    let groups = super::figures::groups(&results);
-    let score = super::score::Score::of(&results).unwrap();
-    let said: Vec<String> =
-        super::verdict::verdicts(&results, &groups, Some(&score)).into_iter().map(|it| it.sentence()).collect();
-    assert!(said[0].contains("649× lower than 3xnacos@1.4.1 (interval 610–699)"), "{}", said[0]);
-    assert!(said[0].contains("matches 3xnacos@1.4.1 in 108 of 110 recorded requests"), "{}", said[0]);
-    assert!(said[0].contains("1 differs, 1 differs on purpose, 1 not tried;"), "{}", said[0]);
-    assert!(said[1].contains("; it is the reference"), "{}", said[1]);
-    assert!(said[2].contains("no measurable difference from 3xnacos@1.4.1"), "{}", said[2]);
-    assert!(said[2].contains("0 of 1 fault scenarios, 1 could not be judged"), "{}", said[2]);
 }
 
 /// Compares the made-up run with itself.

@@ -2,14 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tandem_results::{Answer, Outcome, Results};
+use tandem_results::Results;
 
-use super::fixture::{HOSTILE, TANDEM, sample};
-use crate::html::html;
-
-fn page(results: &Results) -> String {
-    html(results, None).unwrap()
-}
+use super::fixture::{HOSTILE, sample};
+use super::{html as page, junit, markdown};
 
 /// Values of all attributes called `name`.
 fn attributes<'a>(page: &'a str, name: &str) -> Vec<&'a str> {
@@ -38,6 +34,9 @@ fn foreign_text_is_inert_wherever_it_stands() {
         assert!(page.contains("{{ 7*7 }}"), "a result was taken for a template");
         assert!(page.chars().all(|c| c == '\n' || c == '\t' || !c.is_control()), "a control character came through");
         assert!(!page.contains('\u{202e}'));
+        assert!(!junit(results).contains("<img"));
+        let prose: String = markdown(results).split("```").step_by(2).collect();
+        assert!(!prose.contains("<img") && !prose.contains("|`*"), "markup of a result came through");
     }
     // A quote in a name must not end the attribute and add another one.
     results.targets[0].target = "\" onmouseover=\"alert(1)".into();
@@ -50,7 +49,9 @@ fn poison(value: &mut serde_json::Value) {
         serde_json::Value::String(text) => text.push_str(HOSTILE),
         serde_json::Value::Array(items) => items.iter_mut().for_each(poison),
         serde_json::Value::Object(fields) => {
-            for (_, field) in fields.iter_mut().filter(|(key, _)| !["outcome", "histogram"].contains(&key.as_str())) {
+            for (_, field) in
+                fields.iter_mut().filter(|(key, _)| !["outcome", "histogram", "level"].contains(&key.as_str()))
+            {
                 poison(field);
             }
         }
@@ -66,32 +67,8 @@ fn the_page_needs_nothing_from_elsewhere() {
         assert!(!text_only.contains(needle), "the page contains {needle}");
     }
     for link in attributes(&page, "href") {
-        assert!(link.starts_with('#') || link == "data:,", "a link leads to {link}");
+        assert!(link.starts_with(['#', '?']) || link == "data:,", "a link leads to {link}");
     }
-}
-
-#[test]
-fn a_run_of_faults_says_how_soon_all_agreed_again_and_not_how_soon_they_had_started() {
-    let mut results = sample();
-    (results.faults[1].recovery_ms, results.faults[1].unrecovered_ms) = (None, Some(75_000.0));
-    results.measurements.clear();
-    let page = page(&results);
-    assert!(page.contains("Recovery time") && page.contains("agree, in 1 scenario; median 840 ms"));
-    assert!(page.contains("no agreement in 1") && page.contains("no agreement within 75"));
-    assert!(page.contains("What clients notice") && page.contains("of requests got no response"));
-    assert!(!page.contains("How fast"));
-}
-
-#[test]
-fn a_run_of_faults_after_which_nobody_ever_agreed_says_so() {
-    let mut results = sample();
-    results.measurements.clear();
-    for fault in &mut results.faults {
-        (fault.recovery_ms, fault.unrecovered_ms) = (None, Some(75_000.0));
-    }
-    let page = page(&results);
-    assert!(page.contains("Recovery time") && page.contains("never"));
-    assert!(page.contains("agreed while they were watched, in "));
 }
 
 #[test]
@@ -128,37 +105,15 @@ fn elements_are_closed_in_order() {
 }
 
 #[test]
-fn the_page_stays_small_when_everything_fails_at_length() {
-    let mut results = sample();
-    let cases = &mut results.conformance.as_mut().unwrap().cases;
-    let template = cases[0].clone();
-    let answer =
-        |fill: &str| Answer { status: 200, content_type: None, headers: Default::default(), body: fill.repeat(4096) };
-    for number in 0..4000 {
-        let mut case = template.clone();
-        case.id = format!("Z{number}");
-        case.target = TANDEM.into();
-        case.outcome = Outcome::Fail;
-        case.request = "r".repeat(10_000);
-        case.expected = Some(answer("x"));
-        case.observed = Some(answer("y"));
-        cases.push(case);
-    }
-    let page = page(&results);
-    assert!(page.len() < 8 << 20, "{} bytes", page.len());
-    assert!(page.contains("more failures are shown without their responses"));
-}
-
-#[test]
 fn the_first_difference_is_marked() {
     let page = page(&sample());
-    assert!(page.contains("<mark class=\"exp\">.0</mark>"), "the longer side marks what the other lacks");
-    assert!(page.contains("<mark class=\"obs\"></mark>"));
+    assert!(page.contains("<mark>.0</mark>"), "the longer side marks what the other lacks");
+    assert!(page.contains("<mark></mark>"));
 }
 
 #[test]
 fn the_palette_of_the_drawings_is_the_style_sheet_s() {
-    let style = include_str!("../assets/report.css");
+    let style = include_str!("../assets/page.css");
     for (index, colour) in crate::plot::PALETTE.iter().enumerate() {
         let value = format!("#{:02X}{:02X}{:02X}", colour.0, colour.1, colour.2);
         assert!(style.contains(&format!("[stroke=\"{value}\"] {{ stroke: var(--s{index}); }}")), "{value}");

@@ -9,7 +9,8 @@ use tandem_results::rows::Rows;
 use tandem_results::stats::Round;
 
 use super::fixture::sample;
-use crate::{figures, html, markdown, objections, summary};
+use super::{html, markdown};
+use crate::{figures, objections, summary};
 
 /// A run with three rounds of these rows, at Tandem and at Nacos.
 fn run(observations: [Observation; 2]) -> Results {
@@ -33,7 +34,7 @@ fn pushes(ms: f64, count: usize) -> Observation {
 }
 
 fn reports(results: &Results) -> [String; 3] {
-    let all = [summary(results), markdown::markdown(results, None), html::html(results, None).unwrap()];
+    let all = [summary(results), markdown(results), html(results)];
     all.map(|it| it.replace("&lt;", "<"))
 }
 
@@ -42,7 +43,7 @@ fn a_figure_below_the_resolution_is_a_bound_without_a_ratio() {
     for ms in [0.0, 0.175] {
         for text in reports(&run([pushes(ms, 9), pushes(1610.0, 9)])) {
             assert!(text.contains("< 1 ms") && text.contains("from the acknowledgement"), "{text}");
-            assert!(!text.contains("× lower") && !text.contains("## Ratios") && !text.contains("0.175 ms"), "{text}");
+            assert!(!text.contains("× lower") && !text.contains("0.175 ms"), "{text}");
         }
     }
 }

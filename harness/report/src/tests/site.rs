@@ -1,9 +1,9 @@
 //! Tests publishing: runs are added or replaced, the output is reproducible, and other files stay untouched.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use tandem_results::{Outcome, Results};
+use tandem_results::{Answer, CaseResult, Outcome, Results};
 
 use super::fixture::{HOSTILE, sample};
 use crate::publish;
@@ -43,7 +43,7 @@ fn a_further_run_is_added_and_the_same_run_replaced() {
     assert_eq!(publish(&[later()], &site).unwrap().runs, 2);
     let two = files(&site);
     let index = String::from_utf8(two["index.html"].clone()).unwrap();
-    let rows = index.split("id=\"run-rows\"").nth(1).unwrap();
+    let rows = index.split("id=\"runs\"").nth(1).unwrap();
     let place = |id: &str| rows.find(&format!("runs&#x2f;{id}&#x2f;index.html")).unwrap();
     assert!(place(&later().run.id) < place(&sample().run.id), "the newest comes first");
 
@@ -51,7 +51,7 @@ fn a_further_run_is_added_and_the_same_run_replaced() {
     better.conformance.as_mut().unwrap().cases.iter_mut().for_each(|it| it.outcome = Outcome::Pass);
     assert_eq!(publish(&[better], &site).unwrap().runs, 2);
     let index = String::from_utf8(files(&site)["index.html"].clone()).unwrap();
-    assert!(index.contains("<b class=\"\">111 of 111</b>"), "the replaced run still shows");
+    assert!(index.contains("in 107 requests") && !index.contains(">differs<"), "the replaced run still shows");
 
     // The order of publishing does not matter.
     let other = dir.path().join("other");
@@ -60,37 +60,69 @@ fn a_further_run_is_added_and_the_same_run_replaced() {
 }
 
 #[test]
-fn the_first_page_takes_answers_and_faults_from_other_runs_when_the_main_run_has_none() {
+fn no_page_has_more_than_2_mb_and_every_difference_has_its_panel() {
+    let mut results = sample();
+    let cases = &mut results.conformance.as_mut().unwrap().cases;
+    let answer = |fill: &str| Some(Answer { status: 200, body: fill.repeat(700), ..Answer::default() });
+    let differing = CaseResult {
+        outcome: Outcome::Fail,
+        request: "\"/日".repeat(300),
+        expected: answer("<"),
+        observed: answer(">"),
+        ..cases[0].clone()
+    };
+    cases.extend((0..400).map(|number| CaseResult { id: format!("Z{number}"), ..differing.clone() }));
+    let passing = CaseResult { outcome: Outcome::Pass, expected: None, observed: None, ..differing };
+    cases.extend((0..4000).map(|number| CaseResult { id: format!("P{number}"), ..passing.clone() }));
     let dir = tempfile::tempdir().unwrap();
-    let (mut measured, mut judged) = (later(), sample());
-    (measured.conformance, measured.faults) = (None, Vec::new());
-    judged.ratios.clear();
-    publish(&[measured.clone(), judged.clone()], dir.path()).unwrap();
-    let index = std::fs::read_to_string(dir.path().join("index.html")).unwrap().replace("&#x2f;", "/");
-    let link = |run: &Results, part: &str| format!("<a class=\"tile\" href=\"runs/{}/index.html{part}\"", run.run.id);
-    assert!(index.contains(&link(&measured, "#latency")), "the speed of the main run");
-    assert!(index.contains(&link(&judged, "#compatibility")), "the responses of the other run");
+    publish(&[results], dir.path()).unwrap();
+    let files = files(dir.path());
+    for (name, bytes) in files.iter().filter(|(name, _)| name.ends_with(".html")) {
+        assert!(bytes.len() <= 2_000_000, "{name} has {} bytes", bytes.len());
+    }
+    let board = String::from_utf8_lossy(&files["nacos-1.4.1.html"]);
+    assert_eq!(board.matches(".html#case-Z").count(), 400);
+    assert_links_lead_somewhere(&files);
+
+    publish(&[sample()], dir.path()).unwrap();
+    assert!(files.contains_key("nacos-1.4.1.1.html") && !dir.path().join("nacos-1.4.1.1.html").exists());
+}
+
+#[test]
+fn each_product_and_version_has_a_page() {
+    let (dir, mut newer) = (tempfile::tempdir().unwrap(), later());
+    newer.targets[0].nodes.iter_mut().for_each(|node| node.version = "0.3.0".into());
+    publish(&[sample(), newer], dir.path()).unwrap();
+    let names: Vec<String> = files(dir.path()).into_keys().filter(|name| name.starts_with("product-")).collect();
+    assert_eq!(names, ["product-nacos-1.4.1.html", "product-tandem-0.1.0.html", "product-tandem-0.3.0.html"]);
+    let older = std::fs::read_to_string(dir.path().join(&names[1])).unwrap();
+    assert!(
+        older.contains("Beside Nacos 1.4.1") && older.contains(&sample().run.id) && !older.contains(&later().run.id)
+    );
 }
 
 #[test]
 fn pages_are_self_contained_and_their_links_lead_somewhere() {
     let dir = tempfile::tempdir().unwrap();
     publish(&[sample(), later()], dir.path()).unwrap();
-    let files = files(dir.path());
-    for (name, bytes) in files.iter().filter(|(name, _)| name.ends_with(".html")) {
-        let page = String::from_utf8(bytes.clone()).unwrap().replace("&#x2f;", "/");
-        assert!(!page.contains(" src=") || !page.contains("src=\"http"), "{name} fetches something");
-        for link in page.split(" href=\"").skip(1).map(|rest| rest.split_once('"').unwrap().0) {
+    assert_links_lead_somewhere(&files(dir.path()));
+}
+
+fn assert_links_lead_somewhere(files: &BTreeMap<String, Vec<u8>>) {
+    let values = |page: &[u8], attribute: &str| -> BTreeSet<String> {
+        let page = String::from_utf8_lossy(page);
+        page.split(attribute).skip(1).map(|rest| rest.split_once('"').unwrap().0.replace("&#x2f;", "/")).collect()
+    };
+    let pages = || files.iter().filter(|(name, _)| name.ends_with(".html"));
+    let ids: BTreeMap<&String, _> = pages().map(|(name, page)| (name, values(page, " id=\""))).collect();
+    for (name, page) in pages() {
+        assert!(values(page, " src=\"").is_empty(), "{name} fetches something");
+        for link in values(page, " href=\"").iter().filter(|link| *link != "data:,") {
             let (path, fragment) = link.split_once('#').unwrap_or((link, ""));
-            if link == "data:," {
-                continue;
-            }
-            let base = Path::new(name).parent().unwrap();
-            let target = if path.is_empty() { name.clone() } else { clean(&base.join(path)) };
-            let page = files.get(&target).unwrap_or_else(|| panic!("{name} links to {link}"));
-            let page = String::from_utf8_lossy(page);
-            let known =
-                fragment.is_empty() || fragment.starts_with("area=") || page.contains(&format!("id=\"{fragment}\""));
+            let path = path.split('?').next().unwrap();
+            let target =
+                if path.is_empty() { name.clone() } else { clean(&Path::new(name).parent().unwrap().join(path)) };
+            let known = ids.get(&target).is_some_and(|ids| fragment.is_empty() || ids.contains(fragment));
             assert!(known, "{name} links to {link}");
         }
     }

@@ -14,7 +14,7 @@ pub(crate) mod spans;
 
 use serde::{Deserialize, Serialize};
 
-use crate::named;
+use crate::{LogLine, named};
 
 pub use file::{header, write};
 pub use file::{load, read};
@@ -117,6 +117,17 @@ pub enum Event {
     ConfigRead(ConfigRead),
     /// A change that a probe made at one node, and the time when another node showed it.
     Change(Change),
+    /// A node's view of its cluster has changed. No check reads it.
+    View {
+        /// Time of the response, or of the failure.
+        at: Us,
+        /// Position of the node.
+        node: usize,
+        /// The view; absent if the node does not tell.
+        view: Option<View>,
+    },
+    /// A line that a node logged near a violation. Such events follow all others, and no check reads them.
+    Logged(LogLine),
     /// An operation that was due but not sent, because the generator was too busy.
     Unsent {
         /// Time at which the operation was due.
@@ -190,6 +201,15 @@ named! {
         /// The end of the history.
         End = "end",
     }
+}
+
+/// What a node says about the members of its cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct View {
+    /// Position of the leader of persistent data, if the node knows one.
+    pub leader: Option<usize>,
+    /// Positions of the nodes that it does not list as up.
+    pub missed: Vec<usize>,
 }
 
 /// An injected fault.

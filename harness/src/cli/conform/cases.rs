@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 use tandem_conformance::case::{CaseSet, Topology, sequences_of};
-use tandem_conformance::runner::{self, Withheld};
+use tandem_conformance::own::{self as own_cases, OwnSession};
+use tandem_conformance::runner::Withheld;
 use tandem_conformance::session::Session;
-use tandem_results::{CaseResult, Conformance, Level};
+use tandem_results::{CaseResult, Level};
 use tandem_targets::users::GENTLE_RATE;
 use tandem_targets::{LaunchOptions, TargetSpec};
 use tandem_text::typos;
 
 use super::guest::{AtUsed, Hosts};
-use super::verdicts::{Showing, finish};
-use super::{OutputArgs, id_of, reference_version, subjects};
+use super::verdicts::{Panels, Showing, finish};
+use super::{OutputArgs, own, reference_version, subjects};
 use crate::cli::LaunchArgs;
 use crate::cli::access_args::LoginArgs;
 use crate::compare::steps;
@@ -26,24 +27,24 @@ use crate::run::stop::unless_stopped;
 
 #[derive(Debug, Args)]
 pub(super) struct CasesArgs {
-    /// Servers to judge, such as nacos@3.1.0 or mine=http://host:8848
-    #[arg(value_name = "TARGET", default_value = "tandem", value_parser = TargetSpec::of_user)]
-    targets: Vec<TargetSpec>,
+    /// Servers to judge, such as nacos@3.1.0 or mine=http://host:8848, and files with cases of your own [default: tandem]
+    #[arg(value_name = "TARGET|FILE.toml", value_parser = word)]
+    words: Vec<Word>,
     /// Compare with Nacos 1.4.1, 2.3.2 or 3.1.0 [default: the nearest to a running server, else 2.3.2]
     #[arg(long = "as", value_name = "VERSION")]
     version: Option<String>,
     /// Compare with the recordings, without starting real Nacos
     #[arg(long)]
-    recordings_only: bool,
+    pub(super) recordings_only: bool,
     /// Differences that count
-    #[arg(long, value_enum, default_value_t = Level::Wire)]
-    level: Level,
+    #[arg(long, value_enum, default_value_t)]
+    pub(super) level: Level,
     /// Judge only areas with this text in their name; several separated by commas
     #[arg(long = "area", value_name = "AREA", value_delimiter = ',')]
     areas: Vec<String>,
-    /// Judge only the cases with these ids, and print the request and both responses
+    /// Send only the cases with these ids and what they need, and print each with its script
     #[arg(long = "case", value_name = "ID", value_delimiter = ',', conflicts_with = "areas")]
-    cases: Vec<String>,
+    pub(super) cases: Vec<String>,
     /// One server, a cluster of three, or both
     #[arg(long, value_enum, default_value_t = Shape::Standalone, hide_short_help = true)]
     topology: Shape,
@@ -55,11 +56,31 @@ pub(super) struct CasesArgs {
     #[arg(long, value_name = "DIR", hide = true)]
     compat: Option<PathBuf>,
     #[command(flatten)]
-    output: OutputArgs,
+    pub(super) output: OutputArgs,
     #[command(flatten)]
     launch: LaunchArgs,
     #[command(flatten)]
     login: LoginArgs,
+}
+
+/// A positional argument.
+#[derive(Debug, Clone)]
+enum Word {
+    File(PathBuf),
+    Target(TargetSpec),
+}
+
+fn word(text: &str) -> Result<Word, String> {
+    let is_file = Path::new(text).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"));
+    match TargetSpec::of_user(text) {
+        _ if is_file => Ok(Word::File(text.into())),
+        Ok(target) => Ok(Word::Target(target)),
+        Err(_) if Path::new(text).is_file() => Ok(Word::File(text.into())),
+        Err(error) => match typos::nearest(text, ["clients", "random"]) {
+            Some(command) => Err(format!("did you mean the command {command:?}?")),
+            None => Err(error.to_string()),
+        },
+    }
 }
 
 /// Shape of the judged cluster.
@@ -74,6 +95,21 @@ enum Shape {
 }
 
 impl CasesArgs {
+    /// The files and the targets of the command line.
+    fn chosen(&self) -> Result<(Vec<PathBuf>, Vec<TargetSpec>)> {
+        let (mut files, mut targets) = (Vec::new(), Vec::new());
+        for word in self.words.iter().cloned() {
+            match word {
+                Word::File(file) => files.push(file),
+                Word::Target(target) => targets.push(target),
+            }
+        }
+        if targets.is_empty() {
+            targets.push(TargetSpec::of_user("tandem")?);
+        }
+        Ok((files, targets))
+    }
+
     fn is_filtered(&self) -> bool {
         !self.areas.is_empty() || !self.cases.is_empty()
     }
@@ -81,7 +117,7 @@ impl CasesArgs {
     /// Whether the verdict on a case is asked for. The others of its sequence are sent too, because cases build on each other.
     fn asks_for(&self, case: &CaseResult) -> bool {
         let is_of_area = self.areas.is_empty() || self.areas.iter().any(|area| case.area.contains(area.as_str()));
-        is_of_area && (self.cases.is_empty() || self.cases.iter().any(|id| id == id_of(case)))
+        is_of_area && (self.cases.is_empty() || self.cases.iter().any(|id| id == case.case_id()))
     }
 
     fn topologies(&self) -> Vec<Topology> {
@@ -94,12 +130,30 @@ impl CasesArgs {
 }
 
 pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
-    let options = LaunchOptions { access: args.login.options(&args.targets)?, ..args.launch.options() };
+    let (files, targets) = args.chosen()?;
+    let cases = own_cases::load(&files)?;
+    let options = LaunchOptions { access: args.login.options(&targets)?, ..args.launch.options() };
     let compat = compat::folder(args.compat.as_deref())?;
-    let version = reference_version(args.version.as_deref(), &args.targets, &options).await?;
+    let version = reference_version(args.version.as_deref(), &targets, &options).await?;
+    if !files.is_empty() {
+        ensure!(
+            args.areas.is_empty() && args.topology == Shape::Standalone,
+            "a file takes neither --area nor --topology"
+        );
+        let session = OwnSession {
+            files: &files,
+            cases,
+            targets: &targets,
+            version: &version,
+            level: args.level,
+            compat: &compat,
+            launch: options,
+        };
+        return own::run(session, &args).await;
+    }
     check_version(&compat, &version)?;
     let mut session = Session {
-        subjects: subjects(&args.targets)?,
+        subjects: subjects(&targets)?,
         live_reference: !args.recordings_only,
         sequences: if args.is_filtered() {
             sequences_with(&args, &compat, &version)?
@@ -107,37 +161,33 @@ pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
             sequences_of(&version).to_vec()
         },
         topologies: args.topologies(),
-        shown: args.cases.clone(),
+        only: args.cases.clone(),
+        level: args.level,
         version: version.clone(),
         compat: compat.clone(),
         launch: options.clone(),
     };
-    let run = args.output.begin(&args.targets, &options)?;
+    let run = args.output.begin(&targets, &options)?;
     let mut step = steps::conformance(&version);
     step.expected = step.expected * (session.sequences.len() * session.topologies.len()) as u32
         / sequences_of(&version).len() as u32;
-    run.progress.plan(vec![step.clone()]);
-    run.progress.step(&step.title);
+    if args.cases.is_empty() {
+        run.progress.plan(vec![step.clone()]);
+        run.progress.step(&step.title);
+    }
 
-    let hosts = Hosts { targets: &args.targets, compat: &compat, options: &options };
+    let hosts = Hosts { targets: &targets, compat: &compat, options: &options };
     let send = async |withheld: Withheld| {
         session.launch.access.rate_max = (!withheld.is_empty()).then_some(GENTLE_RATE);
         unless_stopped(&run.stop, session.run(withheld)).await
     };
     let mut verdicts = hosts.guard(if args.all_cases { AtUsed::All } else { AtUsed::Confined }, send).await?;
-    if args.is_filtered() {
-        let Conformance { reference, informative, mut cases, .. } = verdicts.conformance;
-        cases.retain(|case| args.asks_for(case));
-        verdicts.conformance = Conformance { informative, ..runner::summarised(reference, cases) };
-    }
+    verdicts.conformance.retain(|case| args.asks_for(case));
     if let Some(skipped) = verdicts.skipped.first().filter(|_| is_reference_required() && !args.recordings_only) {
         bail!("real Nacos is required and {} was not judged beside it", skipped.what);
     }
-    let showing = Showing {
-        level: args.level,
-        has_answers: !args.cases.is_empty(),
-        can_repeat: args.topology == Shape::Standalone,
-    };
+    let panels = if args.cases.is_empty() { Panels::None } else { Panels::All };
+    let showing = Showing { panels, can_repeat: args.cases.is_empty() };
     finish(run, verdicts, &args.output, &showing)
 }
 
@@ -173,7 +223,7 @@ fn sequences_with(args: &CasesArgs, compat: &Path, version: &str) -> Result<Vec<
     let known: BTreeSet<&str> = known.iter().map(String::as_str).collect();
     args.areas.iter().try_for_each(|area| check_area(area, &known))?;
     if let Some(id) = unknown.first() {
-        bail!("there is no case {id:?} for Nacos {} in {}", version, folder.display());
+        bail!("there is no case {id:?} for Nacos {version} in {}", folder.display());
     }
     Ok(wanted)
 }

@@ -90,8 +90,8 @@ fn a_lost_instance() {
     let judgement = judged(&tale);
     let finding = judgement.finding(NoLostInstance).unwrap();
     let says = finding.says().unwrap();
-    assert!(says.starts_with("instance 5, last acknowledged at 76.005 s (line "), "{says}");
-    assert!(says.contains("is not shown by node 1 (tandem) at 79.753 s (line "), "{says}");
+    assert!(says.starts_with("instance 5, last acknowledged at 76.005 s"), "{says}");
+    assert!(says.contains("is not shown by node 1 (tandem) at 79.753 s"), "{says}");
     let gone = finding.figures.iter().find(|it| it.what == "gone again" && it.node == Some(1)).unwrap();
     assert_eq!((gone.values.len(), gone.quantiles().unwrap()[2]), (14, 34_500.0));
 }
@@ -112,10 +112,7 @@ fn a_resurrection() {
     let tale = Tale::lying(1, 12, 41, 43, true);
     fails(&tale, &[Check::NoResurrection], "instance 12, whose deregistration was acknowledged at 30.005 s");
     let says = judged(&tale).finding(Check::NoResurrection).unwrap().says().unwrap();
-    assert!(
-        says.contains("is shown by node 1 (tandem) at 41.253 s (line ") && says.contains("had been gone"),
-        "{says}"
-    );
+    assert!(says.contains("is shown by node 1 (tandem) at 41.253 s") && says.contains("had been gone"), "{says}");
     // A node that still shows the instance at the end also violates agreement.
     let tale = Tale::lying(2, 12, 30, 90, true);
     fails(&tale, &[Check::Agreement, Check::NoResurrection], "shows instance 12 of service 0");
@@ -310,7 +307,7 @@ fn a_zombie() {
         "node 2 has heard the client last, and may send it after the heal"
     );
     let tale = Tale { fault: "pause", ..tale };
-    fails(&tale, &[Check::NoZombie], "instance 11, whose client was last heard of at 25.005 s (line ");
+    fails(&tale, &[Check::NoZombie], "instance 11, whose client was last heard of at 25.005 s");
     let says = judged(&tale).finding(Check::NoZombie).unwrap().says().unwrap();
     assert!(says.contains("is shown by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
     assert_eq!(judged(&Tale::lying(2, 11, 50, 64, true)).verdict, Verdict::Pass);
@@ -330,7 +327,7 @@ fn the_instance_of_a_silent_client_must_outlast_its_timeout() {
 fn an_emptied_service() {
     let lies = [1, 3, 5, 7, 9, 11, 13].map(|it| (2, it, 41, 43, false)).to_vec();
     let mut tale = Tale { lies, ..Tale::default() };
-    fails(&tale, &[Check::NoEmptiedService], "node 2 (tandem) shows service 1 empty at 41.253 s (line ");
+    fails(&tale, &[Check::NoEmptiedService], "node 2 (tandem) shows service 1 empty at 41.253 s");
     let says = judged(&tale).finding(Check::NoEmptiedService).unwrap().says().unwrap();
     assert!(
         says.contains("for 2.000 s, while clients keep 6 instances alive, e.g. instance 1, acknowledged"),
@@ -359,7 +356,7 @@ fn an_empty_push_and_an_older_one() {
     let older = judgement.finding(Check::NoEmptiedService).unwrap().figures.last().unwrap().clone();
     assert_eq!((older.what.as_str(), older.values), ("pushes older than one before", vec![1.0]));
     tale.pushes.push(push(33, 8, &[]));
-    fails(&tale, &[Check::NoEmptiedService], "an empty service 0 is pushed to subscriber 0 at 33.000 s (line ");
+    fails(&tale, &[Check::NoEmptiedService], "an empty service 0 is pushed to subscriber 0 at 33.000 s");
 }
 
 #[test]

@@ -74,10 +74,10 @@ fn a_lost_write() {
     fails(
         &tale,
         &[NoLostWrite, LinearizableWrites, LinearizableReads],
-        "register 0: Set(3) at node 2, acknowledged at 50.010 s (line ",
+        "register 0: Set(3) at node 2, acknowledged at 50.010 s",
     );
     let says = judged(&tale).finding(NoLostWrite).unwrap().says().unwrap();
-    assert!(says.contains("never overwritten; node 0 (tandem) reads 2 at 75.010 s (line "), "{says}");
+    assert!(says.contains("never overwritten; node 0 (tandem) reads 2 at 75.010 s"), "{says}");
     let tale = reading(|_, at| (at >= 50).then_some(9));
     fails(&tale, &[NoLostWrite, LinearizableWrites, LinearizableReads], "node 2 (tandem) reads 9 at 75.010 s");
 }
@@ -158,8 +158,8 @@ fn what_comes_to_sight_late_is_stale_and_not_lost() {
     let finding = judgement.finding(Check::LinearizableReads).unwrap();
     assert_eq!((finding.verdict, finding.count), (Verdict::Fail, 3));
     let says = &finding.violations[0].says;
-    assert!(says.starts_with("register 0: node 0 (tandem) reads 1 at 31.010 s (line "), "{says}");
-    assert!(says.contains("), 0.990 s after Set(2) at node 0, acknowledged at 30.010 s (line "), "{says}");
+    assert!(says.starts_with("register 0: node 0 (tandem) reads 1 at 31.010 s"), "{says}");
+    assert!(says.contains(" s, 0.990 s after Set(2) at node 0, acknowledged at 30.010 s"), "{says}");
     tale.header.checks = vec!["linearizable-reads".into()];
     fails(&tale, &[Check::LinearizableReads], "0.990 s after Set(2)");
 }
@@ -296,7 +296,7 @@ fn a_pause_of_writes_counts_at_nodes_that_are_in_service() {
     assert_eq!(longest(1, 45, 50).0, Verdict::Pass);
     let (verdict, says) = longest(1, 22, 35);
     assert_eq!(verdict, Verdict::Fail);
-    assert!(says.starts_with("node 1 (tandem) acknowledges no write for 14.000 s after 21.030 s (line "), "{says}");
+    assert!(says.starts_with("node 1 (tandem) acknowledges no write for 14.000 s after 21.030 s"), "{says}");
     assert_eq!(longest(0, 60, 70).0, Verdict::Fail, "no write comes any more");
     assert_eq!(longest(0, 0, 70).0, Verdict::Fail, "none has ever come");
     assert_eq!(longest(2, 20, 70).0, Verdict::Fail, "none comes after its own fault");

@@ -1,0 +1,133 @@
+//! The conditions of a run, and what in them weakens its figures.
+
+use indexmap::IndexSet;
+use tandem_results::experiments::foreign_cpu;
+use tandem_results::experiments::load::{DURABLE, LOST};
+use tandem_results::host::BUSY_SHARE_MAX;
+use tandem_results::{Measurement, Results};
+
+use super::format;
+
+fn foreign_rows(results: &Results) -> impl Iterator<Item = &Measurement> {
+    results.measurements.iter().filter(|it| it.experiment == foreign_cpu::NAME)
+}
+
+/// The signs that something else used the machine during a run.
+pub(super) fn disturbances(results: &Results) -> Vec<String> {
+    /// Limit for stolen processor time. Above this share, latencies depend on other virtual machines.
+    const STEAL_SHARE_MAX: f64 = 0.05;
+    /// Limit for the load per processor before the run. Above this value, the machine was busy.
+    const LOAD_PER_CORE_MAX: f64 = 0.5;
+    let run = &results.run;
+    let mut warnings = Vec::new();
+    if !run.load.generator_kept_up {
+        let lag = run.load.generator_lag_p99_ms.map_or_else(
+            || "by an unknown amount".to_owned(),
+            |lag| format!("{} late at p99", format::value(lag, "ms")),
+        );
+        warnings.push(format!(
+            "The load generator fell behind its schedule ({lag}). The load figures say more about this machine than \
+             about the targets."
+        ));
+    }
+    for row in &results.measurements {
+        let lost = row.notes.iter().filter(|it| it.ends_with(LOST));
+        warnings.extend(
+            lost.map(|note| format::one_line(&format!("{} at {}, {note}.", row.experiment, row.target), usize::MAX)),
+        );
+    }
+    for row in foreign_rows(results).filter(|it| it.max > foreign_cpu::PERCENT_MAX) {
+        let (share, target) = (format::value(row.max, "%"), format::one_line(&row.target, 200));
+        warnings.push(format!("Other processes took {share} of the CPU time in a turn of {target}."));
+    }
+    if run.load.cpu_steal_share > STEAL_SHARE_MAX {
+        warnings.push(format!(
+            "Other virtual machines took {} of the CPU time.",
+            format::percent((run.load.cpu_steal_share * 1000.0) as u64, 1000)
+        ));
+    }
+    let cores = format::plural(run.host.cores as u64, "core", "cores");
+    match run.load.cpu_busy_share_before {
+        Some(share) if share > BUSY_SHARE_MAX => warnings.push(format!(
+            "The machine was busy before the run began: {} of {cores} in use.",
+            format::percent((share * 1000.0) as u64, 1000)
+        )),
+        None if run.load.load_average_before / (run.host.cores.max(1) as f64) > LOAD_PER_CORE_MAX => {
+            let load = format::number(run.load.load_average_before);
+            warnings.push(format!("The machine was busy before the run began: load average {load} on {cores}."));
+        }
+        _ => {}
+    }
+    warnings
+}
+
+/// Warnings that limit the value of all figures, for the first lines of a report.
+pub(super) fn warnings(results: &Results) -> Vec<String> {
+    let (run, mut warnings) = (&results.run, disturbances(results));
+    let has_jvm = results.targets.iter().any(|it| it.nodes.iter().all(|node| node.kind == "nacos"));
+    let cold: IndexSet<&str> = results.measurements.iter().filter(|it| it.not_warm).map(|it| &*it.target).collect();
+    if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
+        warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile full.".to_owned());
+    } else if !cold.is_empty() && results.targets.len() > 1 {
+        let targets = format::one_line(&Vec::from_iter(cold).join(", "), usize::MAX);
+        warnings.push(format!("Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}."));
+    }
+    if let Some(conformance) = &results.conformance
+        && conformance.reference.starts_with("recordings")
+    {
+        warnings.push(format!("Responses were compared with {}, not with a live reference.", conformance.reference));
+    }
+    if results.conformance.as_ref().is_some_and(|conformance| conformance.summary != conformance.counted()) {
+        warnings.push("The summary in results.json disagrees with its own cases; the cases are counted here.".into());
+    }
+    warnings
+}
+
+/// The protocol of the clients as a sentence; `None` for results that do not name it or have no clients.
+pub(super) fn protocol(results: &Results) -> Option<String> {
+    let has_clients = !results.measurements.is_empty() || !results.faults.is_empty();
+    let first = results.targets.first().filter(|it| has_clients && !it.protocol.is_empty())?;
+    let logins: Vec<&str> = results.targets.iter().filter(|it| it.authenticated).map(|it| &*it.target).collect();
+    let login = match logins.len() {
+        0 => "without authentication".to_owned(),
+        all if all == results.targets.len() => "with authentication".to_owned(),
+        _ => format!("with authentication at {}", logins.join(", ")),
+    };
+    let others = results.targets.iter().filter(|it| it.protocol != first.protocol);
+    let others: Vec<String> = others.map(|it| format!("{} at {}", it.protocol, it.target)).collect();
+    let others = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
+    let speak = format::one_line(&format!("Clients speak {}{others}, {login}.", first.protocol), 400);
+    Some(speak + &durability(results).unwrap_or_default())
+}
+
+/// Which targets make a publish durable before they acknowledge it; `None` for a run without such load.
+fn durability(results: &Results) -> Option<String> {
+    let answers = results
+        .measurements
+        .iter()
+        .filter_map(|row| Some(format!("{}{}", row.target, row.notes.iter().find_map(|it| it.strip_prefix(DURABLE))?)));
+    let answers = Some(answers.collect::<Vec<_>>()).filter(|it| !it.is_empty())?;
+    Some(format!(" Whether {DURABLE} – {}.", format::one_line(&answers.join("; "), 800)))
+}
+
+/// The state of the load generator and the machine on one line, with or without warnings.
+pub(super) fn machine(results: &Results) -> String {
+    let load = &results.run.load;
+    let generator = match (load.generator_kept_up, load.generator_lag_p99_ms) {
+        (true, None) => "No open-loop load in this run.".to_owned(),
+        (true, Some(lag)) => format!("Generator kept up (worst lag {} at p99).", format::value(lag, "ms")),
+        (false, None) => "Generator fell behind.".to_owned(),
+        (false, Some(lag)) => format!("Generator fell behind ({} late at p99).", format::value(lag, "ms")),
+    };
+    let share = |it: f64| format::percent((it.clamp(0.0, 1.0) * 1000.0) as u64, 1000);
+    let protocol = protocol(results).map(|it| it + " ").unwrap_or_default();
+    let foreign = foreign_rows(results).map(|it| it.max).max_by(f64::total_cmp);
+    let foreign = foreign.map(|it| format!(" Other processes took at most {it:.1} % in a turn.")).unwrap_or_default();
+    format!(
+        "{protocol}{generator} Machine {} busy, {} stolen; load average {} before, {} after.{foreign}",
+        share(load.cpu_busy_share),
+        share(load.cpu_steal_share),
+        format::number(load.load_average_before),
+        format::number(load.load_average_after)
+    )
+}

@@ -1,0 +1,69 @@
+//! What a run left out, how it measured, and how to repeat it.
+
+use indexmap::{IndexMap, IndexSet};
+use tandem_results::Results;
+
+use super::target_cell;
+use crate::figures::Group;
+use crate::format;
+use crate::page::{Block, Cell, Section, Table};
+
+/// The longest command, in characters.
+const COMMAND_CHARS_MAX: usize = 4000;
+
+const ONE_RUN: &str = "All targets were measured in one run on one machine, by one client that shares no code with any server. \
+    Times end when a client can see the effect. Figures of different runs are never set against each other, only ratios are.";
+
+pub(super) fn skipped(results: &Results) -> Section {
+    let lines: Vec<String> =
+        results.skipped.iter().map(|skipped| format!("{}: {}", skipped.what, skipped.reason)).collect();
+    Section::new("skipped", "Skipped", Vec::from_iter((!lines.is_empty()).then(|| Block::lines(&lines))))
+}
+
+pub(super) fn method(results: &Results, groups: &[Group]) -> Section {
+    let mut blocks = methods(groups);
+    let mut nodes = Table::new(&["Target", "Node", "Version", "Launched as", "Address", "Artifact"], &[]);
+    for target in &results.targets {
+        for node in &target.nodes {
+            let texts = [&node.kind, &node.version, &node.launch, &node.address, &node.artifact].map(Cell::new);
+            nodes.rows.push([target_cell(results, &target.target)].into_iter().chain(texts).collect());
+        }
+    }
+    blocks.extend(nodes.block().map(|table| Block::folded("What exactly ran", vec![table])));
+    Section::new("method", "Method", blocks)
+}
+
+/// A description of each method. Experiments with the same one share it.
+pub(crate) fn methods<'a>(groups: impl IntoIterator<Item = &'a Group>) -> Vec<Block> {
+    let mut titles: IndexMap<&str, IndexSet<&str>> = IndexMap::new();
+    for experiment in
+        groups.into_iter().map(|group| group.experiment).filter(|experiment| !experiment.method.is_empty())
+    {
+        titles.entry(experiment.method).or_default().insert(experiment.title);
+    }
+    let mut blocks = Vec::from_iter((!titles.is_empty()).then(|| Block::text(ONE_RUN)));
+    for (method, titles) in titles {
+        blocks.extend([Block::heading(&Vec::from_iter(titles).join(", ")), Block::text(method)]);
+    }
+    blocks
+}
+
+pub(super) fn repeat(results: &Results) -> Section {
+    let run = &results.run;
+    let facts = format!(
+        "Run {} of tandem {} at commit {}, with seed {}, on {}.",
+        run.id,
+        run.version,
+        run.git_commit,
+        run.seed,
+        format::host(&run.host)
+    );
+    let blocks = vec![
+        Block::text(&facts),
+        Block::Code(format::cut(&run.command, COMMAND_CHARS_MAX)),
+        Block::note(
+            "The seed fixes what is sent and when. It does not fix the responses: the servers are real processes.",
+        ),
+    ];
+    Section::new("repeat", "Repeat", blocks)
+}

@@ -1,0 +1,183 @@
+//! What gets better and what gets worse: a sentence for each figure, with its samples and its caveat.
+
+use tandem_results::experiments::{burst, latency, memory, notify, startup};
+use tandem_results::{Fault, Outcome, Results, TUNED};
+
+use super::decision::{Pair, Question};
+use super::faults::{self, Felt};
+use super::language::{Language, say};
+use super::measurements::is_incidental;
+use crate::catalogue::larger_is_better;
+use crate::figures::Group;
+use crate::page::Cell;
+use crate::{format, headlines};
+
+/// The most figures of a run without headline figures.
+const FIGURES_MAX: usize = 8;
+/// The most scenarios with a sentence. Those that get worse come first.
+const SCENARIOS_MAX: usize = 4;
+/// Without an interval, two figures must differ by this factor to count as different.
+const FACTOR_MIN: f64 = 2.0;
+/// The heap of the official start script, MiB.
+const OFFICIAL_HEAP: &str = "2048";
+
+/// How a figure changes from the reference to the candidate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Change {
+    Worse,
+    Better,
+    Unclear,
+}
+
+impl Change {
+    /// The change of a single figure of which less is better.
+    fn of(own: f64, reference: f64) -> Self {
+        if own > reference * FACTOR_MIN {
+            Self::Worse
+        } else if reference > own * FACTOR_MIN {
+            Self::Better
+        } else {
+            Self::Unclear
+        }
+    }
+}
+
+/// A sentence for each figure and scenario that both sides have.
+pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<(Change, Cell)> {
+    let (results, Some(pair)) = (question.results, question.pair) else { return Vec::new() };
+    let figures =
+        shown(groups).into_iter().filter_map(|(label, group)| figure(results, pair, (&label, group), language));
+    let of_candidate = results.faults.iter().filter(|fault| fault.target == pair.candidate.target);
+    let mut scenarios: Vec<_> = of_candidate.filter_map(|fault| scenario(results, pair, fault, language)).collect();
+    scenarios.sort_by_key(|(change, _)| *change);
+    let worse = scenarios.iter().filter(|(change, _)| *change == Change::Worse).count();
+    scenarios.truncate(SCENARIOS_MAX.max(worse));
+    figures.chain(scenarios).collect()
+}
+
+/// The headline figures, or else the first others. Start-up and memory alone say nothing about the subject of a run.
+fn shown(groups: &[Group]) -> Vec<(String, &Group)> {
+    let headlines = headlines::measured(groups);
+    if headlines.iter().any(|(_, group)| !is_incidental(group)) {
+        return headlines;
+    }
+    let others = groups.iter().filter(|group| !is_incidental(group));
+    others.take(FIGURES_MAX).map(|group| (group.title(), group)).collect()
+}
+
+fn figure(
+    results: &Results,
+    pair: Pair<'_>,
+    (label, group): (&str, &Group),
+    language: Language,
+) -> Option<(Change, Cell)> {
+    let (own, other) = (group.of(&pair.candidate.target)?, group.of(&pair.reference.target)?);
+    let (own_value, other_value) = (own.stat("p50")?, other.stat("p50")?);
+    let standing = group.standing(results, "p50", &own.target, &other.target);
+    let is_cold = own.not_warm || other.not_warm;
+    let change = match standing {
+        Some(standing) if !standing.clear() => Change::Unclear,
+        Some(standing) if standing.better(&group.unit) => Change::Better,
+        Some(_) => Change::Worse,
+        None if is_cold || own.errors > 0 => Change::Unclear,
+        None if larger_is_better(&group.unit) => Change::of(other_value, own_value),
+        None => Change::of(own_value, other_value),
+    };
+    let label = language.figure(label);
+    let (now, before) = (own.shown("p50", &group.unit), other.shown("p50", &group.unit));
+    let sentence = say!(language, "{label}: {now} in place of {before}.", "{label}：由 {before} 变为 {now}。");
+    let samples = if own.samples == other.samples {
+        format::count(own.samples)
+    } else {
+        format!("{} / {}", own.samples, other.samples)
+    };
+    let mut note = match own.samples.max(other.samples) {
+        1 => say!(language, "One sample each", "各 1 个样本"),
+        _ => say!(language, "Medians of {samples} samples", "{samples} 个样本的中位数"),
+    };
+    note += &match standing.map(|standing| standing.parts(group)) {
+        Some((factor, range, _)) => {
+            say!(language, "; a factor of {factor} ({range}). ", "；相差 {factor} 倍（{range}）。")
+        }
+        None if is_cold => say!(language, "; a server was not warm. ", "；有服务器未充分预热。"),
+        None => say!(language, "; no interval. ", "；没有区间。"),
+    };
+    let (failed, failed_before) = (own.errors, other.errors);
+    if failed + failed_before > 0 {
+        note += &say!(
+            language,
+            "Failed requests: {failed} in place of {failed_before}. ",
+            "失败的请求由 {failed_before} 个变为 {failed} 个。"
+        );
+    }
+    note += &caveat(results, pair, group, language);
+    Some((change, Cell::new(sentence).note(note.trim_end()).link("#figures")))
+}
+
+/// What a reader must know to weigh a figure.
+fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) -> String {
+    let (reference, cores) = (&pair.reference.target, results.run.host.cores);
+    let has_timers = pair.reference.nacos_release().is_some() && !reference.ends_with(TUNED);
+    let tuned = format!("{reference}/{TUNED}");
+    let without_timers = match group.of(&tuned).map(|series| series.shown("p50", &group.unit)) {
+        Some(figure) => say!(language, "With short timers it takes {figure}.", "调短定时器后为 {figure}。"),
+        None => {
+            say!(language, "The target {tuned} measures it with short ones.", "目标 {tuned} 可在调短定时器后测量。")
+        }
+    };
+    match group.name.as_str() {
+        name if has_timers && [latency::SYNC.name, latency::PUSH.name].contains(&name) => say!(
+            language,
+            "Nacos' time is mostly timers: it collects changes before it passes them on. {without_timers}",
+            "Nacos 的耗时主要来自定时器：它先合并变更再转发。{without_timers}",
+        ),
+        burst::NAME if has_timers => {
+            say!(language, "It includes Nacos' timer of 1 s.", "其中包含 Nacos 1 秒的定时器。")
+        }
+        notify::NAME => say!(
+            language,
+            "From the publish until a listener at every node is told. Nacos looks for changes every 100 ms.",
+            "从发布到每个节点上的监听者收到通知。Nacos 每 100 毫秒检查一次变更。",
+        ),
+        memory::NAME => {
+            let launch = pair.reference.nodes.first().map_or("", |node| node.launch.as_str());
+            let heap = launch.split("heap ").nth(1).and_then(|rest| rest.split(' ').next()).unwrap_or(OFFICIAL_HEAP);
+            let is_known = pair.reference.nacos_release().is_some();
+            let of_heap = say!(
+                language,
+                " Nacos had a heap of {heap} MiB; its default is {OFFICIAL_HEAP}.",
+                "Nacos 的堆为 {heap} MiB，默认值为 {OFFICIAL_HEAP}。"
+            );
+            say!(language, "Without data.", "没有数据时的内存。") + if is_known { &of_heap } else { "" }
+        }
+        startup::NAME => {
+            say!(language, "All nodes start at once on {cores} cores.", "所有节点在 {cores} 个核上同时启动。")
+        }
+        _ => say!(language, "Servers and load generator share {cores} cores.", "服务器与负载生成器共用 {cores} 个核。"),
+    }
+}
+
+fn scenario(results: &Results, pair: Pair<'_>, own: &Fault, language: Language) -> Option<(Change, Cell)> {
+    let other =
+        results.faults.iter().find(|fault| fault.scenario == own.scenario && fault.target == pair.reference.target)?;
+    let (felt, felt_before) = (Felt::of(own), Felt::of(other));
+    let change = match (own.outcome, other.outcome) {
+        (Outcome::Pass, Outcome::Fail) => Change::Better,
+        (Outcome::Fail, Outcome::Pass) => Change::Worse,
+        (Outcome::Pass, Outcome::Pass) | (Outcome::Fail, Outcome::Fail) => {
+            let pairs = felt.harms().into_iter().zip(felt_before.harms());
+            pairs.map(|(own, other)| Change::of(own, other)).min().unwrap_or(Change::Unclear)
+        }
+        _ => Change::Unclear,
+    };
+    let (name, now, before) = (&own.scenario, felt.words(language), felt_before.words(language));
+    let (verdict, verdict_before) = (faults::verdict(own.outcome, language), faults::verdict(other.outcome, language));
+    let sentence = say!(language, "Fault {name}: {verdict}; {now}.", "故障 {name}：{verdict}；{now}。");
+    let reference = headlines::product_name(results, &pair.reference.target);
+    let note = say!(
+        language,
+        "{reference}: {verdict_before}; {before}. One run each.",
+        "{reference}：{verdict_before}；{before}。各运行一次。"
+    );
+    Some((change, Cell::new(sentence).note(note).link(faults::link(own))))
+}

@@ -1,0 +1,142 @@
+//! How compatible each server is: its counts by API and by area, and its most frequent differences.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tandem_results::cases::{self, Likeness};
+use tandem_results::{CaseResult, Conformance, Level};
+
+use super::{cases as case_list, upgrade};
+use crate::compatibility::{self, APIS, Server, Sum};
+use crate::format;
+use crate::page::{Block, Cell, Section, Table, Tone, filter};
+
+/// The most frequent differences that a page lists for a server.
+pub(crate) const CAUSES_MAX: usize = 20;
+
+pub(crate) const LEVELS: &str = "A response is the same in meaning if a client would notice no difference, in text if status and body \
+    match to the byte, and on the wire if headers and framing do too. A server that refuses everything is the same where the \
+    reference refuses, so those requests are counted apart.";
+
+/// The section. `page` has the cases; it is empty for this page.
+pub(crate) fn section(conformance: &Conformance, page: &str) -> Section {
+    let servers = compatibility::servers(conformance);
+    let at = |level| servers.iter().flat_map(|server| whole(server, conformance, level, page)).collect();
+    let mut blocks = vec![Block::by_level(at), Block::note(LEVELS)];
+    for server in &servers {
+        let holes = cases::holes(server.target, &conformance.cases);
+        blocks.extend(holes.map(|holes| Block::note(&format!("Known security holes of {}: {holes}.", server.target))));
+    }
+    let repeated = conformance.cases.iter().filter(|case| case.target == conformance.reference);
+    let repeated = Sum::of(repeated, conformance.level);
+    if repeated.tried() > 0 && servers.iter().all(|server| server.target != conformance.reference) {
+        let (differing, tried) = (repeated.differing(), format::count(repeated.tried()));
+        blocks.push(Block::note(&format!(
+            "The reference itself differed from its recording in {differing} of {tried} requests."
+        )));
+    }
+    Section::new("compatibility", "Compatibility", blocks)
+}
+
+fn whole(server: &Server<'_>, conformance: &Conformance, level: Level, page: &str) -> Vec<Block> {
+    let mut blocks = of_server(server, conformance, level, page);
+    let areas: BTreeSet<&str> = server.cases.iter().map(|case| case.area.as_str()).collect();
+    let mut by_area = table("Area", server);
+    by_area.rows =
+        areas.into_iter().map(|area| row(area, &server.sum(level, |case| case.area == area), server)).collect();
+    blocks.push(Block::folded("By area", Vec::from_iter(by_area.block())));
+    if server.is_informative {
+        blocks.extend(upgrade::blocks(server, conformance, page).into_iter().filter(|_| level == Level::Meaning));
+    } else if let Some(causes) = causes(server, level, page, CAUSES_MAX).block() {
+        blocks.push(Block::folded("What to mend first", vec![causes]));
+    }
+    blocks
+}
+
+/// A heading, the sums in two sentences, and a row for each API.
+pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: Level, page: &str) -> Vec<Block> {
+    let reference = compatibility::reference_name(conformance);
+    let measure = if level == Level::Meaning { String::new() } else { format!(", at the level {}", level.name()) };
+    let mut blocks = vec![Block::heading(&format!("{} beside {reference}{measure}", server.target))];
+    let clients = server.of_clients(level);
+    if clients.all > 0 && compatibility::version(conformance).is_some() {
+        blocks.push(Block::text(&format!("{} requests of official clients get the same response.", clients.words())));
+    }
+    let sum = server.sum(level, |_| true);
+    let (differing, tried) = (format::count(sum.differing()), format::plural(sum.tried(), "request", "requests"));
+    let kinds = match server.is_informative {
+        true => "another version is held to nothing".to_owned(),
+        false => format!(
+            "{} on purpose, {} known, {} unexplained",
+            sum.on_purpose,
+            sum.known,
+            format::count(sum.unexplained)
+        ),
+    };
+    let link = filter(&[("level", level.name()), ("fails", server.target)]);
+    blocks.push(Block::Text(
+        Cell::new(format!("Differences in {differing} of {tried}: {kinds}.")).link(format!("{page}{link}")),
+    ));
+    let mut by_api = table("API", server);
+    for api in APIS {
+        let sum = server.sum(level, |case| compatibility::api(case) == api);
+        by_api.rows.extend((sum.tried() + sum.skipped > 0).then(|| row(api, &sum, server)));
+    }
+    blocks.extend(by_api.block());
+    blocks
+}
+
+fn table(subject: &str, server: &Server<'_>) -> Table {
+    let open = if server.is_informative { "changed" } else { "unexplained" };
+    Table::new(
+        &[subject],
+        &["same, where it works", "same, where it is refused", "on purpose", "known", open, "skipped"],
+    )
+}
+
+fn row(name: &str, sum: &Sum, server: &Server<'_>) -> Vec<Cell> {
+    let is_fault = sum.unexplained > 0 && !server.is_informative;
+    vec![
+        Cell::new(name),
+        Cell::new(sum.working.words()),
+        Cell::new(sum.refused.words()),
+        Cell::count(sum.on_purpose),
+        Cell::count(sum.known),
+        Cell::count(sum.unexplained).tone(if is_fault { Tone::Bad } else { Tone::Plain }),
+        Cell::count(sum.skipped),
+    ]
+}
+
+/// One kind of difference at one endpoint.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Cause<'a> {
+    level: Level,
+    /// Empty beyond the meaning: a header has one cause at all endpoints.
+    endpoint: &'a str,
+    what: &'a str,
+}
+
+/// The differences that are not on purpose. Those that official clients notice come first, and then the frequent ones.
+pub(crate) fn causes(server: &Server<'_>, level: Level, page: &str, most: usize) -> Table {
+    let mut by_cause: BTreeMap<Cause<'_>, Vec<&CaseResult>> = BTreeMap::new();
+    for case in server.cases.iter().filter(|case| Likeness::of(case, level) < Likeness::OnPurpose) {
+        for differs in case.differs.iter().filter(|differs| differs.level <= level) {
+            let endpoint = if differs.level == Level::Meaning { case.endpoint.as_str() } else { "" };
+            by_cause.entry(Cause { level: differs.level, endpoint, what: &differs.what }).or_default().push(case);
+        }
+    }
+    let hurts_clients =
+        |case: &&CaseResult| compatibility::is_of_clients(case) && !cases::has_tag(case, cases::REFUSED);
+    let mut causes = Vec::from_iter(by_cause);
+    causes.sort_by_key(|(cause, cases)| (cause.level, !cases.iter().any(hurts_clients), usize::MAX - cases.len()));
+    let mut table = Table::new(&["Endpoint", "What differs", "Shortest example"], &["Requests"]);
+    for (cause, cases) in causes.into_iter().take(most) {
+        let Some(example) = cases.iter().min_by_key(|case| case.script.lines().count()) else { continue };
+        table.rows.push(vec![
+            Cell::new(if cause.endpoint.is_empty() { "any" } else { cause.endpoint }),
+            Cell::new(cause.what),
+            Cell::new(&example.id).link(format!("{page}{}", case_list::link(&example.id))),
+            Cell::count(cases.len() as u64),
+        ]);
+    }
+    table
+}

@@ -1,0 +1,61 @@
+//! Tests the first page on a real run.
+
+use tandem_results::{Listed, Results, Translated};
+
+use super::figures::released;
+use super::{html, markdown};
+
+fn overview() -> Results {
+    released("fcccfc17-20270105-090846-overview")
+}
+
+fn first_page(results: &Results) -> String {
+    markdown(results).split("\n## ").next().unwrap().to_owned()
+}
+
+/// The lines below a heading of the first page.
+fn answer(results: &Results, heading: &str) -> String {
+    first_page(results).split(heading).nth(1).unwrap().split("###").next().unwrap().to_owned()
+}
+
+#[test]
+fn a_real_run_answers_five_questions() {
+    insta::assert_snapshot!("first-page", first_page(&overview()));
+}
+
+#[test]
+fn a_slower_candidate_gets_worse() {
+    let mut results = overview();
+    for ratio in results.ratios.iter_mut().filter(|ratio| ratio.experiment == "push-latency") {
+        (ratio.value, ratio.low, ratio.high) = (3.0, 2.0, 4.0);
+    }
+    results.faults.iter_mut().filter(|fault| fault.target == "3xtandem").for_each(|fault| fault.lost_acked = 2);
+    let worse = answer(&results, "What gets worse");
+    assert!(worse.contains("Push latency") && worse.contains("2 acknowledged writes lost"), "{worse}");
+    assert!(!answer(&results, "What gets better").contains("Push latency"));
+}
+
+#[test]
+fn what_was_not_measured_is_not_said_to_be_fine() {
+    let results = Results { conformance: None, ..overview() };
+    assert!(answer(&results, "What stops working").contains("Unknown"));
+    let results = released("fcccfc17-20270105-090048-conform");
+    assert!(answer(&results, "What gets worse").contains("measured no speed"));
+    assert!(answer(&results, "What was not tested").contains("Faults."));
+}
+
+#[test]
+fn a_listed_loss_is_told_in_both_languages() {
+    let mut results = overview();
+    let conformance = results.conformance.as_mut().unwrap();
+    for case in conformance.cases.iter_mut().filter(|case| crate::compatibility::has_stopped(case)) {
+        case.difference = Some("A1".into());
+    }
+    let stops = Some(Translated { en: "It ends.".into(), zh: "它将停止。".into() });
+    conformance.listed.insert("A1".into(), Listed { stops, ..Listed::default() });
+    let page = html(&results);
+    let [english, chinese] =
+        [1, 2].map(|part| page.split("class=\"first-page\"").nth(part).unwrap().split("<main>").next().unwrap());
+    assert!(english.contains("It ends.") && chinese.contains("它将停止。") && !chinese.contains("It ends."));
+    assert_eq!(english.matches("<li>").count(), chinese.matches("<li>").count());
+}
