@@ -125,16 +125,21 @@ fn all_headers(authority: &str, custom: &str) -> Option<HeaderMap> {
     headers.insert(HOST, authority.parse().ok()?);
     headers.insert(CONNECTION, HeaderValue::from_static("Keep-Alive"));
     headers.insert(USER_AGENT, HeaderValue::from_static("VIPServer"));
-    for each in java::split(custom, "|") {
-        // A value that contains a colon is dropped, as in official nodes.
-        if let [name, value] = java::split(each, ":").as_slice()
-            && let Ok(name) = HeaderName::from_bytes(java::trim(name).as_bytes())
-            && let Ok(value) = HeaderValue::from_str(java::trim(value))
-        {
-            headers.insert(name, value);
-        }
+    for (name, value) in custom.split('|').filter_map(header) {
+        headers.insert(name, value);
     }
     Some(headers)
+}
+
+/// One `NAME:VALUE` of the operator. Official nodes drop a value with a colon, such as a host with its port.
+fn header(text: &str) -> Option<(HeaderName, HeaderValue)> {
+    let (name, value) = text.split_once(':').filter(|(_, value)| !value.is_empty())?;
+    Some((java::trim(name).parse().ok()?, java::trim(value).parse().ok()?))
+}
+
+/// The first part of an operator's headers that a check cannot send.
+pub fn unusable_header(headers: &str) -> Option<&str> {
+    headers.split('|').find(|text| !java::is_blank(text) && header(text).is_none())
 }
 
 async fn ask(question: &Question, kept: Option<probe::Connection>) -> Result<(StatusCode, Option<Connection>), Failed> {
@@ -222,10 +227,11 @@ mod tests {
     fn custom_headers() {
         let headers = all_headers("h:80", "A: 1 |B:2:3|nothing|Host:other|user-agent:me|:x").unwrap();
         assert_eq!(headers.get("a").unwrap(), "1");
-        assert!(headers.get("b").is_none());
+        assert_eq!(headers.get("b").unwrap(), "2:3");
         assert_eq!(headers.get(HOST).unwrap(), "other");
         assert_eq!(headers.get(USER_AGENT).unwrap(), "me");
-        assert_eq!(headers.len(), 7);
+        assert_eq!(headers.len(), 8);
+        assert_eq!(["A:1|nothing", "Host:shop:8080|", ""].map(unusable_header), [Some("nothing"), None, None]);
     }
 
     #[test]

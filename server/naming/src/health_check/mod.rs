@@ -30,3 +30,5 @@ mod status;
 mod tcp;
 
 pub use schedule::{ByAddress, HealthCheck};
+
+pub use self::http::unusable_header;
