@@ -73,6 +73,7 @@ struct Named {
 pub struct Listing<'a> {
     name: &'a str,
     is_part: bool,
+    ignores_case: bool,
     page: i32,
     size: i32,
 }
@@ -81,7 +82,12 @@ impl<'a> Listing<'a> {
     /// The entries with this name, or all if it is empty. With `is_part`, it is a part of their names in which a star stands for
     /// any text. Pages count from 1.
     pub fn new(name: &'a str, is_part: bool, page: i32, size: i32) -> Self {
-        Listing { name, is_part: is_part || name.is_empty(), page, size }
+        Listing { name, is_part: is_part || name.is_empty(), ignores_case: false, page, size }
+    }
+
+    /// The entries with this part in their names, in any case.
+    pub fn of_part_in_any_case(part: &'a str, page: i32, size: i32) -> Self {
+        Listing { ignores_case: true, ..Listing::new(part, true, page, size) }
     }
 }
 
@@ -132,11 +138,12 @@ impl Registries<'_> {
 
     /// A page of the summaries that the user may read. Each becomes a row at once, because it can take many times its bytes.
     pub(crate) async fn list<T: Document, R>(self, listing: Listing<'_>, row: impl Fn(T) -> R) -> Result<Page<R>> {
-        let Listing { name, is_part, page, size } = listing;
+        let Listing { name, is_part, ignores_case, page, size } = listing;
         self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), Action::Read))?;
-        let pattern = format!("*{name}*");
+        let folded = |text: &str| if ignores_case { text.to_lowercase() } else { text.to_owned() };
+        let pattern = format!("*{}*", folded(name));
         let is_wanted = |known: &str| {
-            (known == name || is_part && resource::is_match(&pattern, known))
+            (known == name || is_part && resource::is_match(&pattern, &folded(known)))
                 && self.user.is_none_or(|user| user.may(&resource::of_ai(self.tenant, known), Action::Read))
         };
         let Page { total_count, page_number, pages_available, page_items: keys } =

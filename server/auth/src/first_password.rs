@@ -19,7 +19,7 @@ use tandem_database::{DatabaseError, sql};
 use tracing::{info, warn};
 
 use super::accounts::ADMIN;
-use super::manage::ManageError;
+use super::manage::{ManageError, Refusal};
 use super::passwords::{self, DEFAULT_HASH};
 use super::subject::Subject;
 use super::{Auth, DEFAULT_USER};
@@ -148,10 +148,10 @@ impl Auth {
                 let (address, line) = (asker.address, Allowance::FirstPassword.line(&self.allowed));
                 warn!(%address, "refused: only operators may set the first password; set {PASSWORD}, or add {line}");
             }
-            return Err(ManageError::Illegal(format!(
+            return Err(ManageError::Illegal(Refusal::Stranger(format!(
                 "the first password of the user {DEFAULT_USER} can be set only by {PASSWORD}, by `tandem-server reset-password`, \
                  or from an address in tandem.peer.trusted"
-            )));
+            ))));
         }
         self.replace_default(self.usable(DEFAULT_USER, password)?, asker).await
     }

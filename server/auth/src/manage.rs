@@ -7,6 +7,7 @@ use tandem_common::budget::Asker;
 use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::audit;
 use tandem_database::page::Page;
+use tandem_database::statement::md5;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
 use super::accounts::ADMIN;
@@ -18,15 +19,56 @@ use super::{Auth, DEFAULT_USER, Denied, NAME_BYTES_MAX, is_default};
 pub enum ManageError {
     /// Refused: a name that is taken, unknown or reserved.
     #[error("{0}")]
-    Illegal(String),
+    Illegal(Refusal),
     /// The database or the hashing failed.
     #[error("{0}")]
     Failed(String),
 }
 
+/// Why a change is refused. The texts are those of the APIs.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "each has its text")]
+pub enum Refusal {
+    #[error("user '{0}' already exist!")]
+    UserExists(String),
+    #[error("user {0} not exist!")]
+    NoUser(String),
+    #[error("user '{0}' not found!")]
+    NoUserForRole(String),
+    #[error("role {0} not found!")]
+    NoRole(String),
+    #[error("cannot delete admin: {0}")]
+    AdminStays(String),
+    #[error("role '{ADMIN}' is not permitted to create!")]
+    ReservedRole,
+    #[error("role '{ADMIN}' is not permitted to delete: one administrator must stay")]
+    LastAdmin,
+    #[error("the password of {0} is kept in the LDAP directory")]
+    InDirectory(String),
+    #[error("the password is empty")]
+    EmptyPassword,
+    /// With the line of the settings that allows it.
+    #[error(
+        "everybody knows this password, so logins with it are refused: choose another one, or start the node with {0}"
+    )]
+    KnownPassword(String),
+    /// A caller who is no operator wants to set the first password.
+    #[error("{0}")]
+    Stranger(String),
+    /// A value that the tables cannot hold, or a page that no list has.
+    #[error("{0}")]
+    Unfit(String),
+}
+
+impl From<Refusal> for ManageError {
+    fn from(refusal: Refusal) -> Self {
+        ManageError::Illegal(refusal)
+    }
+}
+
 impl From<DatabaseError> for ManageError {
     fn from(error: DatabaseError) -> Self {
-        if error.is_unfit() { ManageError::Illegal(error.to_string()) } else { ManageError::Failed(error.to_string()) }
+        if error.is_unfit() { Refusal::Unfit(error.to_string()).into() } else { ManageError::Failed(error.to_string()) }
     }
 }
 
@@ -98,7 +140,7 @@ fn password_of(user: &str, hash: &str) -> Statement {
 
 fn check_lengths(texts: &[&str]) -> Result<(), ManageError> {
     match texts.iter().any(|text| text.len() > NAME_BYTES_MAX) {
-        true => Err(ManageError::Illegal(format!("a name, resource or action has at most {NAME_BYTES_MAX} bytes"))),
+        true => Err(Refusal::Unfit(format!("a name, resource or action has at most {NAME_BYTES_MAX} bytes")).into()),
         false => Ok(()),
     }
 }
@@ -166,7 +208,7 @@ impl Auth {
     pub async fn create_user(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
         let create = async {
             check_lengths(&[name])?;
-            let taken = || ManageError::Illegal(format!("user '{name}' already exist!"));
+            let taken = || ManageError::from(Refusal::UserExists(name.to_owned()));
             if self.user_exists(name).await? {
                 return Err(taken());
             }
@@ -190,7 +232,7 @@ impl Auth {
             for name in names() {
                 // The database decides, because MySQL ignores the case of names when it deletes.
                 if self.finds(sql(format!("{ADMINS} AND u.username = ?")).bind(name)).await? {
-                    return Err(ManageError::Illegal(format!("cannot delete admin: {name}")));
+                    return Err(ManageError::from(Refusal::AdminStays(name.to_owned())));
                 }
                 subjects.push(Subject::User(name.into()));
                 statements.extend([sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)]);
@@ -215,12 +257,21 @@ impl Auth {
         let change = async {
             self.need_user(name).await?;
             if self.has_directory() && super::ldap::is_of_directory(name) {
-                return Err(ManageError::Illegal(format!("the password of {name} is kept in the LDAP directory")));
+                return Err(ManageError::from(Refusal::InDirectory(name.to_owned())));
             }
             let hash = self.passwords.hash(self.usable(name, password)?, true, asker).await?;
             Ok(self.change(Subject::User(name.into()), vec![password_of(name, &hash)]).await?)
         };
         audit::changed("user.password", name, change.await)
+    }
+
+    /// A text that changes with the password of a user and tells nothing of it. Empty for an unknown user.
+    ///
+    /// # Errors
+    /// When the database does not answer.
+    pub async fn password_version(&self, name: &str) -> Result<String, ManageError> {
+        let salted_hashes = self.names("SELECT password AS name FROM users WHERE username = ?", name).await?;
+        Ok(salted_hashes.first().map(|hash| md5(hash.as_bytes())).unwrap_or_default())
     }
 
     /// Stores the hash of a password that an operator has set on the node's host. In a database without an
@@ -249,10 +300,10 @@ impl Auth {
         let add = async {
             check_lengths(&[role])?;
             if !self.user_exists(user).await? {
-                return Err(ManageError::Illegal(format!("user '{user}' not found!")));
+                return Err(Refusal::NoUserForRole(user.to_owned()).into());
             }
             if role.trim_end().eq_ignore_ascii_case(ADMIN) {
-                return Err(ManageError::Illegal(format!("role '{ADMIN}' is not permitted to create!")));
+                return Err(Refusal::ReservedRole.into());
             }
             let insert = sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user);
             self.add(Subject::User(user.into()), insert).await
@@ -278,9 +329,7 @@ impl Auth {
             let statements = vec![matched("DELETE", &is_allowed).bind_all(user), orphans_of(role)];
             self.accounts.write(vec![subject, Subject::Permissions(role.into())], statements).await?;
             match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
-                true => Err(ManageError::Illegal(format!(
-                    "role '{ADMIN}' is not permitted to delete: one administrator must stay"
-                ))),
+                true => Err(Refusal::LastAdmin.into()),
                 false => Ok(()),
             }
         };
@@ -296,7 +345,7 @@ impl Auth {
         let add = async {
             check_lengths(&[resource, action])?;
             if !self.finds(sql("SELECT role FROM roles WHERE role = ? LIMIT 1").bind(role)).await? {
-                return Err(ManageError::Illegal(format!("role {role} not found!")));
+                return Err(Refusal::NoRole(role.to_owned()).into());
             }
             let insert = sql("INSERT INTO permissions (role, resource, action) VALUES (?, ?, ?)");
             self.add(Subject::Permissions(role.into()), insert.bind(role).bind(resource).bind(action)).await
@@ -319,21 +368,18 @@ impl Auth {
     /// A new password, unless every login with it would be refused.
     pub(crate) fn usable<'a>(&self, name: &str, password: &'a str) -> Result<&'a str, ManageError> {
         if password.is_empty() {
-            return Err(ManageError::Illegal("the password is empty".to_owned()));
+            return Err(Refusal::EmptyPassword.into());
         }
         let is_allowed = self.allowed.contains(&Allowance::DefaultPassword);
         let is_of_admin = name.trim_end().eq_ignore_ascii_case(DEFAULT_USER);
         if is_default(password) && (is_of_admin && !is_allowed || super::ldap::is_of_directory(name)) {
-            let line = Allowance::DefaultPassword.line(&self.allowed);
-            return Err(ManageError::Illegal(format!(
-                "everybody knows this password, so logins with it are refused: choose another one, or start the node with {line}"
-            )));
+            return Err(Refusal::KnownPassword(Allowance::DefaultPassword.line(&self.allowed)).into());
         }
         Ok(password)
     }
 
     async fn need_user(&self, name: &str) -> Result<(), ManageError> {
-        let unknown = || ManageError::Illegal(format!("user {name} not exist!"));
+        let unknown = || Refusal::NoUser(name.to_owned()).into();
         self.user_exists(name).await?.then_some(()).ok_or_else(unknown)
     }
 
@@ -375,7 +421,7 @@ impl Auth {
         read: impl Fn(&Row) -> Result<T, DatabaseError>,
     ) -> Result<Page<T>, ManageError> {
         if page <= 0 || size <= 0 {
-            return Err(ManageError::Illegal("pageNo and pageSize must be greater than zero".to_owned()));
+            return Err(Refusal::Unfit("pageNo and pageSize must be greater than zero".to_owned()).into());
         }
         let named = [("username", filter.user), ("role", filter.role)].into_iter().filter(|(_, text)| !text.is_empty());
         let operator = if filter.is_blur { "LIKE" } else { "=" };

@@ -46,6 +46,8 @@ impl Kind {
 pub(crate) const CONSOLE: &str = "console/";
 /// Data of all namespaces. In official nodes this resource guards SQL on the embedded database.
 pub const ADMIN: &str = "nacos/admin";
+/// The switches of naming.
+pub const SWITCHES: &str = "naming/switches";
 /// Changing a password. Every user may do it; the endpoint checks whose password it is.
 pub const PASSWORD: &str = "console/user/password";
 

@@ -55,7 +55,7 @@ async fn a_user_has_the_rights_of_its_roles_and_none_after_it_was_removed() {
     for is_cached in [true, false] {
         let (_home, auth) = auth(|settings| settings.auth.is_cached = is_cached).await;
         auth.create_user("u", "p", ASKER).await.unwrap();
-        let missing = ManageError::Illegal("role r not found!".to_owned());
+        let missing = ManageError::Illegal(crate::manage::Refusal::NoRole("r".to_owned()));
         assert_eq!(auth.add_permission("r", "dev:*:*", "r").await.unwrap_err(), missing);
         auth.add_role("r", "u").await.unwrap();
         auth.add_role("r", "u").await.unwrap();

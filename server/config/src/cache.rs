@@ -123,6 +123,14 @@ impl Cache {
         self.state.read().items.keys().cloned().collect()
     }
 
+    /// The namespaces that have configurations.
+    pub fn tenants(&self) -> Vec<String> {
+        let state = self.state.read();
+        let mut seen = std::collections::HashSet::new();
+        let examples = state.items.keys().filter(|key| seen.insert(key.escaped_tenant()));
+        examples.map(ConfigKey::parts).map(|[.., tenant]| tenant).collect()
+    }
+
     /// Whether it has the published content of every configuration.
     pub fn has_all_contents(&self) -> bool {
         self.state.read().items.values().filter_map(|item| item.formal.as_ref()).all(|it| it.content.is_some())

@@ -38,6 +38,11 @@ impl ConfigKey {
         [(); 3].map(|()| parts.next().unwrap_or_default())
     }
 
+    /// The namespace as the whole text has it. It needs no allocation.
+    pub(crate) fn escaped_tenant(&self) -> &str {
+        self.0.split('+').nth(2).unwrap_or_default()
+    }
+
     /// The name that permissions must cover. Without a data id, that of all configurations of the namespace.
     pub fn resource(&self) -> String {
         let [data_id, group, tenant] = self.parts();

@@ -128,7 +128,10 @@ pub fn check(rule: &LabelRule) -> Result<(), ConfigError> {
 }
 
 /// Validates the name of a release.
-pub(crate) fn check_name(name: &str) -> Result<(), ConfigError> {
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check_name(name: &str) -> Result<(), ConfigError> {
     let why = match name {
         _ if name.is_empty() || !validate::is_name(name) || validate::is_longer(name, NAME_MAX) => {
             format!("the name of a gray release has 1 to {NAME_MAX} letters, digits and the signs _-.:")
@@ -160,7 +163,10 @@ impl Item {
 
 impl Configs {
     /// Checks that this cluster can hold and serve releases by labels.
-    pub(crate) fn check_labels(&self) -> Result<(), ConfigError> {
+    ///
+    /// # Errors
+    /// What cannot.
+    pub fn check_labels(&self) -> Result<(), ConfigError> {
         self.store.check_labels()?;
         let is_unable = |member: &Member| member.has_reported() && !member.is_supported_tandem();
         match self.members.peers().into_iter().find(is_unable) {

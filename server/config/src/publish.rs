@@ -124,7 +124,11 @@ impl Configs {
         self.publish_to(Some(Special::Labels(rule)), checked, publication, source).await
     }
 
-    fn check_publication(&self, publication: &Publication) -> Result<(), ConfigError> {
+    /// Checks all that a publication must satisfy at this node, and writes nothing.
+    ///
+    /// # Errors
+    /// The official message.
+    pub fn check_publication(&self, publication: &Publication) -> Result<(), ConfigError> {
         let Publication { data_id, group, tenant, formal, .. } = publication;
         // Reads and removals are not checked, so that what is stored under such a name stays within reach.
         for (parameter, name) in

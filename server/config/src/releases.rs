@@ -125,6 +125,12 @@ impl Item {
         tag.map(|(tag, _)| Kind::Tag(tag.clone())).or(rule.map(|(rule, _)| Kind::Labels(rule.clone())))
     }
 
+    /// The release that a listener at this address and with these labels should have.
+    pub fn kind_for(&self, address: &str, labels: &Labels) -> Option<Kind> {
+        let (kind, release) = self.version_for(Reader { address, tag: "", preferred_tag: "" }, labels)?;
+        Some(self.gray_kind_of(release).unwrap_or(kind))
+    }
+
     pub(super) fn beta_for(&self, address: &str) -> Option<&Release> {
         let (release, addresses) = self.beta.as_ref()?;
         addresses.iter().any(|known| known == address).then_some(release)

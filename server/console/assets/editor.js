@@ -128,7 +128,8 @@ function jump(area, number) {
 const area = document.querySelector("textarea");
 if (area?.form) {
   const { form } = area;
-  let isUnsaved = "unsaved" in form.dataset;
+  let isUnsaved = "unsaved" in form.dataset || !document.getElementById("restored")?.hidden;
+  document.getElementById("discard")?.addEventListener("click", () => (isUnsaved = false));
   form.addEventListener("input", () => (isUnsaved = true));
   form.addEventListener("submit", () => (isUnsaved = false));
   addEventListener("beforeunload", (event) => isUnsaved && event.preventDefault());

@@ -6,16 +6,17 @@ use futures::future::BoxFuture;
 use tandem_ai::NameIndex;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
+use tandem_common::telemetry::alarm::Alarm;
 use tandem_config::Configs;
 use tandem_config::key::ConfigKey;
 use tandem_config::labels::Listener;
+use tandem_config::store::write::Formal;
 use tandem_database::Database;
-use tandem_naming::model::{InstanceKey, ServiceId};
+use tandem_naming::model::ServiceId;
 use tandem_naming::read::Reader;
-use tandem_naming::registry::Registry;
 use tandem_naming_service::NamingService;
 
-use crate::exchange::Failure;
+use crate::failure::Failure;
 use crate::trends::Trends;
 
 /// The result of an operation that may involve other members.
@@ -32,15 +33,8 @@ pub struct Client {
     pub app: String,
 }
 
-/// The new state of an instance.
-#[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "the fields of an instance")]
-pub struct InstanceChange {
-    pub service: ServiceId,
-    pub key: InstanceKey,
-    pub weight: f64,
-    pub enabled: bool,
-}
+/// Says why a configuration of an archive cannot be written.
+pub type Check<'a> = &'a (dyn Fn(&ConfigKey, &Formal) -> Result<(), String> + Sync);
 
 /// The node, for one request. A service that is not available is an error that says why.
 pub trait Host: Sync {
@@ -50,50 +44,36 @@ pub trait Host: Sync {
     fn auth(&self) -> Result<&Arc<Auth>, Failure>;
     /// The database with the namespaces.
     fn database(&self) -> Result<&Arc<Database>, Failure>;
-    /// Where [`Self::naming`] reads.
-    fn registry(&self) -> &Registry;
+    /// Takes writes to services and instances.
+    fn naming_service(&self) -> &NamingService;
     /// Services and instances.
     fn naming(&self) -> Reader<'_> {
-        Reader::new(self.registry())
-    }
-    /// Takes writes to services and instances.
-    fn naming_service(&self) -> Result<&NamingService, Failure> {
-        Err(Failure::new(501, "this node takes no writes to services"))
+        self.naming_service().read()
     }
     /// The index of MCP servers and agents.
-    fn ai_names(&self) -> Result<&NameIndex, Failure> {
-        Err(Failure::new(501, "this node has no registries of MCP servers and agents"))
-    }
+    fn ai_names(&self) -> Result<&NameIndex, Failure>;
     /// The members of the cluster.
     fn members(&self) -> &Members;
     /// The figures of the last minutes.
     fn trends(&self) -> &Trends;
     /// Whether this node is the Raft leader.
     fn is_leader(&self) -> bool;
-    /// Why this node does not serve clients as it should.
-    fn trouble(&self) -> Option<String>;
+    /// The alarms of this node, each with its cause.
+    fn alarms(&self) -> Vec<(Alarm, String)>;
+    /// The status of this node, unless it is ready.
+    fn unready_status(&self) -> Option<&'static str>;
     /// The names in `tandem.auth.allow`.
-    fn allowances(&self) -> Vec<&'static str> {
-        Vec::new()
-    }
+    fn allowances(&self) -> Vec<&'static str>;
     /// The gRPC clients of this node.
     fn clients(&self) -> Vec<Client>;
-    /// Address and MD5 of the listeners of a configuration at all members.
-    fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<(String, String)>>;
-    /// The same with their labels.
-    fn labelled_listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
-        Box::pin(async { Ok(self.listeners(key).await?.into_iter().map(Listener::from).collect()) })
-    }
+    /// The listeners of a configuration at all members.
+    fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>>;
     /// The configurations that the clients at an address listen to at all members, each with their MD5.
-    fn listened_by<'a>(&'a self, address: &'a str) -> Pending<'a, Vec<(ConfigKey, String)>> {
-        Box::pin(async move { Err(Failure::new(501, format!("this node does not tell what {address} listens to"))) })
-    }
+    fn listened_by<'a>(&'a self, address: &'a str) -> Pending<'a, Vec<(ConfigKey, String)>>;
     /// The subscribers of a service at all members.
     fn subscribers<'a>(&'a self, id: &'a ServiceId) -> BoxFuture<'a, Vec<Client>>;
-    /// Changes an instance at the owner of its service.
-    fn change_instance<'a>(&'a self, user: Option<&'a User>, change: InstanceChange) -> Pending<'a, ()>;
     /// Imports the uploaded archive into the namespace in the parameter `ns`. Returns the `data` of the API's response.
-    fn import<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, serde_json::Value>;
+    fn import<'a>(&'a self, user: Option<&'a User>, check: Check<'a>) -> Pending<'a, serde_json::Value>;
     /// Responds with the archive of the configurations with these ids, or without ids of the whole namespace.
     fn send_export<'a>(&'a self, user: Option<&'a User>, namespace: &'a str, ids: &'a [i64]) -> Pending<'a, ()>;
     /// Responds with a backup.

@@ -3,18 +3,24 @@
 //!
 //! # Layout
 //! - [`host`]: what the console needs from the node
-//! - [`exchange`]: requests, responses and failures
+//! - [`exchange`]: requests and responses; [`failure`], `alarms`: what went wrong, in both languages
 //! - `serve`: the stages of a request; `visit`: its user, permissions and parameters
+//! - `basis`: what a form was based on; `once`: repeated submissions; `cookies`: the login and the preferences
 //! - `pages`: what each page shows and does; the HTML is in `templates/`, which `render` fills
 //! - `assets`: the style sheet and the scripts
 //! - `diff`, `line_ends`, `syntax`: what the editor does with contents
 //! - [`trends`]: the figures of the last minutes
 
+mod alarms;
 mod assets;
+mod basis;
+mod cookies;
 mod diff;
 pub mod exchange;
+pub mod failure;
 pub mod host;
 mod line_ends;
+mod once;
 mod pages;
 mod render;
 mod serve;
@@ -22,5 +28,5 @@ mod syntax;
 pub mod trends;
 mod visit;
 
-pub use pages::{EDITOR, HOME, IMPORT, routes};
+pub use pages::{HOME, routes, takes_contents};
 pub use serve::{is_cross_origin, serve};

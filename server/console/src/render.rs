@@ -6,7 +6,7 @@
 use std::sync::OnceLock;
 
 use minijinja::syntax::SyntaxConfig;
-use minijinja::value::{ValueKind, merge_maps};
+use minijinja::value::merge_maps;
 use minijinja::{AutoEscape, Environment, Error, Value};
 use tandem_common::clock::format_utc;
 
@@ -19,7 +19,7 @@ macro_rules! templates {
 const TEMPLATES: &[(&str, &str)] = templates!(
     "frame" "parts" "error" "confirm" "login" "password" "configs" "config" "edit" "history" "listeners" "transfer"
     "services" "service" "settings" "instance" "subscribers" "namespaces" "users" "roles" "permissions" "cluster" "clients"
-    "deleted" "listening" "compare" "mcp-servers" "mcp-server" "agents" "agent"
+    "deleted" "listening" "compare" "mcp-servers" "mcp-server" "mcp-edit" "agents" "agent" "agent-edit" "alarms"
 );
 
 fn environment(is_chinese: bool) -> Result<Environment<'static>, Error> {
@@ -29,7 +29,7 @@ fn environment(is_chinese: bool) -> Result<Environment<'static>, Error> {
     environment.add_function("t", move |english: Value, chinese: Value| if is_chinese { chinese } else { english });
     environment.add_filter("q", |text: Value| encode(text.as_str().unwrap_or_default()));
     environment.add_filter("utc", |ms: Value| utc(ms.as_i64().unwrap_or_default()));
-    environment.add_filter("properties", properties);
+    environment.add_filter("json", |value: Value| serde_json::to_string_pretty(&value).unwrap_or_default());
     TEMPLATES.iter().try_for_each(|(name, source)| environment.add_template(name, source))?;
     Ok(environment)
 }
@@ -40,12 +40,6 @@ pub(crate) fn page(template: &str, is_chinese: bool, frame: Value, page: Value) 
     let environment = BY_LANGUAGE[usize::from(is_chinese)].get_or_init(|| environment(is_chinese));
     let environment = environment.as_ref().map_err(|error| Error::new(error.kind(), error.to_string()))?;
     environment.get_template(template)?.render(merge_maps([frame, page]))
-}
-
-/// The names of the properties in a JSON schema, which may have any form.
-fn properties(schema: Value) -> Value {
-    let properties = schema.get_attr("properties").ok().filter(|it| it.kind() == ValueKind::Map);
-    properties.and_then(|it| it.try_iter().ok()).into_iter().flatten().collect()
 }
 
 /// A time in ms since the epoch, as the element `time` takes it.
@@ -66,6 +60,18 @@ mod tests {
     fn templates_parse_and_never_turn_escaping_off() {
         environment(false).unwrap();
         assert!(TEMPLATES.iter().all(|(_, source)| !source.contains("autoescape")));
+    }
+
+    #[test]
+    fn every_text_of_a_template_has_a_chinese_one() {
+        let call = regex::Regex::new(r#"\bt\("([^"]*)"(?:, "([^"]*)")?"#).unwrap();
+        let calls: Vec<_> = TEMPLATES.iter().flat_map(|(_, source)| call.captures_iter(source)).collect();
+        let is_name = |text: &str| ["en", "zh", "zh-CN", "中文", "Agents", ". "].contains(&text);
+        let lacks_chinese = |found: &&regex::Captures<'_>| {
+            !is_name(&found[1]) && found.get(2).is_none_or(|chinese| !crate::failure::is_chinese(chinese.as_str()))
+        };
+        assert!(calls.len() > 300);
+        assert_eq!(calls.iter().filter(lacks_chinese).map(|found| &found[0]).collect::<Vec<_>>(), [""; 0]);
     }
 
     #[test]

@@ -2,17 +2,19 @@
 //! 1. requests that a page of another origin sends are rejected
 //! 2. the user is known by the session cookie, which holds a token of the API. The API itself ignores that cookie
 //! 3. without a required login, the login form is shown. It repeats the request, so an expired session loses no input
-//! 4. the page is shown, or its action runs. A rejected action shows the page again, with the input and the reason
+//!    but passwords and files, for which the page asks again
+//! 4. the page is shown, or its action runs once. A rejected action shows the page again, with the input and the reason
 
 use futures::future::BoxFuture;
 use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action};
 
-use crate::exchange::{Failure, Request, Response};
+use crate::exchange::{Request, Response};
+use crate::failure::Failure;
 use crate::host::Host;
 use crate::pages::{self, Reply, namespaces, session};
-use crate::visit::{Visit, encode};
-use crate::{HOME, assets, render};
+use crate::visit::{self, Visit, encode};
+use crate::{HOME, alarms, assets, cookies, once, render};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'self'; frame-ancestors 'none'";
@@ -53,7 +55,7 @@ pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, 
         let (reply, failure) = respond(&mut visit, &mut headers).await;
         for (name, values) in PREFERENCES {
             let chosen = visit.given(name).filter(|value| values.contains(value));
-            headers.extend(chosen.map(|value| cookie(request, &format!("tandem_{name}"), value, YEAR_S)));
+            headers.extend(chosen.map(|value| cookies::set(request, &format!("tandem_{name}"), value, YEAR_S)));
         }
         let (status, body) = match reply {
             Reply::Download => return None,
@@ -61,13 +63,21 @@ pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, 
                 headers.push(("location", format!("{}{HOME}{url}", request.context_path)));
                 (303, String::new())
             }
-            Reply::Page(template, page) => {
+            Reply::Page(template, page) | Reply::Report(template, page) => {
                 let status = failure.as_ref().map_or(200, |failure| failure.status);
                 match render::page(template, visit.is_chinese, frame(&visit, template, failure).await, page) {
                     Ok(body) => (status, body),
                     Err(error) => {
                         tracing::error!(template, %error, "a page of the console does not render");
-                        (500, "This page does not render. The log of the node says why.".to_owned())
+                        (
+                            500,
+                            visit
+                                .say(
+                                    "This page does not render. The log of the node says why.",
+                                    "页面无法渲染，原因见节点日志。",
+                                )
+                                .to_owned(),
+                        )
                     }
                 }
             }
@@ -89,45 +99,45 @@ pub fn is_cross_origin<'a>(is_more_than_link: bool, header: &dyn Fn(&str) -> &'a
 }
 
 fn preference<'a>(visit: &Visit<'a>, (name, values): (&str, &[&str])) -> Option<&'a str> {
-    [visit.given(name), visit.cookie(&format!("tandem_{name}"))].into_iter().flatten().find(|it| values.contains(it))
-}
-
-fn cookie(request: &Request<'_>, name: &str, value: &str, seconds: i64) -> (&'static str, String) {
-    let is_secure = request.is_https || (request.header)("origin").starts_with("https:");
-    let (path, secure) = (request.context_path, if is_secure { "; Secure" } else { "" });
-    ("set-cookie", format!("{name}={value}; Path={path}/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"))
+    let stored = cookies::values(visit.request, &format!("tandem_{name}"));
+    visit.given(name).into_iter().chain(stored).find(|it| values.contains(it))
 }
 
 async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)>) -> (Reply, Option<Failure>) {
     let request = visit.request;
+    // First, so that the browser forgets its login even while the database does not respond.
+    if request.is_post && request.path == pages::LOGIN && visit.raw("do") == "logout" {
+        session::log_out(visit).await;
+        headers.push(cookies::set(request, cookies::SESSION, "", 0));
+        return (Reply::Go(String::new()), None);
+    }
     match session::identify(visit).await {
         Ok(None) => {}
         Ok(Some((token, seconds))) => {
-            headers.push(cookie(request, session::COOKIE, &token, seconds));
+            headers.push(cookies::set(request, cookies::SESSION, &token, seconds));
             if visit.given("do").is_none() {
-                return (Reply::Go(visit.url_without(&[]).trim_end_matches(['?', '&']).to_owned()), None);
+                return (Reply::Go(visit.view().trim_end_matches(['?', '&']).to_owned()), None);
             }
         }
         Err(failure) => return (session::form(visit).await, Some(failure)),
     }
-    if request.is_post && request.path == pages::LOGIN && visit.raw("do") == "logout" {
-        if let (Some(user), Ok(auth)) = (&visit.user, visit.host.auth()) {
-            auth.log_out(user).await;
-        }
-        headers.push(cookie(request, session::COOKIE, "", 0));
-        return (Reply::Go(String::new()), None);
-    }
     if visit.user.is_none() && (request.needs_login || request.path == pages::LOGIN) {
         let is_entrance = !request.is_post && [HOME, pages::LOGIN].contains(&request.path);
-        let failure = Failure::new(403, visit.say("Log in to continue.", "请登录后继续。"));
+        let failure = Failure::new(403, "Log in to continue.", "请登录后继续。");
         return (session::form(visit).await, (!is_entrance).then_some(failure));
     }
     let mut failure = None;
-    if request.is_post {
-        match pages::act(visit).await {
+    if request.is_post && visit.given(visit::INCOMPLETE).is_some() {
+        failure = Some(Failure::invalid(
+            "Nothing was saved yet. The login cannot keep a password or a file: enter it again.",
+            "尚未保存。登录过程无法保留密码或文件，请重新输入或选择。",
+        ));
+    } else if request.is_post {
+        match once::act(visit).await {
             Ok(reply) => {
                 let renewed = session::after_own_password(visit).await;
-                headers.extend(renewed.map(|(token, seconds)| cookie(request, session::COOKIE, &token, seconds)));
+                headers
+                    .extend(renewed.map(|(token, seconds)| cookies::set(request, cookies::SESSION, &token, seconds)));
                 return (reply, None);
             }
             Err(rejected) => failure = Some(rejected),
@@ -145,28 +155,35 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
     let request = visit.request;
     let is_inside = visit.user.is_some() || !request.needs_login;
     let typed = request.params.iter().filter(|(name, _)| !name.contains("password"));
-    let namespaces = if is_inside { namespaces::choices(visit).await } else { Value::UNDEFINED };
+    let namespaces =
+        if is_inside && template != "alarms" { namespaces::choices(visit).await } else { Value::UNDEFINED };
+    // Alarms name paths, members and configurations of any namespace.
+    let sees_cluster = is_inside && visit.may(resource::ADMIN, Action::Read);
+    // Back and reload must not repeat an action, its notice, or a choice of theme or language.
+    let is_passing = request.is_post || ["done", "lang", "theme"].iter().any(|name| visit.given(name).is_some());
     context! {
-        template, is_inside, namespaces,
+        template, is_inside, namespaces, sees_cluster, is_passing,
         base => [request.context_path, HOME].concat(),
         assets => assets::version(),
         theme => preference(visit, PREFERENCES[1]).unwrap_or("auto"),
         here => visit.url_without(&[]),
+        view => visit.view(),
+        once => once::parameter(),
         ns => visit.namespace(),
         in_ns => format!("ns={}", encode(visit.namespace())),
         form => typed.map(|(name, value)| (*name, Value::from(render::shortened(value, FIELD_CHARS_MAX)))).collect::<std::collections::BTreeMap<_, _>>(),
         is_post => request.is_post,
-        error => failure.map(|failure| failure.message),
+        is_chinese => visit.is_chinese,
+        error => failure.as_ref().map(|failure| failure.shown(visit.is_chinese)),
+        conflict => failure.and_then(|failure| failure.conflict),
         user => visit.user.as_ref().map(|user| user.name.as_str()),
         has_default_password => visit.user.as_ref().is_some_and(|user| user.has_default_password()),
         is_open => !request.needs_login,
         is_open_to_clients => !request.clients_need_login,
         has_ai => visit.host.ai_names().is_ok(),
         is_admin => visit.is_admin(),
-        sees_cluster => visit.may(resource::ADMIN, Action::Read),
-        allowances => Some(visit.host.allowances().join(",")).filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
-        // Alarms name paths, members and configurations of any namespace.
-        trouble => visit.host.trouble().filter(|_| is_inside && visit.may(resource::ADMIN, Action::Read)),
+        allowances => sees_cluster.then(|| visit.host.allowances().join(",")),
+        alarms => sees_cluster.then(|| alarms::banners(visit)),
     }
 }
 

@@ -1,7 +1,6 @@
 //! Syntax checks for the types of configurations. No check resolves references or reads anything but the text.
 
 use serde::de::IgnoredAny;
-use tandem_common::yaml;
 use tandem_text::{SyntaxError, properties};
 use xmlparser::{ElementEnd, Token, Tokenizer};
 
@@ -22,7 +21,9 @@ pub(crate) fn check(file_type: &str, content: &str) -> Option<Result<(), Mistake
     let of_settings = |error: SyntaxError| Mistake { line: error.line, what: error.what };
     Some(match file_type {
         _ if text.len() > BYTES_MAX => return None,
-        "yaml" => yaml::flatten(text, &mut |_| Ok(())).map_err(of_settings),
+        "yaml" => saphyr_parser::Parser::new_from_str(text)
+            .try_for_each(|event| event.map(drop))
+            .map_err(|error| Mistake { line: error.marker().line(), what: error.info().to_owned() }),
         "properties" => properties::parse(text).map(drop).map_err(of_settings),
         "json" => serde_json::from_str::<IgnoredAny>(text)
             .map(drop)
@@ -81,6 +82,11 @@ mod tests {
         for (file_type, good, bad) in [
             ("yaml", "a: ${x:1}\n---\nb: [1]\n", "a: 1\nb: c: d\n"),
             ("yaml", "- a\n- b: 1\n", "- a\n- b: c: d\n"),
+            (
+                "yaml",
+                "a: &a {x: 1}\nb: &b {y: 1}\nc:\n  z: 1\n  <<: *a\nd: {<<: [*a, *b]}\n? [k]\n: v\n",
+                "a: 1\nb: *c\n",
+            ),
             ("json", "\u{feff}{\"a\": [1]}", "{\n\"a\": }"),
             ("toml", "[a]\nb = 1\n", "a = 1\na = 2\n"),
             ("xml", "<?xml version=\"1.0\"?><a b=\"&lt;\"><c/>&#65;</a>", "<a>\n</b>"),

@@ -1,5 +1,7 @@
 //! One request as pages see it: its user, permissions, language and parameters.
 
+use std::collections::BTreeSet;
+
 use minijinja::{Value, context};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tandem_auth::User;
@@ -9,7 +11,8 @@ use tandem_common::clock::now_ms;
 use tandem_config::permitted::Permitted;
 use tandem_config::store::write::Source;
 
-use crate::exchange::{Failure, Request};
+use crate::exchange::Request;
+use crate::failure::Failure;
 use crate::host::Host;
 
 /// Rows on a page of a list.
@@ -21,7 +24,7 @@ const SEARCH_CHARS_MAX: usize = 256;
 /// Maximum bytes of a request that a form repeats. Anybody can make the login form do that.
 const REPEATED_BYTES_MAX: usize = 1024 * 1024;
 /// The parameters that select a view. Forms are sent to URLs with these alone, so a link cannot plant an action in them.
-const OF_VIEWS: [&str; 22] = [
+const OF_VIEWS: [&str; 24] = [
     "ns",
     "q",
     "g",
@@ -44,7 +47,13 @@ const OF_VIEWS: [&str; 22] = [
     "with",
     "withGroup",
     "withDataId",
+    "of",
+    "create",
 ];
+/// The beginning of the parameter that ticks a row.
+const PICK: &str = "pick.";
+/// Marks a repeated request that has lost a password or a file.
+pub(crate) const INCOMPLETE: &str = "incomplete";
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 pub(crate) struct Visit<'a> {
@@ -80,9 +89,9 @@ impl<'a> Visit<'a> {
         let (text, [english, chinese]) = (self.text(name), label);
         match (least..=most).contains(&text.chars().count()) {
             true => Ok(text),
-            false => Err(self.invalid(
-                &format!("{english} must have {least} to {most} characters."),
-                &format!("{chinese}的长度必须为 {least} 到 {most} 个字符。"),
+            false => Err(Failure::invalid(
+                format!("{english} must have {least} to {most} characters."),
+                format!("{chinese}的长度必须为 {least} 到 {most} 个字符。"),
             )),
         }
     }
@@ -91,9 +100,9 @@ impl<'a> Visit<'a> {
         self.field(name, ["The search text", "搜索内容"], 0, SEARCH_CHARS_MAX)
     }
 
-    pub(crate) fn cookie(&self, name: &str) -> Option<&'a str> {
-        let mut cookies = (self.request.header)("cookie").split(';');
-        cookies.find_map(|cookie| cookie.trim().strip_prefix(name)?.strip_prefix('='))
+    /// The ticked rows of a page.
+    pub(crate) fn picks(&self) -> BTreeSet<&'a str> {
+        self.request.params.iter().filter_map(|(name, _)| name.strip_prefix(PICK)).take(ROWS).collect()
     }
 
     /// The chosen namespace; empty for the default one.
@@ -105,18 +114,6 @@ impl<'a> Visit<'a> {
         if self.is_chinese { chinese } else { english }
     }
 
-    pub(crate) fn invalid(&self, english: &str, chinese: &str) -> Failure {
-        Failure::new(400, self.say(english, chinese))
-    }
-
-    pub(crate) fn absent(&self, english: &str, chinese: &str) -> Failure {
-        Failure::new(404, self.say(english, chinese))
-    }
-
-    pub(crate) fn unknown_action(&self) -> Failure {
-        self.invalid("This page has no such action.", "此页面没有该操作。")
-    }
-
     /// The user whose permissions count.
     pub(crate) fn checked_user(&self) -> Option<&User> {
         self.user.as_ref().filter(|_| self.request.needs_login)
@@ -126,17 +123,19 @@ impl<'a> Visit<'a> {
         !self.request.needs_login || self.user.as_ref().is_some_and(|user| user.may(resource, action))
     }
 
-    /// Whether the user has this permission for some configurations of a namespace.
-    pub(crate) fn may_some_configs(&self, namespace: &str, action: Action) -> bool {
-        !self.request.needs_login
-            || self.user.as_ref().is_some_and(|it| it.may_some(Kind::Config, Some(namespace), action))
+    /// Whether the user has this permission for some things of a kind in a namespace.
+    pub(crate) fn may_some(&self, kind: Kind, namespace: &str, action: Action) -> bool {
+        !self.request.needs_login || self.user.as_ref().is_some_and(|it| it.may_some(kind, Some(namespace), action))
     }
 
-    pub(crate) fn need_some_configs(&self, namespace: &str, action: Action) -> Result<(), Failure> {
-        match self.may_some_configs(namespace, action) {
-            true => Ok(()),
-            false => self.need(&resource::of_config(namespace, "", ""), action),
-        }
+    pub(crate) fn need_some(&self, kind: Kind, namespace: &str, action: Action) -> Result<(), Failure> {
+        let all_of_kind = match kind {
+            _ if self.may_some(kind, namespace, action) => return Ok(()),
+            Kind::Config => resource::of_config(namespace, "", ""),
+            Kind::Service => resource::of_service(namespace, "", ""),
+            Kind::Ai => resource::of_ai(namespace, ""),
+        };
+        self.need(&all_of_kind, action)
     }
 
     /// The configuration service for the user.
@@ -145,15 +144,15 @@ impl<'a> Visit<'a> {
     }
 
     pub(crate) fn need(&self, resource: &str, action: Action) -> Result<(), Failure> {
-        let what = match action {
-            Action::Read => self.say("You have no permission to read ", "没有读取权限："),
-            Action::Write => self.say("You have no permission to change ", "没有修改权限："),
-        };
         if self.may(resource, action) {
             return Ok(());
         }
         tandem_auth::not_allowed(resource, action);
-        Err(Failure::new(403, [what, resource].concat()))
+        let failure = match action {
+            Action::Read => Failure::new(403, "You have no permission to read this.", "没有读取权限。"),
+            Action::Write => Failure::new(403, "You have no permission to change this.", "没有修改权限。"),
+        };
+        Err(failure.about(resource))
     }
 
     pub(crate) fn sees(&self, namespace: &str) -> bool {
@@ -162,8 +161,10 @@ impl<'a> Visit<'a> {
 
     /// Checks that some permission concerns the chosen namespace. Lists then show only permitted entries.
     pub(crate) fn need_namespace(&self) -> Result<&'a str, Failure> {
-        let denied = self.say("You have no permission in this namespace.", "没有此命名空间的权限。");
-        if self.sees(self.namespace()) { Ok(self.namespace()) } else { Err(Failure::new(403, denied)) }
+        match self.sees(self.namespace()) {
+            true => Ok(self.namespace()),
+            false => Err(Failure::new(403, "You have no permission in this namespace.", "没有此命名空间的权限。")),
+        }
     }
 
     /// Whether the caller may manage users and take backups. As in the API, an open node allows that to the addresses of
@@ -178,8 +179,9 @@ impl<'a> Visit<'a> {
 
     pub(crate) fn need_admin(&self) -> Result<(), Failure> {
         let denied = match self.request.needs_login {
-            true => self.say("Only administrators may do this.", "只有管理员可以执行此操作。"),
-            false => self.say(
+            true => Failure::new(403, "Only administrators may do this.", "只有管理员可以执行此操作。"),
+            false => Failure::new(
+                403,
                 "Log in as an administrator whose password was changed (tandem.auth.password), or use the host of a member.",
                 "请以已修改密码的管理员身份登录（tandem.auth.password），或在集群成员所在主机上访问。",
             ),
@@ -188,7 +190,7 @@ impl<'a> Visit<'a> {
             return Ok(());
         }
         tandem_auth::not_allowed(self.request.path, if self.request.is_post { Action::Write } else { Action::Read });
-        Err(Failure::new(403, denied))
+        Err(denied)
     }
 
     pub(crate) fn asker(&self) -> Asker {
@@ -226,12 +228,29 @@ impl<'a> Visit<'a> {
         self.request.query.split('&').filter(is_kept).fold(format!("{page}?"), |url, pair| url + pair + "&")
     }
 
+    /// The same with the ticked rows. Forms do not use it, because they send their own ticks.
+    pub(crate) fn view(&self) -> String {
+        self.picks().into_iter().fold(self.url_without(&[]), |url, pick| format!("{url}{PICK}{}=on&", encode(pick)))
+    }
+
+    /// Whether the action has a password or a file, which no form can repeat.
+    pub(crate) fn has_secret(&self) -> bool {
+        let is_password = |(name, value): &(&str, &str)| name.starts_with("password") && !value.is_empty();
+        self.request.params.iter().any(is_password) || (self.request.header)("content-type").starts_with("multipart/")
+    }
+
     /// The parameters that a form must send again to repeat this request. Passwords are never written into a page.
-    pub(crate) fn to_repeat(&self) -> Value {
-        let is_kept = |name: &str| !name.contains("password") && !name.starts_with("login_") && name != "file";
-        let bytes: usize = self.request.params.iter().map(|(name, value)| name.len() + value.len()).sum();
-        let is_repeated = self.request.is_post && self.given("do").is_some() && bytes <= REPEATED_BYTES_MAX;
-        let kept = self.request.params.iter().filter(|(name, _)| is_repeated && is_kept(name));
-        kept.map(|(name, value)| context! { name => *name, value => *value }).collect()
+    pub(crate) fn to_repeat(&self, dropped: &[&str]) -> Value {
+        let params = &self.request.params;
+        let bytes: usize = params.iter().map(|(name, value)| name.len() + value.len()).sum();
+        if !self.request.is_post || self.given("do").is_none() || bytes > REPEATED_BYTES_MAX {
+            return Value::UNDEFINED;
+        }
+        let of_action =
+            params.iter().filter(|(name, _)| !name.starts_with("login_") && !["once", "file"].contains(name));
+        let kept = of_action.copied().filter(|(name, _)| !name.contains("password") && !dropped.contains(name));
+        kept.chain(self.has_secret().then_some((INCOMPLETE, "yes")))
+            .map(|(name, value)| context! { name, value })
+            .collect()
     }
 }

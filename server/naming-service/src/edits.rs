@@ -34,6 +34,17 @@ pub struct Edit {
     pub enabled: Option<bool>,
 }
 
+/// Why the metadata of an instance was not replaced.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum DescribeError {
+    /// The new metadata lacks this key.
+    #[error("the client has registered the key {0:?}: an operator can change it, but not remove it")]
+    RegisteredKey(String),
+    /// As for any edit.
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
+}
+
 impl Edit {
     fn apply(&self, instance: &mut Instance) {
         if let Some(metadata) = &self.metadata {
@@ -78,20 +89,23 @@ impl NamingService {
     /// that differ from the registration, so that its client can still change the others.
     ///
     /// # Errors
-    /// As [`Self::edit`], and if `metadata` lacks a key that such a client has registered.
-    pub async fn describe(&self, id: &ServiceId, key: &InstanceKey, mut metadata: Metadata) -> Result<(), Rejection> {
+    /// See [`DescribeError`].
+    pub async fn describe(
+        &self,
+        id: &ServiceId,
+        key: &InstanceKey,
+        mut metadata: Metadata,
+    ) -> Result<(), DescribeError> {
         self.check_metadata(Some(&metadata))?;
         let registered = self.parts.registry.get(id).and_then(|it| it.read().record(key)?.metadata.clone());
         if let Some(registered) = registered.filter(|_| self.is_layered(id, key)) {
             if let Some(name) = registered.keys().find(|name| !metadata.contains_key(*name)) {
-                return Err(Rejection::Instance(format!(
-                    "the client has registered the key {name:?}: an operator can change it, but not remove it"
-                )));
+                return Err(DescribeError::RegisteredKey(name.clone()));
             }
             let changed = metadata.iter().filter(|(name, value)| registered.get(*name) != Some(value));
             metadata = changed.map(|(name, value)| (name.clone(), value.clone())).collect();
         }
-        self.edit(id, key, Edit { metadata: Some(Some(metadata)), ..Edit::default() }).await
+        Ok(self.edit(id, key, Edit { metadata: Some(Some(metadata)), ..Edit::default() }).await?)
     }
 
     /// Changes only the fields that an edit names, at whichever member must do it.

@@ -6,7 +6,9 @@ use tandem_cluster::member::Member;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Field, Instance, InstanceKey, Metadata, OverrideRecord, ServiceId, ServiceState, validate};
+use tandem_naming::model::{
+    Field, Instance, InstanceKey, Metadata, Override, OverrideRecord, ServiceId, ServiceState, validate,
+};
 use tandem_naming::write::consistency::Overriding;
 use tandem_naming::write::metadata_batch::Action;
 
@@ -55,7 +57,8 @@ impl NamingService {
         self.change(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
     }
 
-    /// As [`Self::patch`], for a registered instance. Putting it online hands `enabled` back to its client.
+    /// As [`Self::patch`], for a registered instance. Putting it online, or back to the weight that it has
+    /// registered, hands that field back to its client.
     pub(crate) async fn patch_registered(
         &self,
         id: &ServiceId,
@@ -63,13 +66,28 @@ impl NamingService {
         patch: Patch,
     ) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
-        let (_, enabled) = self.registered_values(id, key).ok_or_else(|| NamingError::illegal("instance not found"))?;
-        let hands_back = enabled && patch.enabled == Some(true) && self.can_leave_to_client();
+        let registered = self.registered_values(id, key);
+        let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
+        let mut handed_back = Vec::new();
+        if self.can_leave_to_client() {
+            handed_back.extend((patch.weight == Some(weight)).then_some(Field::Weight));
+            handed_back.extend((enabled && patch.enabled == Some(true)).then_some(Field::Enabled));
+        }
         let change = |changes: &mut OverrideRecord| {
             patch.apply(changes);
-            changes.leave_to_client(if hands_back { &[Field::Enabled] } else { &[] });
+            changes.leave_to_client(&handed_back);
         };
         self.change(id, std::slice::from_ref(key), &change).await
+    }
+
+    /// Removes the layer at an address, so that the registration counts again.
+    ///
+    /// # Errors
+    /// When a member could not hold a layer, or the Raft group does not commit the removal.
+    pub async fn remove_override(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
+        let is_meant = |address: &InstanceKey, _: &Override| address == key;
+        let removal = self.writer()?.remove(id, &is_meant);
+        Ok(audit::change(audited::INSTANCE_UPDATE, audited::instance(id, key), removal).await?)
     }
 
     /// The weight and `enabled` that a client has registered.

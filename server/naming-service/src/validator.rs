@@ -106,6 +106,11 @@ impl NamingService {
             .map_err(Rejection::Parameter)
     }
 
+    /// The limit of [`Self::check_metadata`], in characters.
+    pub fn metadata_max(&self) -> Option<usize> {
+        self.compat.metadata_max()
+    }
+
     /// The service with these names. A blank namespace or group is the default one.
     ///
     /// # Errors

@@ -11,20 +11,20 @@ use tandem_ai::NameIndex;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_common::settings::auth::OperatorSide;
+use tandem_common::telemetry::alarm::Alarm;
 use tandem_common::{clock, java};
 use tandem_config::Configs;
 use tandem_config::archive::Layout;
 use tandem_config::key::ConfigKey;
 use tandem_config::labels::Listener;
 use tandem_config::store::search::Search;
-use tandem_console::exchange::{self, Failure};
-use tandem_console::host::{Client, Host, InstanceChange, Pending};
+use tandem_console::exchange;
+use tandem_console::failure::Failure;
+use tandem_console::host::{Check, Client, Host, Pending};
 use tandem_console::trends::{self, Sample, Trends};
 use tandem_database::Database;
 use tandem_naming::model::ServiceId;
-use tandem_naming::registry::Registry;
 use tandem_naming_service::NamingService;
-use tandem_naming_service::edits::Edit;
 
 use super::api::{config_listener, config_transfer};
 use super::operators::{backup, status_page};
@@ -43,7 +43,12 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// Lets the root of the node lead to the console. With a parameter of the status page, it stays that page.
 pub(super) fn enter(node: &Node, router: &Router, request: &mut Request) {
-    let is_root = matches!(request.path.as_str(), "/" | "/index.html" | "/console");
+    let is_root = match request.path.as_str() {
+        "/" | "/index.html" | "/console" => true,
+        // Users bring this address from the main port.
+        "/nacos" | "/nacos/" => router.is_of_console_port(),
+        _ => false,
+    };
     if is_root && node.settings.has_console && request.method != Method::POST && !status_page::is_asked(request) {
         tandem_console::HOME.clone_into(&mut request.path);
         request.raw_path = [router.context_path(node), tandem_console::HOME].concat();
@@ -86,10 +91,15 @@ fn serve<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         // It differs between the ports.
         let whole_path = firewall::path(&request.method, &request.raw_path).unwrap_or_default();
         let context_path = whole_path.strip_suffix(request.path.as_str()).unwrap_or(&node.settings.context_path);
+        let prefix = request.header("x-forwarded-prefix");
+        let context_path = public_path(context_path, prefix);
+        // The paths of two ports have only the root in common. Behind a proxy, other applications may be there.
+        let is_shared = prefix.is_empty() && matches!(node.settings.console_port, Ok(Some(_)));
         let asked = exchange::Request {
             is_post: request.method == Method::POST,
             path: &request.path,
-            context_path: &public_path(context_path, request.header("x-forwarded-prefix")),
+            context_path: &context_path,
+            cookie_path: if is_shared { "" } else { &context_path },
             query: request.raw_query.as_deref().unwrap_or_default(),
             params: request.params.iter().collect(),
             header: &|name| request.header(name),
@@ -137,7 +147,7 @@ impl Serving<'_> {
 
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
-        Failure::new(error.status, error.causes.join("; "))
+        Failure::of_api(error.status, error.causes.join("; "))
     }
 }
 
@@ -145,7 +155,11 @@ impl Host for Serving<'_> {
     fn configs(&self) -> Result<&Arc<Configs>, Failure> {
         match self.node.serves_configs() {
             true => Ok(self.node.configs()?),
-            false => Err(Failure::new(404, "this node serves no configurations: see nacos.functionMode and db.url")),
+            false => Err(Failure::new(
+                404,
+                "This node serves no configurations: see nacos.functionMode and db.url.",
+                "此节点不提供配置服务，请检查 nacos.functionMode 和 db.url。",
+            )),
         }
     }
 
@@ -157,16 +171,14 @@ impl Host for Serving<'_> {
         Ok(self.node.current_database()?)
     }
 
-    fn registry(&self) -> &Registry {
-        &self.node.registry
-    }
-
-    fn naming_service(&self) -> Result<&NamingService, Failure> {
-        Ok(&self.node.naming)
+    fn naming_service(&self) -> &NamingService {
+        &self.node.naming
     }
 
     fn ai_names(&self) -> Result<&NameIndex, Failure> {
-        self.node.ai_names().map_err(|why| Failure::new(404, why))
+        let absent =
+            |why| Failure::new(404, "This node has no AI registries.", "此节点未启用 AI 注册中心。").because(why);
+        self.node.ai_names().map_err(absent)
     }
 
     fn members(&self) -> &Members {
@@ -181,11 +193,12 @@ impl Host for Serving<'_> {
         self.node.raft().is_some_and(|raft| raft.is_leader())
     }
 
-    fn trouble(&self) -> Option<String> {
-        let alarms: Vec<_> = self.node.alarms().into_iter().map(|(_, why)| why).collect();
-        let of_status =
-            || (!self.node.is_ready()).then(|| format!("not ready, status {}", self.node.status.current().as_str()));
-        Some(alarms.join("; ")).filter(|alarms| !alarms.is_empty()).or_else(of_status)
+    fn alarms(&self) -> Vec<(Alarm, String)> {
+        self.node.alarms()
+    }
+
+    fn unready_status(&self) -> Option<&'static str> {
+        (!self.node.is_ready()).then(|| self.node.status.current().as_str())
     }
 
     fn allowances(&self) -> Vec<&'static str> {
@@ -197,11 +210,7 @@ impl Host for Serving<'_> {
         all.map(|it| Client { address: it.peer.to_string(), agent: it.version, app: it.app }).collect()
     }
 
-    fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<(String, String)>> {
-        Box::pin(async { Ok(config_listener::listeners_of(self.node, self.request, key).await?.into_iter().collect()) })
-    }
-
-    fn labelled_listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
+    fn listeners<'a>(&'a self, key: &'a ConfigKey) -> Pending<'a, Vec<Listener>> {
         Box::pin(async { Ok(config_listener::labelled_listeners(self.node, key).await?) })
     }
 
@@ -226,15 +235,9 @@ impl Host for Serving<'_> {
         })
     }
 
-    fn change_instance<'a>(&'a self, _: Option<&'a User>, change: InstanceChange) -> Pending<'a, ()> {
-        let InstanceChange { service, key, weight, enabled } = change;
-        let edit = Edit { weight: Some(weight), enabled: Some(enabled), ..Edit::default() };
-        Box::pin(async move { Ok(self.node.naming.edit(&service, &key, edit).await.map_err(ApiError::from)?) })
-    }
-
-    fn import<'a>(&'a self, user: Option<&'a User>) -> Pending<'a, serde_json::Value> {
+    fn import<'a>(&'a self, user: Option<&'a User>, check: Check<'a>) -> Pending<'a, serde_json::Value> {
         Box::pin(async move {
-            let mut imported = config_transfer::import_into(self.node, &self.by(user), "ns").await?;
+            let mut imported = config_transfer::import_checked(self.node, &self.by(user), "ns", check).await?;
             if let (Some(rejection), Some(data)) = (imported.rejection, imported.data.as_object_mut()) {
                 let (code, message) = rejection.in_v1();
                 data.extend([("code".to_owned(), code.into()), ("message".to_owned(), message.into())]);

@@ -357,7 +357,8 @@ fn redirect(node: &Node, router: &Router, parts: &Head) -> Response {
 pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
         || matches!(path, "/v3/console/cs/config" | later::CONSOLE_IMPORT)
-        || matches!(path, later::GRAY | tandem_console::EDITOR | tandem_console::IMPORT)
+        || path == later::GRAY
+        || tandem_console::takes_contents(path)
 }
 
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.

@@ -175,7 +175,7 @@ impl From<Denied> for ApiError {
 impl From<ManageError> for ApiError {
     fn from(error: ManageError) -> Self {
         match error {
-            ManageError::Illegal(message) => ApiError::illegal(message),
+            ManageError::Illegal(refusal) => ApiError::illegal(refusal.to_string()),
             ManageError::Failed(message) => ApiError::internal(message),
         }
     }

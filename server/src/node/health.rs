@@ -11,6 +11,10 @@ use parking_lot::Mutex;
 use tandem_cluster::member::{ALARMS, Member, MemberState};
 use tandem_cluster::members::Members;
 use tandem_cluster::reach::Reach;
+use tandem_common::telemetry::alarm::Alarm::{
+    self, Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, Locks, NoQuorum, OldRelease, OtherSettings,
+    OtherVersion, StaleRights, Storage, Unreadable,
+};
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics;
 use tandem_common::{certificates, clock};
@@ -31,81 +35,18 @@ pub(super) const REMINDER: Duration = Duration::from_secs(300);
 const LOW_SHARE: u64 = 5;
 const LOW_BYTES: u64 = 10 << 30;
 
-/// A fault of a node or its cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Alarm {
-    NoQuorum,
-    CutOff,
-    Isolated,
-    Storage,
-    Database,
-    DiskLow,
-    ForeignMember,
-    OtherVersion,
-    OtherSettings,
-    OldRelease,
-    Unreadable,
-    StaleRights,
-    Certificate,
-    Locks,
-}
-
-use Alarm::{
-    Certificate, CutOff, Database, DiskLow, ForeignMember, Isolated, Locks, NoQuorum, OldRelease, OtherSettings,
-    OtherVersion, StaleRights, Storage, Unreadable,
-};
-
-impl Alarm {
-    const ALL: [Alarm; 14] = [
-        NoQuorum,
-        CutOff,
-        Isolated,
-        Storage,
-        Database,
-        DiskLow,
-        ForeignMember,
-        OtherVersion,
-        OtherSettings,
-        OldRelease,
-        Unreadable,
-        StaleRights,
-        Certificate,
-        Locks,
-    ];
-
-    /// The name in metrics, log and reports.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            NoQuorum => "no_quorum",
-            CutOff => "cut_off",
-            Isolated => "isolated",
-            Storage => "storage",
-            Database => "database",
-            DiskLow => "disk_low",
-            ForeignMember => "foreign_member",
-            OtherVersion => "other_version",
-            OtherSettings => "other_settings",
-            OldRelease => "old_release",
-            Unreadable => "unreadable",
-            StaleRights => "stale_rights",
-            Certificate => "certificate",
-            Locks => "locks",
-        }
-    }
-
-    /// Whether the clients of a node with this alarm are better off at these other members.
-    fn is_own_fault(self, peers: &[Member], has_majority_elsewhere: bool) -> bool {
-        let is_spared = |peer: &&Member| {
-            let is_known = peer.is_tandem() || self == Storage;
-            peer.state == MemberState::Up && is_known && !peer.has_alarm(self.name())
-        };
-        match self {
-            CutOff => true,
-            Isolated => has_majority_elsewhere,
-            Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
-            NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings | OldRelease | Unreadable
-            | StaleRights | Certificate | Locks => false,
-        }
+/// Whether the clients of a node with this alarm are better off at these other members.
+fn is_own_fault(alarm: Alarm, peers: &[Member], has_majority_elsewhere: bool) -> bool {
+    let is_spared = |peer: &&Member| {
+        let is_known = peer.is_tandem() || alarm == Storage;
+        peer.state == MemberState::Up && is_known && !peer.has_alarm(alarm.name())
+    };
+    match alarm {
+        CutOff => true,
+        Isolated => has_majority_elsewhere,
+        Storage | Database => peers.iter().filter(is_spared).count() * 2 > peers.len() + 1,
+        NoQuorum | DiskLow | ForeignMember | OtherVersion | OtherSettings | OldRelease | Unreadable | StaleRights
+        | Certificate | Locks => false,
     }
 }
 
@@ -230,7 +171,7 @@ impl Node {
         }
         let found = self.find_alarms(&peers, settling, watch);
         let has_majority_elsewhere = self.health.has_majority_elsewhere.load(Ordering::Relaxed);
-        let own_fault = found.iter().find(|(alarm, _)| alarm.is_own_fault(&peers, has_majority_elsewhere));
+        let own_fault = found.iter().find(|(alarm, _)| is_own_fault(**alarm, &peers, has_majority_elsewhere));
         let has_lasted = watch.own_fault.has_lasted(own_fault.is_some(), settling);
         let shedding = own_fault.filter(|(alarm, _)| has_lasted || **alarm == CutOff).map(|(_, why)| why.clone());
         match (self.health.is_shedding.swap(shedding.is_some(), Ordering::Relaxed), &shedding) {

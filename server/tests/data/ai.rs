@@ -214,6 +214,16 @@ fn try_everything(user: &Api<'_>, namespace: &str, id: &str, name: &str, version
         said +=
             &user.browse(&format!("{} {}?{query}", route.method, route.path.replace("/v3/console", "/v3/admin")), "").1;
     }
+    let input =
+        encoded(&[("name", name), ("number", version), ("protocol", "stdio"), ("url", "u"), ("transport", "t")]);
+    for page in ["mcp-edit", "mcp-server", "agent-edit", "agent"] {
+        for action in
+            ["store&registration=URL", "make-latest", "switch-tool&tool=forecast", "delete-version", "delete-entry"]
+        {
+            said +=
+                &user.browse(&format!("POST /console/{page}?{query}"), &format!("do={action}&confirmed=yes&{input}")).1;
+        }
+    }
     said + &json!(release(&sdk, namespace, &entry)).to_string()
 }
 

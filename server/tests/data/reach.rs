@@ -32,14 +32,14 @@ static NOT_FOR_OWNERS: LazyLock<RegexSet> = LazyLock::new(|| {
         "^/(index.html)?$|^/v1/ns/health(/instance)?$|^/v1/ns/api/clientBeat$",
         "/(auth|core|actuator)(/|$)|/(ops|operator|distro|raft|communication|capacity|metrics)(/|$)",
         "/namespaces?(/|$)|/client(/list|/publish/list|/subscribe/list)?$",
-        "/console/(users|roles|permissions|cluster|clients?)$",
+        "/console/(users|roles|permissions|cluster|alarms|clients?)$",
     ])
     .unwrap()
 });
 
 const GRPC_READS: [&str; 5] = ["ConfigQuery", "ConfigBatchListen", "ServiceQuery", "ServiceList", "SubscribeService"];
 const GRPC_WRITES: [&str; 5] = ["ConfigPublish", "Instance", "BatchInstance", "PersistentInstance", "ConfigRemove"];
-const CONSOLE_ACTIONS: [&str; 23] = [
+const CONSOLE_ACTIONS: [&str; 26] = [
     "export",
     "review",
     "publish",
@@ -53,6 +53,9 @@ const CONSOLE_ACTIONS: [&str; 23] = [
     "online",
     "offline",
     "weight",
+    "healthy",
+    "unhealthy",
+    "hand-back",
     "create",
     "rename",
     "add-user",
@@ -74,7 +77,7 @@ impl Aim {
         let Aim([tenant, group, data_id], [namespace, group_name, name]) = self;
         let (service, id) = (format!("{group}@@{data_id}"), id.to_string());
         let (listened, key) = (format!("{data_id}\x02{group}\x02\x02{tenant}\x01"), format!("{tenant}##{service}"));
-        let pick = format!("{data_id}+{group}");
+        let pick = super::console::pick(tenant, group, data_id);
         let beat = json!({"serviceName": format!("{group_name}@@{name}"), "ip": "10.0.0.1", "port": 80}).to_string();
         let named = encoded(&[
             ("tenant", tenant),
@@ -94,7 +97,7 @@ impl Aim {
             ("dom", &service),
             ("Listening-Configs", &listened),
             ("key", &key),
-            ("pick1", &pick),
+            (&pick, "on"),
             ("beat", &beat),
             // The history has the first version of every configuration under the id 0.
             ("id", if id == "0" { "9999" } else { &id }),

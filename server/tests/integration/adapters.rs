@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 const ADAPTERS: [&str; 6] = ["src/http", "src/grpc", "src/console", "console/src", "istio/src", "ai/src"];
 /// The registry, the way into the Raft log, and the functions that need one of them.
 const BELOW_THE_SERVICE: [&str; 5] = [".registry", "Registry", ".consistency", "write::consistency", ".writer"];
-/// The released trait of the console names the registry, only to make a reader of it.
-const READERS: [&str; 2] = ["console/src/host.rs", "src/http/console.rs"];
 
 fn sources(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -27,9 +25,8 @@ fn no_adapter_touches_the_registry_or_the_raft_log() {
     let mut found = Vec::new();
     for path in ADAPTERS.iter().flat_map(|folder| sources(&root.join(folder))) {
         let (name, text) = (path.strip_prefix(root).unwrap().to_str().unwrap(), fs::read_to_string(&path).unwrap());
-        let is_reader = |line: &str| READERS.contains(&name) && !line.contains("registry.");
         let code = text.split("#[cfg(test)]\nmod ").next().unwrap().lines();
-        found.extend(code.filter(|it| reaches_below(it) && !is_reader(it)).map(|line| format!("{name}: {line}")));
+        found.extend(code.filter(|it| reaches_below(it)).map(|line| format!("{name}: {line}")));
     }
     assert!(found.is_empty(), "{found:#?}");
 }

@@ -36,11 +36,24 @@ impl Registries<'_> {
         Ok(self.naming.service(self.namespace(), GROUP, &endpoint_service(&encoded(name), version)?)?)
     }
 
+    fn interfaces_of(self, name: &str, version: &str) -> Vec<Interface> {
+        let instances = self.agent_service(name, version).map(|id| self.healthy_instances(&id));
+        instances.unwrap_or_default().iter().map(interface).collect()
+    }
+
+    /// The healthy endpoints that clients have registered for a version.
+    ///
+    /// # Errors
+    /// Without the permission.
+    pub fn registered_interfaces(self, name: &str, version: &str) -> Result<Vec<Interface>> {
+        self.permit_agent(name, Action::Read)?;
+        Ok(self.interfaces_of(name, version))
+    }
+
     /// Puts the registered endpoints into a card, if there are any. The URL becomes a random one, if possible of the preferred
     /// transport.
     pub(super) fn fill_endpoints(self, card: &mut Card, version: &str) {
-        let instances = self.agent_service(&card.profile.name, version).map(|id| self.healthy_instances(&id));
-        let all: Vec<_> = instances.unwrap_or_default().iter().map(interface).collect();
+        let all = self.interfaces_of(&card.profile.name, version);
         let preferred: Vec<_> =
             all.iter().filter(|it| it.transport.eq_ignore_ascii_case(&card.preferred_transport)).collect();
         let mut random = rand::rng();

@@ -269,6 +269,11 @@ impl Compat {
         }
     }
 
+    /// Maximum characters of the names and values of metadata together, if this version has one.
+    pub fn metadata_max(&self) -> Option<usize> {
+        self.metadata_max
+    }
+
     /// Validates the names and values of metadata.
     ///
     /// # Errors

@@ -65,6 +65,12 @@ pub(super) fn clients(visit: &Visit<'_>) -> Outcome {
     Ok(Reply::Page("clients", context! { list => client_list(visit, visit.host.clients())? }))
 }
 
+/// Nothing but the frame with its banners, for the script of pages that are not live themselves.
+pub(super) fn alarms(visit: &Visit<'_>) -> Outcome {
+    visit.need(resource::ADMIN, Action::Read)?;
+    Ok(Reply::Page("alarms", context! {}))
+}
+
 pub(super) async fn backup(visit: &Visit<'_>) -> Outcome {
     visit.need_admin()?;
     visit.host.send_backup(visit.checked_user()).await?;

@@ -4,15 +4,16 @@ use minijinja::{Value, context};
 use tandem_auth::resource::Action;
 use tandem_config::key::ConfigKey;
 use tandem_config::labels::Listener;
+use tandem_config::notices::Kind;
 use tandem_config::releases::Item;
 use tandem_config::store::history::Change;
 use tandem_config::store::write::Special;
-use tandem_config::validate;
 
-use super::configs::title;
-use super::{Outcome, Reply, ask_first, done, gray};
+use super::configs::{ask_before_deletion, title};
+use super::question::{Subject, ask_first};
+use super::{Outcome, Reply, done, gray, rules};
 use crate::diff;
-use crate::exchange::Failure;
+use crate::failure::Failure;
 use crate::render::shortened;
 use crate::visit::{ROWS, Visit, encode};
 
@@ -23,8 +24,7 @@ const SHOWN_CHARS_MAX: usize = 500_000;
 pub(super) fn key(visit: &Visit<'_>, action: Action) -> Result<ConfigKey, Failure> {
     let key = ConfigKey::new(visit.text("dataId"), visit.text("group"), visit.namespace());
     visit.need(&key.resource(), action)?;
-    validate::tenant(visit.namespace())?;
-    validate::names(visit.text("dataId"), visit.text("group"))?;
+    rules::check_name(&key)?;
     Ok(key)
 }
 
@@ -64,7 +64,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let key = key(visit, Action::Write)?;
-    if let Some(question) = ask_first(visit, "Delete this configuration?", "删除此配置？", vec![title(&key)]) {
+    if let Some(question) = ask_before_deletion(visit, std::slice::from_ref(&key))? {
         return Ok(question);
     }
     visit.configs()?.remove(&key, &visit.source()).await?;
@@ -73,13 +73,14 @@ pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn stop_beta(visit: &Visit<'_>) -> Outcome {
     let key = key(visit, Action::Write)?;
+    let beta = visit.host.configs()?.store.beta(&key).await?.ok_or_else(gray::ended)?;
+    let subject = Subject::named(format!("{} ({})", title(&key), beta.beta_ips.unwrap_or_default()));
     let english = "Stop the beta release? Its content is discarded.";
-    if let Some(question) = ask_first(visit, english, "停止 Beta 发布？其内容将被丢弃。", vec![title(&key)])
-    {
+    if let Some(question) = ask_first(visit, english, "停止 Beta 发布？其内容将被丢弃。", &[subject]) {
         return Ok(question);
     }
     visit.configs()?.remove_special(&key, &Special::Beta(String::new())).await?;
-    done(visit, "saved")
+    done(visit, "stopped")
 }
 
 /// The entry of the history with this id. It must belong to the configuration whose permission was checked.
@@ -87,7 +88,7 @@ pub(super) async fn change(visit: &Visit<'_>, key: &ConfigKey, id: &str) -> Resu
     let found = visit.host.configs()?.store.change_with_content(id.parse().unwrap_or(-1)).await?;
     found
         .filter(|change| change.key() == *key)
-        .ok_or_else(|| visit.absent("There is no such version.", "该历史版本不存在。"))
+        .ok_or_else(|| Failure::absent("There is no such version.", "该历史版本不存在。"))
 }
 
 pub(super) async fn history(visit: &Visit<'_>) -> Outcome {
@@ -114,7 +115,7 @@ pub(super) async fn history(visit: &Visit<'_>) -> Outcome {
 pub(super) async fn listeners(visit: &Visit<'_>) -> Outcome {
     let (key, configs) = (key(visit, Action::Read)?, visit.host.configs()?);
     let asks_all = visit.given("all").is_some();
-    let found = if asks_all { visit.host.labelled_listeners(&key).await? } else { configs.polls.listeners(&key) };
+    let found = if asks_all { visit.host.listeners(&key).await? } else { configs.polls.listeners(&key) };
     let item = configs.cache.get(&key).unwrap_or_default();
     // Official members tell no labels.
     let has_some_release =
@@ -124,8 +125,16 @@ pub(super) async fn listeners(visit: &Visit<'_>) -> Outcome {
     // Stale listeners come first.
     let all: Vec<_> = judged.collect::<std::collections::BTreeSet<_>>().into_iter().collect();
     let row = |(is_current, it): &(bool, Listener)| {
-        let is_beta = item.beta.as_ref().is_some_and(|(_, addresses)| addresses.contains(&it.address));
-        context! { address => &it.address, md5 => &it.md5, labels => gray::labels_of(it), is_beta, is_current => *is_current }
+        let kind = item.kind_for(&it.address, &it.labels);
+        let gray = match &kind {
+            Some(Kind::Tag(tag)) => tag,
+            Some(Kind::Labels(rule)) => &rule.name,
+            _ => "",
+        };
+        context! {
+            address => &it.address, md5 => &it.md5, labels => gray::labels_of(it), gray, is_beta => kind == Some(Kind::Beta),
+            is_current => *is_current,
+        }
     };
     let list = visit.list(visit.on_page(&all).map(row).collect(), all.len());
     let (stale, is_partial) =

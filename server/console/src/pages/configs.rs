@@ -3,25 +3,29 @@
 
 use memchr::memmem::Finder;
 use minijinja::context;
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::tasks;
 use tandem_config::cache::Cache;
 use tandem_config::key::ConfigKey;
 use tandem_config::store::search::Search;
 
-use super::{Outcome, Reply, ask_first, done, is_found, namespaces};
-use crate::exchange::Failure;
+use super::question::{Subject, ask_first};
+use super::{Outcome, Reply, done, is_found, namespaces, rules, selection};
+use crate::failure::Failure;
 use crate::visit::{ROWS, Visit, encode};
 
 /// The start page: the configurations of the first namespace that the user sees.
 pub(super) async fn home(visit: &Visit<'_>) -> Outcome {
     if !visit.sees(visit.namespace()) {
-        let none = visit.say(
-            "You have no permission yet. Ask an administrator for a role.",
-            "您还没有任何权限，请联系管理员分配角色。",
-        );
-        let first = namespaces::visible(visit).await?.into_iter().next().ok_or_else(|| Failure::new(403, none))?;
-        return Ok(Reply::Go(format!("configs?ns={}", encode(&first.id))));
+        return match namespaces::visible(visit).await?.first() {
+            Some(first) => Ok(Reply::Go(format!("configs?ns={}", encode(&first.id)))),
+            None if visit.may(resource::ADMIN, Action::Read) => Ok(Reply::Go("cluster".to_owned())),
+            None => Err(Failure::new(
+                403,
+                "You have no permission yet. Ask an administrator for a role.",
+                "您还没有任何权限，请联系管理员分配角色。",
+            )),
+        };
     }
     match visit.host.configs() {
         Ok(_) => list(visit).await,
@@ -38,7 +42,8 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     let (finder, asks_database) = (Finder::new(content), !content.is_empty() && !configs.cache.has_all_contents());
     let mut found =
         if asks_database { configs.store.containing(namespace, content).await? } else { configs.cache.keys() };
-    let (app_name, config_tags, kind) = (visit.search("byApp")?, visit.search("byTag")?, visit.search("byType")?);
+    let (app_name, config_tags, kind) =
+        (visit.search("byApp")?, &rules::tidy_list(visit.search("byTag")?), visit.search("byType")?);
     if !app_name.is_empty() || !config_tags.is_empty() {
         let noted =
             configs.store.matching(Search { tenant: namespace, app_name, config_tags, ..Search::default() }).await?;
@@ -64,16 +69,19 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
         });
         sort(&mut found, visit.text("order"), &configs.cache);
     });
+    let picks = visit.picks();
     let row = |key: &ConfigKey| {
+        let pick = selection::token(key);
         let ([data_id, group, _], item) = (key.parts(), configs.cache.get(key).unwrap_or_default());
         context! {
-            data_id, group, key => key.as_str(), kind => item.file_type.as_deref().unwrap_or_default(),
+            data_id, group, is_picked => picks.contains(pick.as_str()), pick, has_grays => item.has_grays(),
+            kind => item.file_type.as_deref().unwrap_or_default(),
             modified => item.formal.as_ref().map(|formal| formal.modified_ms), has_beta => item.beta.is_some(),
             may_write => visit.may(&key.resource(), Action::Write),
         }
     };
     let rows = visit.on_page(&found).map(row).collect();
-    let may_write = visit.may_some_configs(namespace, Action::Write);
+    let may_write = visit.may_some(Kind::Config, namespace, Action::Write);
     Ok(Reply::Page("configs", context! { list => visit.list(rows, found.len()), may_write }))
 }
 
@@ -90,30 +98,38 @@ fn sort(keys: &mut [ConfigKey], order: &str, cache: &Cache) {
     }
 }
 
-/// The ticked configurations of a page, if the user has this permission for all of them.
-pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>, Failure> {
-    let checked = |text: &str| {
-        let [data_id, group, _] = ConfigKey::of_text(text).parts();
-        let key = ConfigKey::new(&data_id, &group, visit.namespace());
-        visit.need(&key.resource(), action).map(|()| key)
-    };
-    (1..=ROWS).filter_map(|row| visit.given(&format!("pick{row}"))).map(checked).collect()
-}
-
 /// How questions name a configuration.
 pub(super) fn title(key: &ConfigKey) -> String {
     let [data_id, group, namespace] = key.parts();
     format!("{} / {group} / {data_id}", namespaces::in_registry(&namespace))
 }
 
+/// The question before configurations are deleted. It names the releases that end with them.
+pub(super) fn ask_before_deletion(visit: &Visit<'_>, keys: &[ConfigKey]) -> Result<Option<Reply>, Failure> {
+    let cache = &visit.host.configs()?.cache;
+    let subject = |key: &ConfigKey| {
+        let (mut subject, item) = (Subject::named(title(key)), cache.get(key).unwrap_or_default());
+        if let Some((_, addresses)) = &item.beta {
+            let addresses = addresses.join(",");
+            subject.note(format!("Its beta for {addresses} ends."), format!("面向 {addresses} 的 Beta 将结束。"));
+        }
+        for name in item.tags.keys().chain(item.by_labels.keys().map(|rule| &rule.name)).take(ROWS) {
+            subject.note(format!("Its gray release {name} ends."), format!("灰度发布 {name} 将结束。"));
+        }
+        subject
+    };
+    let english = "Delete for all clients? The history can restore the ordinary content.";
+    let subjects: Vec<_> = keys.iter().map(subject).collect();
+    Ok(ask_first(visit, english, "对所有客户端删除？正式内容可从历史版本恢复。", &subjects))
+}
+
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
-    let (keys, configs) = (picked(visit, Action::Write)?, visit.configs()?);
+    visit.need_some(Kind::Config, visit.namespace(), Action::Write)?;
+    let (keys, configs) = (selection::picked(visit, Action::Write)?, visit.configs()?);
     if keys.is_empty() {
-        return Err(visit.invalid("Select the configurations to delete.", "请先选择要删除的配置。"));
+        return Err(Failure::invalid("Select the configurations to delete.", "请先选择要删除的配置。"));
     }
-    if let Some(question) =
-        ask_first(visit, "Delete these configurations?", "删除这些配置？", keys.iter().map(title).collect())
-    {
+    if let Some(question) = ask_before_deletion(visit, &keys)? {
         return Ok(question);
     }
     for key in &keys {

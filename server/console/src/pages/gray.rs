@@ -2,16 +2,15 @@
 
 use minijinja::{Value, context};
 use tandem_auth::resource::Action;
-use tandem_config::key::ConfigKey;
 use tandem_config::labels::{self, LabelRule, Listener};
 use tandem_config::releases::{Item, Release};
 use tandem_config::store::write::Special;
-use tandem_config::validate;
 
 use super::configs::title;
-use super::{Outcome, ask_first, config, done};
+use super::question::{Subject, ask_first};
+use super::{Outcome, config, done};
 use crate::diff;
-use crate::exchange::Failure;
+use crate::failure::Failure;
 use crate::visit::{ROWS, Visit};
 
 /// The rule in the editor, as it is typed.
@@ -38,14 +37,24 @@ impl Typed {
     }
 
     /// The checked rule, if one is given.
-    pub(super) fn rule(&self, visit: &Visit<'_>) -> Result<Option<LabelRule>, Failure> {
+    pub(super) fn rule(&self) -> Result<Option<LabelRule>, Failure> {
         if !self.is_given() {
             return Ok(None);
         }
         let priority = if self.priority.is_empty() { Ok(0) } else { self.priority.parse() };
-        let priority = priority.map_err(|_| visit.invalid("A priority is a whole number.", "优先级必须是整数。"))?;
+        let priority = priority.map_err(|_| Failure::invalid("A priority is a whole number.", "优先级必须是整数。"))?;
         let rule = LabelRule::new(&self.name, priority, &self.expression);
-        labels::check(&rule)?;
+        labels::check_name(&rule.name).map_err(|_| {
+            Failure::invalid(
+                "The name of a gray release has 1 to 128 letters, digits and the signs _ - . : in all. It is not beta or tag_….",
+                "灰度名称为 1 到 128 个字母、数字或 _ - . :，且不能是 beta 或以 tag_ 开头。",
+            )
+        })?;
+        labels::check(&rule).map_err(|cause| {
+            let english = "A rule has terms such as zone=a,b, joined by && or ||, in at most 1,024 characters.";
+            Failure::invalid(english, "规则由 zone=a,b 形式的条件组成，用 && 或 || 连接，最多 1,024 个字符。")
+                .because(cause)
+        })?;
         Ok(Some(rule))
     }
 }
@@ -68,27 +77,25 @@ pub(super) fn labels_of(listener: &Listener) -> Value {
     listener.labels.iter().map(|(key, value)| format!("{key}={value}")).collect()
 }
 
-/// The listeners at all members that a rule would reach.
-pub(super) async fn reach(visit: &Visit<'_>, key: &ConfigKey, item: &Item, rule: &LabelRule) -> Result<Value, Failure> {
-    let all = visit.host.labelled_listeners(key).await?;
-    let reached: Vec<_> = all.iter().filter(|listener| item.would_reach(rule, listener)).collect();
-    let rows: Value =
-        reached.iter().take(ROWS).map(|it| context! { address => &it.address, labels => labels_of(it) }).collect();
-    Ok(context! { rows, count => reached.len(), total => all.len(), is_cut => reached.len() > ROWS })
+pub(super) fn ended() -> Failure {
+    Failure::absent("This release has ended already.", "该发布已结束。")
 }
 
 pub(super) async fn stop(visit: &Visit<'_>) -> Outcome {
     let (key, name, tag) = (config::key(visit, Action::Write)?, visit.text("gray"), visit.text("tag"));
-    validate::tag(tag)?;
-    let (english, subject) =
-        ("Stop this gray release? Its content is discarded.", format!("{} ({name}{tag})", title(&key)));
-    if let Some(question) = ask_first(visit, english, "停止此灰度发布？其内容将被丢弃。", vec![subject])
-    {
+    let item = visit.host.configs()?.cache.get(&key).unwrap_or_default();
+    let audience = match tag {
+        "" => item.named(name).map(|(rule, _)| format!("{name}: {}", rule.expression)),
+        tag => item.tags.contains_key(tag).then(|| tag.to_owned()),
+    };
+    let subject = Subject::named(format!("{} ({})", title(&key), audience.ok_or_else(ended)?));
+    let english = "Stop this gray release? Its content is discarded.";
+    if let Some(question) = ask_first(visit, english, "停止此灰度发布？其内容将被丢弃。", &[subject]) {
         return Ok(question);
     }
     match tag {
         "" => visit.configs()?.remove_by_labels(&key, name).await?,
         tag => visit.configs()?.remove_special(&key, &Special::Tag(tag.to_owned())).await?,
     }
-    done(visit, "saved")
+    done(visit, "stopped")
 }

@@ -9,8 +9,8 @@ use tandem_config::key::ConfigKey;
 use tandem_config::labels::Labels;
 use tandem_config::store::history::Change;
 
-use super::config::{self, heading, query};
-use super::configs::title;
+use super::config::{self, heading};
+use super::draft::notes_of;
 use super::{Outcome, Reply, is_found};
 use crate::diff;
 use crate::visit::Visit;
@@ -69,8 +69,17 @@ pub(super) async fn compare(visit: &Visit<'_>) -> Outcome {
         let other = ConfigKey::new(data_id, group, resource::namespace(namespace.trim()));
         visit.need(&other.resource(), Action::Read)?;
         let (own, theirs) = (configs.detail(&key).await?, configs.detail(&other).await?);
-        let diff = theirs.map(|theirs| diff::view(own.as_ref().map_or("", |own| &own.content), &theirs.content));
-        compared = context! { own => title(&key), other => title(&other), at => query(&other), diff };
+        let side = |key: &ConfigKey, exists: bool| {
+            let [.., namespace] = key.parts();
+            context! { config => heading(visit, key), namespace, exists }
+        };
+        let (before, after) = (notes_of(own.as_ref()), notes_of(theirs.as_ref()));
+        let differing = (0..4).filter(|at| before[*at] != after[*at]);
+        compared = context! {
+            sides => Value::from_iter([side(&key, own.is_some()), side(&other, theirs.is_some())]),
+            notes => differing.map(|at| context! { at, old => &before[at], new => &after[at] }).collect::<Value>(),
+            diff => own.zip(theirs).map(|(own, theirs)| diff::view(&own.content, &theirs.content)),
+        };
     }
     Ok(Reply::Page("compare", context! { config => heading(visit, &key), compared }))
 }

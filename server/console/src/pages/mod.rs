@@ -2,24 +2,34 @@
 //! permission that the API asks for the same data.
 //!
 //! # Layout
-//! - `configs`: the list; `config`: one of them, its history and listeners; `editor`; `transfer`: import, export, clone
+//! - `configs`: the list; `selection`: its ticked rows; `config`: one of them, its history and listeners
+//! - `editor` and its `draft`; `transfer`: import, export, clone; `rules`: what all of them may write
 //! - `lookups`: deleted configurations, those of one listener, and comparisons
 //! - `gray`: the part of these pages for releases by tags and labels
 //! - `services`: services, instances and subscribers; `settings`: those of a service; `instance`: metadata and removal
-//! - `ai`: MCP servers and agents
+//! - `mcp`, `agents`: the two registries; `mcp_form`, `agent_form`: their editors; `ai`: what they share
 //! - `namespaces`; `access`: users, roles and permissions; `session`: login and passwords
 //! - `cluster`: members, replication, clients and backups
+//! - `question`: the page before a destructive action
 
 mod access;
+mod agent_form;
+mod agents;
 mod ai;
 mod cluster;
 mod config;
 mod configs;
+mod draft;
 mod editor;
 mod gray;
 mod instance;
 mod lookups;
+mod mcp;
+mod mcp_form;
 pub(crate) mod namespaces;
+mod question;
+mod rules;
+mod selection;
 mod services;
 pub(crate) mod session;
 mod settings;
@@ -28,18 +38,18 @@ mod transfer;
 use minijinja::{Value, context};
 
 use crate::assets;
-use crate::exchange::Failure;
+use crate::failure::Failure;
 use crate::visit::Visit;
 
 /// The start page, and the beginning of every path of the console.
 pub const HOME: &str = "/console/";
-/// The path whose forms hold a whole configuration.
-pub const EDITOR: &str = "/console/edit";
-/// The path whose forms hold an archive.
-pub const IMPORT: &str = "/console/import";
+const EDITOR: &str = "/console/edit";
+const MCP_EDITOR: &str = "/console/mcp-edit";
+const AGENT_EDITOR: &str = "/console/agent-edit";
+const IMPORT: &str = "/console/import";
 pub(crate) const LOGIN: &str = "/console/login";
 
-const PAGES: [&str; 28] = [
+const PAGES: [&str; 31] = [
     HOME,
     LOGIN,
     "/console/password",
@@ -60,14 +70,17 @@ const PAGES: [&str; 28] = [
     "/console/subscribers",
     "/console/mcp-servers",
     "/console/mcp-server",
+    MCP_EDITOR,
     "/console/agents",
     "/console/agent",
+    AGENT_EDITOR,
     "/console/namespaces",
     "/console/users",
     "/console/roles",
     "/console/permissions",
     "/console/cluster",
     "/console/clients",
+    "/console/alarms",
 ];
 
 /// Every method and path of the console. Each page takes a POST, because the login form is sent to the wanted page.
@@ -76,9 +89,17 @@ pub fn routes() -> impl Iterator<Item = (&'static str, &'static str)> {
     pages.chain(assets::ALL.map(|asset| ("GET", asset.0)))
 }
 
+/// Whether the forms at this path hold a whole configuration or an archive.
+pub fn takes_contents(path: &str) -> bool {
+    [EDITOR, MCP_EDITOR, AGENT_EDITOR, IMPORT].contains(&path)
+}
+
+#[derive(Clone)]
 pub(crate) enum Reply {
     /// A template and its values.
     Page(&'static str, Value),
+    /// The same, for a page that tells what an action has done.
+    Report(&'static str, Value),
     /// A redirect to this URL below [`HOME`].
     Go(String),
     /// The host responds.
@@ -101,22 +122,25 @@ pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
         "compare" => lookups::compare(visit).await,
         "deleted" => lookups::deleted(visit).await,
         "listening" => lookups::listening(visit).await,
-        "import" | "clone" => transfer::form(visit, Value::UNDEFINED),
+        "import" | "clone" => transfer::form(visit),
         "services" => services::list(visit),
         "service" => services::instances(visit),
         "settings" => settings::show(visit),
         "instance" => instance::show(visit),
         "subscribers" => services::subscribers(visit).await,
-        "mcp-servers" => ai::servers(visit).await,
-        "mcp-server" => ai::server(visit).await,
-        "agents" => ai::agents(visit).await,
-        "agent" => ai::agent(visit).await,
+        "mcp-servers" => mcp::list(visit).await,
+        "mcp-server" => mcp::show(visit).await,
+        "mcp-edit" => mcp_form::show(visit).await,
+        "agents" => agents::list(visit).await,
+        "agent" => agents::show(visit).await,
+        "agent-edit" => agent_form::show(visit).await,
         "namespaces" => namespaces::list(visit).await,
         "users" => access::users(visit).await,
         "roles" => access::roles(visit).await,
         "permissions" => access::permissions(visit).await,
         "cluster" => cluster::show(visit),
         "clients" => cluster::clients(visit),
+        "alarms" => cluster::alarms(visit),
         _ => Ok(Reply::Go(String::new())),
     }
 }
@@ -132,7 +156,7 @@ pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
         ("edit", "review") => editor::show(visit).await,
         ("edit", "publish") => editor::publish(visit).await,
         ("import", "import") => transfer::import(visit).await,
-        ("clone", "choose") => transfer::form(visit, Value::UNDEFINED),
+        ("clone", "choose") => Ok(Reply::Go(visit.view())),
         ("clone", "clone") => transfer::clone(visit).await,
         ("service", action) => services::change(visit, action).await,
         ("settings", "create") => settings::create(visit).await,
@@ -141,23 +165,24 @@ pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
         ("settings", "delete") => settings::delete(visit).await,
         ("instance", "save") => instance::save(visit).await,
         ("instance", "remove") => instance::remove(visit).await,
+        ("instance", "hand-back") => instance::hand_back(visit).await,
+        ("mcp-edit", "store") => mcp_form::store(visit).await,
+        ("mcp-server", "make-latest") => mcp::make_latest(visit).await,
+        ("mcp-server", "switch-tool") => mcp::switch_tool(visit).await,
+        ("mcp-server", "delete-version" | "delete-entry") => mcp::delete(visit).await,
+        ("agent-edit", "store") => agent_form::store(visit).await,
+        ("agent", "make-latest") => agents::make_latest(visit).await,
+        ("agent", "delete-version" | "delete-entry") => agents::delete(visit).await,
         ("namespaces", action) => namespaces::change(visit, action).await,
         ("users" | "roles" | "permissions", action) => access::change(visit, action).await,
         ("cluster", "backup") => cluster::backup(visit).await,
-        _ => Err(visit.unknown_action()),
+        _ => Err(Failure::unknown_action()),
     }
-}
-
-/// The page that asks before a destructive action, unless the user has confirmed it.
-fn ask_first(visit: &Visit<'_>, english: &str, chinese: &str, subjects: Vec<String>) -> Option<Reply> {
-    let subjects: Value = subjects.into_iter().collect();
-    let page = context! { question => visit.say(english, chinese), subjects, fields => visit.to_repeat() };
-    (visit.raw("confirmed") != "yes").then_some(Reply::Page("confirm", page))
 }
 
 /// Returns to the view of the request, with the notice that the action is done.
 fn done(visit: &Visit<'_>, notice: &str) -> Outcome {
-    Ok(Reply::Go(format!("{}done={notice}", visit.url_without(&["edit"]))))
+    Ok(Reply::Go(format!("{}done={notice}", visit.url_without(&["edit", "create"]))))
 }
 
 /// Whether a name contains the search text, which is in lower case. A star stands for any text.

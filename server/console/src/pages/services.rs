@@ -6,13 +6,15 @@ use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::tasks;
 use tandem_naming::model::validate::{WEIGHT_MAX, group_of, name_of};
-use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
+use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId, ServiceState};
 use tandem_naming_service::edits::Edit;
 
 use super::namespaces::in_registry;
-use super::{Outcome, Reply, ask_first, done, instance, is_found};
-use crate::exchange::Failure;
-use crate::host::{Client, InstanceChange};
+use super::question::{Subject, ask_first};
+use super::{Outcome, Reply, done, instance, is_found};
+use crate::basis;
+use crate::failure::Failure;
+use crate::host::Client;
 use crate::render::shortened;
 use crate::visit::{ROWS, Visit, encode};
 
@@ -40,7 +42,7 @@ pub(super) fn heading(visit: &Visit<'_>, id: &ServiceId) -> Value {
     context! { at, may_write, name => name_of(&id.name), group => group_of(&id.name) }
 }
 
-fn metadata(metadata: Option<&Metadata>) -> Value {
+pub(super) fn metadata(metadata: Option<&Metadata>) -> Value {
     let short = |text: &str| shortened(text, METADATA_CHARS_MAX);
     let entries = metadata.into_iter().flatten().map(|(key, value)| format!("{}={}", short(key), short(value)));
     let more = metadata.is_some_and(|all| all.len() > METADATA_MAX).then(|| "…".to_owned());
@@ -71,25 +73,27 @@ pub(super) fn list(visit: &Visit<'_>) -> Outcome {
         }
         context! { service => heading(visit, service.id()), instances, healthy, offline }
     });
-    let may_create =
-        visit.checked_user().is_none_or(|it| it.may_some(Kind::Service, Some(in_registry(namespace)), Action::Write));
+    let may_create = visit.may_some(Kind::Service, namespace, Action::Write);
     Ok(Reply::Page("services", context! { list => visit.list(rows.collect(), found.len()), may_create }))
 }
 
-pub(super) fn gone(visit: &Visit<'_>) -> Failure {
-    visit.absent("This service or instance is not registered.", "该服务或实例未注册。")
+/// What the form for a weight is based on.
+fn weight_state(weight: f64) -> String {
+    format!("weight: {weight}\n")
 }
 
 pub(super) fn instances(visit: &Visit<'_>) -> Outcome {
     let (id, search) = (service(visit, Action::Read)?, visit.search("q")?.to_lowercase());
-    let found = visit.host.naming().get(&id).ok_or_else(|| gone(visit))?;
+    let found = visit.host.naming().get(&id).ok_or_else(Failure::unregistered)?;
     let is_wanted = |it: &Instance| {
         search.is_empty()
             || is_found(&format!("{}:{} {}", it.ip, it.port, it.cluster_name), &search)
             || it.metadata.iter().flatten().any(|(key, value)| is_found(&format!("{key}={value}"), &search))
     };
-    let row = |it: &Instance| {
+    let row = |it: &Instance, state: &ServiceState| {
         context! {
+            present => basis::fingerprint(&weight_state(it.weight)), is_overridden => state.override_at(&it.key()).is_some(),
+            is_unchecked => !it.ephemeral && state.is_unchecked(&it.key()),
             ip => it.ip.as_str(), port => it.port, cluster => it.cluster_name.as_str(), weight => it.weight.to_string(),
             name => instance::name(&it.key()), healthy => it.healthy, enabled => it.enabled, ephemeral => it.ephemeral, metadata => metadata(it.metadata.as_ref()),
         }
@@ -102,8 +106,9 @@ pub(super) fn instances(visit: &Visit<'_>) -> Outcome {
         });
         context! {
             service => heading(visit, &id),
-            list => visit.list(visit.on_page(&all).map(|it| row(it)).collect(), all.len()),
+            list => visit.list(visit.on_page(&all).map(|it| row(it, &state)).collect(), all.len()),
             metadata => metadata(Some(&state.metadata)), threshold => state.protect_threshold.to_string(),
+            is_protected => state.is_protected(),
         }
     });
     Ok(Reply::Page("service", page))
@@ -111,47 +116,53 @@ pub(super) fn instances(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
     let id = service(visit, Action::Write)?;
-    let port = visit.text("port").parse().map_err(|_| gone(visit))?;
+    let port = visit.text("port").parse().map_err(|_| Failure::unregistered())?;
     let key = InstanceKey { ip: visit.raw("ip").into(), port, cluster: visit.raw("cluster").into() };
-    let present = visit.host.naming().get(&id).and_then(|service| {
-        let state = service.read();
-        state.shown(state.record(&key)?).next().map(|it| (it.weight, it.enabled))
-    });
-    let (weight, enabled) = present.ok_or_else(|| gone(visit))?;
-    let mut edit = Edit::default();
+    let (present, naming) = (instance::shown(visit, &id, &key)?, visit.host.naming_service());
     match action {
-        "online" => edit.enabled = Some(true),
+        "online" => naming.edit(&id, &key, Edit { enabled: Some(true), ..Edit::default() }).await?,
         "offline" => {
-            let (english, subject) = (
-                "Take this instance offline? Clients stop sending requests to it.",
-                format!("{} {}:{port}", id.name, key.ip),
-            );
-            if let Some(question) = ask_first(visit, english, "下线此实例？客户端将不再向它发送请求。", vec![subject])
-            {
+            if let Some(question) = ask_before_offline(visit, &id, &present) {
                 return Ok(question);
             }
-            edit.enabled = Some(false);
+            naming.edit(&id, &key, Edit { enabled: Some(false), ..Edit::default() }).await?;
         }
         "weight" => {
-            let weight = visit.text("weight").parse().ok().filter(|weight| (0.0..=WEIGHT_MAX).contains(weight));
-            let invalid =
-                || visit.invalid("A weight is a number from 0 to 10000.", "权重必须是 0 到 10000 之间的数字。");
-            edit.weight = Some(weight.ok_or_else(invalid)?);
+            let weight = typed_weight(visit)?;
+            basis::check(visit, &weight_state(present.weight), &weight_state(weight))?;
+            naming.edit(&id, &key, Edit { weight: Some(weight), ..Edit::default() }).await?;
         }
-        _ => return Err(visit.unknown_action()),
-    }
-    match visit.host.naming_service() {
-        Ok(naming) => naming.edit(&id, &key, edit).await?,
-        // Such a host takes only both fields at once.
-        Err(_) => {
-            let (weight, enabled) = (edit.weight.unwrap_or(weight), edit.enabled.unwrap_or(enabled));
-            visit
-                .host
-                .change_instance(visit.checked_user(), InstanceChange { service: id, key, weight, enabled })
-                .await?;
+        "healthy" | "unhealthy" => {
+            if present.ephemeral || !visit.host.naming().get(&id).is_some_and(|it| it.read().is_unchecked(&key)) {
+                let english = "Health can be set only for a persistent instance whose cluster has no check.";
+                return Err(Failure::invalid(english, "只有所在集群不做健康检查的持久实例才能手动设置健康状态。"));
+            }
+            naming.set_health(&id, key, action == "healthy").await?;
         }
+        _ => return Err(Failure::unknown_action()),
     }
     done(visit, "saved")
+}
+
+fn typed_weight(visit: &Visit<'_>) -> Result<f64, Failure> {
+    let is_legal = |weight: &f64| *weight == 0.0 || (0.01..=WEIGHT_MAX).contains(weight);
+    let invalid = || {
+        Failure::invalid(
+            "A weight is 0, or a number from 0.01 to 10000.",
+            "权重必须是 0，或 0.01 到 10000 之间的数字。",
+        )
+    };
+    visit.text("weight").parse().ok().filter(is_legal).ok_or_else(invalid)
+}
+
+fn ask_before_offline(visit: &Visit<'_>, id: &ServiceId, instance: &Instance) -> Option<Reply> {
+    let mut subject = Subject::named(instance::title(id, instance));
+    let is_substitute = |other: &Instance| other.healthy && other.enabled && other.key() != instance.key();
+    if !visit.host.naming().get(id).is_some_and(|it| it.read().all_shown().any(|other| is_substitute(&other))) {
+        subject.note("No other healthy instance is online.", "没有其他在线的健康实例。");
+    }
+    let english = "Take this instance offline? Clients stop sending requests to it.";
+    ask_first(visit, english, "下线此实例？客户端将不再向它发送请求。", &[subject])
 }
 
 /// The wanted page of the clients that the search finds.
@@ -169,5 +180,8 @@ pub(super) fn client_list(visit: &Visit<'_>, clients: Vec<Client>) -> Result<Val
 pub(super) async fn subscribers(visit: &Visit<'_>) -> Outcome {
     let id = service(visit, Action::Read)?;
     let list = client_list(visit, visit.host.subscribers(&id).await)?;
-    Ok(Reply::Page("subscribers", context! { service => heading(visit, &id), list }))
+    Ok(Reply::Page(
+        "subscribers",
+        context! { service => heading(visit, &id), list, is_unknown => visit.host.naming().get(&id).is_none() },
+    ))
 }

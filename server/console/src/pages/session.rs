@@ -5,11 +5,10 @@ use tandem_auth::passwords::TOO_MANY_GUESSES;
 use tandem_auth::{Credentials, DEFAULT_USER, Denied, User};
 
 use super::{Outcome, Reply, done};
-use crate::exchange::Failure;
+use crate::cookies;
+use crate::failure::Failure;
 use crate::visit::Visit;
 
-/// The cookie with the token.
-pub(crate) const COOKIE: &str = "tandem_session";
 /// BCrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
 
@@ -17,34 +16,50 @@ fn credentials<'a>(visit: &Visit<'_>, token: Option<&'a str>, login: Option<(&'a
     Credentials { token, login, asker: visit.asker(), is_operator: visit.request.is_operator }
 }
 
+/// The users of all cookies of a request that are still valid.
+async fn logged_in(visit: &Visit<'_>) -> Result<Vec<User>, Failure> {
+    let (Ok(auth), mut users) = (visit.host.auth(), Vec::new()) else { return Ok(Vec::new()) };
+    for token in cookies::values(visit.request, cookies::SESSION) {
+        match auth.identify(credentials(visit, Some(token), None)).await {
+            Err(failed @ Denied::Failed(_)) if visit.request.needs_login => return Err(failed.into()),
+            user => users.extend(user.ok().filter(User::exists)),
+        }
+    }
+    Ok(users)
+}
+
+/// Ends every login of the browser.
+pub(crate) async fn log_out(visit: &Visit<'_>) {
+    let (Ok(auth), Ok(users)) = (visit.host.auth(), logged_in(visit).await) else { return };
+    for user in &users {
+        auth.log_out(user).await;
+    }
+}
+
 /// Finds the user of a request. After a login, returns the new token and the seconds that it is valid.
 pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i64)>, Failure> {
     let host = visit.host;
     let Some(name) = visit.given("login_name").filter(|_| visit.request.is_post) else {
-        if let (Some(token), Ok(auth)) = (visit.cookie(COOKIE), host.auth()) {
-            visit.user = match auth.identify(credentials(visit, Some(token), None)).await {
-                Err(failed @ Denied::Failed(_)) if visit.request.needs_login => return Err(failed.into()),
-                user => user.ok().filter(User::exists),
-            };
-        }
+        visit.user = logged_in(visit).await?.into_iter().next();
         return Ok(None);
     };
     let auth = host.auth()?;
     if visit.given("login_password_again").is_some() {
         let password = new_password(visit, "login_password")?;
         if password == DEFAULT_USER {
-            return Err(visit.invalid("Everybody knows this password.", "这是众所周知的默认密码。"));
+            return Err(Failure::invalid("Everybody knows this password.", "这是众所周知的默认密码。"));
         }
         if !auth.set_up_admin(password, visit.asker(), visit.request.is_operator).await? {
-            return Err(visit.invalid("The first password is set already.", "初始密码已经设置过了。"));
+            return Err(Failure::invalid("The first password is set already.", "初始密码已经设置过了。"));
         }
     }
-    let wrong = visit.say("The user name or the password is wrong.", "用户名或密码错误。");
     let user = match auth.identify(credentials(visit, None, Some((name, visit.raw("login_password"))))).await {
-        Err(Denied::UnknownUser) => return Err(Failure::new(403, wrong)),
         Err(Denied::Failed(why)) if why == TOO_MANY_GUESSES => {
-            let later = visit.say("Too many wrong passwords. Try again later.", "密码错误次数过多，请稍后再试。");
-            return Err(Failure::new(429, later));
+            return Err(Failure::new(
+                429,
+                "Too many wrong passwords. Try again later.",
+                "密码错误次数过多，请稍后再试。",
+            ));
         }
         user => user?,
     };
@@ -68,23 +83,23 @@ pub(crate) async fn form(visit: &Visit<'_>) -> Reply {
         Ok(auth) => auth.is_set_up().await.is_ok_and(|is_set_up| !is_set_up),
         Err(_) => false,
     };
-    Reply::Page("login", context! { is_first, fields => visit.to_repeat() })
+    Reply::Page("login", context! { is_first, fields => visit.to_repeat(&[]), is_incomplete => visit.has_secret() })
 }
 
 /// A password to store. Where the form asks for it twice, both must be the same.
 pub(super) fn new_password<'a>(visit: &Visit<'a>, name: &str) -> Result<&'a str, Failure> {
     let password = visit.raw(name);
     if password.trim().is_empty() || password.len() > PASSWORD_BYTES_MAX {
-        return Err(visit.invalid("A password must have 1 to 72 bytes.", "密码长度必须为 1 到 72 字节。"));
+        return Err(Failure::invalid("A password must have 1 to 72 bytes.", "密码长度必须为 1 到 72 字节。"));
     }
     match visit.given(&format!("{name}_again")).is_none_or(|again| again == password) {
         true => Ok(password),
-        false => Err(visit.invalid("The two passwords differ.", "两次输入的密码不一致。")),
+        false => Err(Failure::invalid("The two passwords differ.", "两次输入的密码不一致。")),
     }
 }
 
 pub(super) async fn change_password(visit: &Visit<'_>) -> Outcome {
-    let user = visit.user.as_ref().ok_or_else(|| Failure::new(403, visit.say("Log in first.", "请先登录。")))?;
+    let user = visit.user.as_ref().ok_or_else(|| Failure::new(403, "Log in first.", "请先登录。"))?;
     // On an open node, anybody can log in with the default password.
     if !visit.request.needs_login {
         visit.need_admin()?;

@@ -1,17 +1,19 @@
 //! Creates and deletes a service, and edits its settings and the health checks of its clusters.
 
 use minijinja::{Value, context};
-use tandem_auth::resource::Action;
-use tandem_naming::error::NamingError;
-use tandem_naming::model::{Cluster, HealthChecker, Selector};
+use tandem_auth::resource::{Action, Kind};
+use tandem_naming::health_check::unusable_header;
+use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, validate};
 use tandem_naming::write::services::Settings;
-use tandem_naming_service::services::{Rules, ServiceError};
+use tandem_naming_service::services::{Rules, SettingsEdit};
 
-use super::instance::{metadata_text, typed_metadata};
+use super::instance::{metadata_state, metadata_text, typed_metadata};
 use super::namespaces::in_registry;
-use super::services::{at, gone, heading, resource_of, service};
-use super::{Outcome, Reply, ask_first, done};
-use crate::exchange::Failure;
+use super::question::{Subject, ask_first};
+use super::services::{at, heading, resource_of, service};
+use super::{Outcome, Reply, done};
+use crate::basis;
+use crate::failure::Failure;
 use crate::visit::{Visit, encode};
 
 /// Maximum characters of a name, and of a setting of a health check.
@@ -21,13 +23,13 @@ const CHECK_CHARS_MAX: usize = 2_000;
 /// The page of a service, or without one the form for a new service.
 pub(super) fn show(visit: &Visit<'_>) -> Outcome {
     if visit.given("service").is_none() {
-        visit.need_namespace()?;
-        let has_kinds = visit.host.naming_service()?.has_later_rules();
+        visit.need_some(Kind::Service, visit.need_namespace()?, Action::Write)?;
+        let has_kinds = visit.host.naming_service().has_later_rules();
         return Ok(Reply::Page("settings", context! { has_kinds, metadata => metadata_text(visit, "create", None) }));
     }
     // Health checks may have credentials in their headers.
     let id = service(visit, Action::Write)?;
-    let found = visit.host.naming().get(&id).ok_or_else(|| gone(visit))?;
+    let found = visit.host.naming().get(&id).ok_or_else(Failure::unregistered)?;
     let state = found.read();
     let mut clusters = Vec::from_iter(&state.clusters);
     clusters.sort_unstable_by_key(|(name, _)| *name);
@@ -36,6 +38,7 @@ pub(super) fn show(visit: &Visit<'_>) -> Outcome {
         service => heading(visit, &id), threshold => state.protect_threshold.to_string(),
         metadata => metadata_text(visit, "save", Some(&state.metadata)), list => visit.list(rows, clusters.len()),
         further => check_form("", &Cluster::default()),
+        present => basis::fingerprint(&settings_state(state.protect_threshold, &state.metadata)),
     };
     Ok(Reply::Page("settings", page))
 }
@@ -51,74 +54,109 @@ fn check_form(name: &str, cluster: &Cluster) -> Value {
         }
     };
     let port = if cluster.use_instance_port { String::new() } else { cluster.check_port.to_string() };
-    context! { cluster => name, kind, port, path, headers, user, query }
+    context! { cluster => name, kind, port, path, headers, user, query, present => basis::fingerprint(&check_state(cluster)) }
 }
 
-fn typed_settings(visit: &Visit<'_>, selector: Selector) -> Result<Settings, Failure> {
+/// What the form for the settings is based on.
+fn settings_state(threshold: f32, metadata: &Metadata) -> String {
+    format!("threshold: {threshold}\n{}", metadata_state(Some(metadata)))
+}
+
+/// What the form for a health check is based on. Of a password, it tells only whether it has changed.
+fn check_state(cluster: &Cluster) -> String {
+    let port = if cluster.use_instance_port { String::new() } else { format!("port: {}\n", cluster.check_port) };
+    let checker = match &cluster.health_checker {
+        HealthChecker::Tcp => "TCP\n".to_owned(),
+        HealthChecker::None => "NONE\n".to_owned(),
+        HealthChecker::Http { path, headers, .. } => format!("HTTP\npath: {path}\nheaders: {headers}\n"),
+        HealthChecker::Mysql { user, pwd, cmd } => {
+            let [user, password, query] = [user, pwd, cmd].map(|text| text.as_deref().unwrap_or_default());
+            format!("MYSQL\nuser: {user}\npassword: #{:.4}\nquery: {query}\n", basis::fingerprint(password))
+        }
+    };
+    checker + &port
+}
+
+fn typed_settings(visit: &Visit<'_>) -> Result<Settings, Failure> {
     let threshold = visit.text("threshold").parse().ok().filter(|share| (0.0..=1.0).contains(share));
     let invalid =
-        || visit.invalid("The protection threshold is a number from 0 to 1.", "保护阈值必须是 0 到 1 之间的数字。");
+        || Failure::invalid("The protection threshold is a number from 0 to 1.", "保护阈值必须是 0 到 1 之间的数字。");
     let (protect_threshold, metadata) = (threshold.ok_or_else(invalid)?, typed_metadata(visit)?);
-    visit.host.naming_service()?.check_metadata(Some(&metadata))?;
-    Ok(Settings { protect_threshold, metadata, selector })
-}
-
-fn failure(visit: &Visit<'_>, error: ServiceError) -> Failure {
-    match error {
-        ServiceError::Exists => visit.invalid("This service exists already.", "此服务已存在。"),
-        ServiceError::Unknown => gone(visit),
-        ServiceError::InUse => visit.invalid(
-            "This service has instances. Remove them or stop their clients first.",
-            "此服务仍有实例，请先删除实例或停止其客户端。",
-        ),
-        other => NamingError::from(other).into(),
-    }
+    Ok(Settings { protect_threshold, metadata, selector: Selector::None })
 }
 
 pub(super) async fn create(visit: &Visit<'_>) -> Outcome {
-    let (namespace, naming) = (in_registry(visit.need_namespace()?), visit.host.naming_service()?);
+    let (namespace, naming) = (in_registry(visit.need_namespace()?), visit.host.naming_service());
     let name = visit.field("name", ["The name", "服务名"], 1, NAME_CHARS_MAX)?;
-    let id = naming.service(namespace, visit.field("of_group", ["The group", "分组"], 1, NAME_CHARS_MAX)?, name)?;
+    let group = visit.field("of_group", ["The group", "分组"], 1, NAME_CHARS_MAX)?;
+    let id = naming.service(namespace, group, name).map_err(|cause| {
+        Failure::invalid(
+            "A service has no blanks, Chinese characters, @@ or ## in its name. A group has ASCII letters, digits and _ - . : alone.",
+            "服务名不能包含空格、汉字、@@ 或 ##。分组只能包含英文字母、数字和 _ - . :。",
+        )
+        .because(cause)
+    })?;
     visit.need(&resource_of(&id), Action::Write)?;
     naming.check_new_service(&id)?;
     let is_ephemeral = naming.has_later_rules().then(|| visit.raw("kind") != "persistent");
     let rules = if is_ephemeral.is_some() { Rules::Later } else { Rules::V1 };
-    let settings = typed_settings(visit, Selector::None)?;
-    naming.create_service(rules, &id, &settings, is_ephemeral).await.map_err(|error| failure(visit, error))?;
+    let settings = typed_settings(visit)?;
+    naming.create_service(rules, &id, &settings, is_ephemeral).await?;
     Ok(Reply::Go(format!("settings?{}&done=saved", at(visit, &id))))
 }
 
 pub(super) async fn save(visit: &Visit<'_>) -> Outcome {
-    let (id, naming) = (service(visit, Action::Write)?, visit.host.naming_service()?);
-    let selector = naming.read().get(&id).ok_or_else(|| gone(visit))?.read().selector.clone();
-    let saved = naming.update_service(naming.rules_for(&id), &id, &typed_settings(visit, selector)?.into()).await;
-    saved.map_err(|error| failure(visit, error))?;
+    let (id, naming) = (service(visit, Action::Write)?, visit.host.naming_service());
+    let service = naming.read().get(&id).ok_or_else(Failure::unregistered)?;
+    let typed = typed_settings(visit)?;
+    let stored = {
+        let state = service.read();
+        settings_state(state.protect_threshold, &state.metadata)
+    };
+    basis::check(visit, &stored, &settings_state(typed.protect_threshold, &typed.metadata))?;
+    let edit = SettingsEdit { selector: None, ..typed.into() };
+    naming.update_service(naming.rules_for(&id), &id, &edit).await?;
     done(visit, "saved")
 }
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let id = service(visit, Action::Write)?;
-    if let Some(question) = ask_first(visit, "Delete this service?", "删除此服务？", vec![id.name.to_string()]) {
+    let subject = Subject::named(format!("{} / {}", id.namespace, id.name));
+    let english = "Delete this service with its threshold, metadata and health checks?";
+    if let Some(question) = ask_first(visit, english, "删除此服务及其保护阈值、元数据和健康检查？", &[subject])
+    {
         return Ok(question);
     }
     // The rules of 1.4 would delete its persistent instances with it.
-    visit.host.naming_service()?.delete_service(Rules::Later, &id).await.map_err(|error| failure(visit, error))?;
+    visit.host.naming_service().delete_service(Rules::Later, &id).await?;
     Ok(Reply::Go(format!("services?ns={}&done=deleted", encode(visit.namespace()))))
 }
 
 pub(super) async fn save_check(visit: &Visit<'_>) -> Outcome {
-    let (id, naming) = (service(visit, Action::Write)?, visit.host.naming_service()?);
+    let (id, naming) = (service(visit, Action::Write)?, visit.host.naming_service());
     let name = visit.field("cluster", ["The cluster", "集群名"], 1, NAME_CHARS_MAX)?;
-    let known = naming.read().get(&id).ok_or_else(|| gone(visit))?.read().clusters.get(name).cloned();
+    let known = naming.read().get(&id).ok_or_else(Failure::unregistered)?.read().clusters.get(name).cloned();
+    if known.is_some() && visit.given("of") == Some("") {
+        let english = "This cluster exists already. Change its check in its own row.";
+        return Err(Failure::invalid(english, "该集群已存在，请在它所在的行修改健康检查。").about(name));
+    }
+    validate::cluster_name_syntax(name).map_err(|_| {
+        Failure::invalid(
+            "The name of a cluster has ASCII letters, digits and - alone.",
+            "集群名只能包含英文字母、数字和 -。",
+        )
+    })?;
     let mut cluster = known.unwrap_or_default();
+    let stored = check_state(&cluster);
     cluster.health_checker = typed_checker(visit, &cluster.health_checker)?;
     cluster.use_instance_port = visit.text("port").is_empty();
     if !cluster.use_instance_port {
         let port = visit.text("port").parse::<u16>().ok().filter(|port| *port > 0);
-        let invalid = || visit.invalid("A port is a number from 1 to 65535.", "端口必须是 1 到 65535 之间的数字。");
+        let invalid = || Failure::invalid("A port is a number from 1 to 65535.", "端口必须是 1 到 65535 之间的数字。");
         cluster.check_port = port.ok_or_else(invalid)?.into();
     }
-    naming.update_cluster(&id, name, &cluster, false).await?;
+    basis::check(visit, &stored, &check_state(&cluster))?;
+    naming.update_cluster(&id, name, &cluster, true).await?;
     done(visit, "saved")
 }
 
@@ -132,13 +170,18 @@ fn typed_checker(visit: &Visit<'_>, known: &HealthChecker) -> Result<HealthCheck
         ("NONE", _) => HealthChecker::None,
         ("HTTP", known) => {
             let code = if let HealthChecker::Http { expected_response_code: code, .. } = known { *code } else { 200 };
-            HealthChecker::Http { path: text("path")?, headers: text("headers")?, expected_response_code: code }
+            let headers = text("headers")?;
+            if let Some(wrong) = unusable_header(&headers) {
+                let english = "A header is NAME:VALUE, with | between several.";
+                return Err(Failure::invalid(english, "请求头的格式为 名称:值，多个用 | 分隔。").about(wrong));
+            }
+            HealthChecker::Http { path: text("path")?, headers, expected_response_code: code }
         }
         ("MYSQL", known) => {
             let kept = if let HealthChecker::Mysql { pwd, .. } = known { pwd.clone() } else { None };
             let pwd = given(text("password").map(|_| visit.raw("password").to_owned())?).or(kept);
             HealthChecker::Mysql { user: given(text("user")?), pwd, cmd: given(text("query")?) }
         }
-        _ => return Err(visit.invalid("There is no such kind of check.", "没有此类健康检查。")),
+        _ => return Err(Failure::invalid("There is no such kind of check.", "没有此类健康检查。")),
     })
 }

@@ -1,49 +1,55 @@
 //! Import, export and clone of configurations. Without a selection, export and clone take all that the user may read
 //! in the namespace.
 
+use std::collections::HashMap;
+
 use minijinja::value::Serde;
 use minijinja::{Value, context};
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::{self, Action, Kind};
 use tandem_config::key::ConfigKey;
-use tandem_config::namespaces;
 use tandem_config::store::search::{Exported, Search};
+use tandem_config::store::write::Formal;
 use tandem_config::transfer::{Outcome as Transferred, Policy};
 
-use super::configs::{picked, title};
-use super::namespaces::in_registry;
-use super::{IMPORT, Outcome, Reply, ask_first};
-use crate::exchange::Failure;
+use super::configs::title;
+use super::question::{Subject, ask_first};
+use super::selection::{picked, token};
+use super::{IMPORT, Outcome, Reply, namespaces, rules};
+use crate::failure::Failure;
 use crate::visit::{ROWS, Visit};
 
-/// The form of an import or a clone, with the result of the last one.
-pub(super) fn form(visit: &Visit<'_>, result: Value) -> Outcome {
+fn page(visit: &Visit<'_>, result: Value) -> Result<Value, Failure> {
     let (namespace, is_import) = (visit.need_namespace()?, visit.request.path == IMPORT);
     if is_import {
-        visit.need_some_configs(namespace, Action::Write)?;
+        visit.need_some(Kind::Config, namespace, Action::Write)?;
     }
-    let picks: Value =
-        picked(visit, Action::Read)?.iter().map(|key| context! { key => key.as_str(), title => title(key) }).collect();
-    Ok(Reply::Page("transfer", context! { is_import, picks, result }))
+    let pick = |key: &ConfigKey| context! { token => token(key), title => title(key) };
+    Ok(context! { is_import, picks => picked(visit, Action::Read)?.iter().map(pick).collect::<Value>(), result })
 }
 
-/// The result in the form of the API, with its lists of names cut to a page.
-fn result(mut data: serde_json::Value) -> Value {
+/// The form of an import or a clone.
+pub(super) fn form(visit: &Visit<'_>) -> Outcome {
+    Ok(Reply::Page("transfer", page(visit, Value::UNDEFINED)?))
+}
+
+/// The form with the result, which is in the form of the API. Its lists of names are cut to a page.
+fn report(visit: &Visit<'_>, mut data: serde_json::Value) -> Outcome {
     let lists = data.as_object_mut().into_iter().flatten().filter_map(|(_, value)| value.as_array_mut());
     lists.for_each(|list| list.truncate(ROWS));
-    Value::from(Serde(data))
+    Ok(Reply::Report("transfer", page(visit, Value::from(Serde(data)))?))
 }
 
 /// The ids of the ticked configurations; none for the whole namespace.
 async fn ids(visit: &Visit<'_>) -> Result<Vec<i64>, Failure> {
     let (keys, mut ids) = (picked(visit, Action::Read)?, Vec::new());
     if keys.is_empty() {
-        visit.need_some_configs(visit.namespace(), Action::Read)?;
+        visit.need_some(Kind::Config, visit.namespace(), Action::Read)?;
     }
     for key in &keys {
         let id = visit.host.configs()?.store.detail(key).await?.and_then(|detail| detail.id.parse::<i64>().ok());
-        ids.push(id.ok_or_else(|| {
-            visit.absent(&format!("{} does not exist.", title(key)), &format!("{} 不存在。", title(key)))
-        })?);
+        let absent =
+            || Failure::absent("It has no content for all clients.", "没有正式发布的内容。").about(&title(key));
+        ids.push(id.ok_or_else(absent)?);
     }
     Ok(ids)
 }
@@ -54,38 +60,94 @@ pub(super) async fn export(visit: &Visit<'_>) -> Outcome {
 }
 
 pub(super) async fn import(visit: &Visit<'_>) -> Outcome {
-    visit.need_some_configs(visit.namespace(), Action::Write)?;
-    form(visit, result(visit.host.import(visit.checked_user()).await?))
+    visit.need_some(Kind::Config, visit.namespace(), Action::Write)?;
+    let check = |key: &ConfigKey, formal: &Formal| {
+        rules::check(visit, key, formal).map_err(|failure| failure.sentence(visit.is_chinese).to_owned())
+    };
+    report(visit, visit.host.import(visit.checked_user(), &check).await?)
+}
+
+/// Where a clone writes.
+struct Target<'a> {
+    namespace: &'a str,
+    /// Empty if every configuration keeps its group.
+    group: &'a str,
+}
+
+impl Target<'_> {
+    /// The copy of a configuration. It names every attribute, so that it keeps none of a configuration that it overwrites.
+    fn copy(&self, Exported { key, mut formal, .. }: Exported) -> (ConfigKey, Formal) {
+        let [data_id, own_group, _] = key.parts();
+        let Formal { config_tags, desc, usage, effect, schema, .. } = &mut formal;
+        for note in [config_tags, desc, usage, effect, schema] {
+            note.get_or_insert_default();
+        }
+        (ConfigKey::new(&data_id, if self.group.is_empty() { &own_group } else { self.group }, self.namespace), formal)
+    }
+
+    /// Checks every copy before the first is written. Returns those that exist already.
+    async fn check(&self, visit: &Visit<'_>, parts: &[Vec<i64>]) -> Result<Vec<ConfigKey>, Failure> {
+        let (mut sources, cache) = (HashMap::new(), &visit.host.configs()?.cache);
+        for part in parts {
+            for original in visit.configs()?.export(part).await? {
+                let source = title(&original.key);
+                let (key, formal) = self.copy(original);
+                visit.need(&key.resource(), Action::Write)?;
+                rules::check(visit, &key, &formal).map_err(|failure| failure.about(&source))?;
+                if let Some(other) = sources.insert(key, source.clone()) {
+                    let english = "Both would get the same name. Keep their groups, or clone one of them.";
+                    let failure = Failure::invalid(english, "两者克隆后同名。请保持原分组，或只克隆其中一个。");
+                    return Err(failure.about(&format!("{other}, {source}")));
+                }
+            }
+        }
+        let mut existing: Vec<_> =
+            sources.into_keys().filter(|key| cache.get(key).is_some_and(|it| it.formal.is_some())).collect();
+        existing.sort_unstable();
+        Ok(existing)
+    }
 }
 
 pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
-    let (target, configs) = (resource::namespace(visit.text("to")), visit.configs()?);
-    visit.need_some_configs(target, Action::Write)?;
+    let (namespace, configs) = (resource::namespace(visit.text("to")), visit.configs()?);
+    visit.need_some(Kind::Config, namespace, Action::Write)?;
     let (ids, group) = (ids(visit).await?, visit.field("to_group", ["The group", "分组"], 0, 128)?);
-    let policy = Policy::named(visit.text("policy")).ok_or_else(|| visit.unknown_action())?;
-    if !namespaces::exists(visit.host.database()?, target).await? {
-        return Err(visit.absent("Create the target namespace first.", "请先创建目标命名空间。"));
+    let policy = Policy::named(visit.text("policy")).ok_or_else(Failure::unknown_action)?;
+    if namespace == visit.namespace() && group.is_empty() {
+        return Err(Failure::invalid(
+            "Choose another namespace or group as the target.",
+            "请选择其他命名空间或分组作为目标。",
+        ));
     }
-    let english = "Overwrite configurations with the same names in this namespace?";
-    let question = ask_first(visit, english, "覆盖此命名空间中的同名配置？", vec![in_registry(target).to_owned()]);
-    if let Some(question) = question.filter(|_| policy == Policy::Overwrite) {
-        return Ok(question);
-    }
-    let copy = |Exported { key, formal, .. }| {
-        let [data_id, old_group, _] = key.parts();
-        let key = ConfigKey::new(&data_id, if group.is_empty() { &old_group } else { group }, target);
-        (key, formal)
-    };
-    let (search, mut all) = (Search { tenant: visit.namespace(), ..Search::default() }, Transferred::default());
+    let label = namespaces::label(visit, namespace).await?;
+    let label = label.ok_or_else(|| Failure::absent("Create the target namespace first.", "请先创建目标命名空间。"))?;
     let _turn = visit.host.configs()?.transfers.acquire().await;
-    for part in configs.export_parts(&ids, search).await? {
-        let copies = configs.export(&part).await?.into_iter().map(copy).collect();
+    let parts = configs.export_parts(&ids, Search { tenant: visit.namespace(), ..Search::default() }).await?;
+    let target = Target { namespace, group };
+    let existing = target.check(visit, &parts).await?;
+    if policy == Policy::Overwrite && !existing.is_empty() {
+        let english = format!(
+            "Overwrite these configurations in {label}? They lose their content, type, description, application and tags. \
+             Their betas and gray releases stay."
+        );
+        let chinese =
+            format!("覆盖 {label} 中的这些配置？其内容、格式、描述、应用和标签将被替换，Beta 和灰度发布保持不变。");
+        let subjects: Vec<_> = existing.iter().map(|key| Subject::named(title(key))).collect();
+        if let Some(question) = ask_first(visit, &english, &chinese, &subjects) {
+            return Ok(question);
+        }
+    }
+    let mut all = Transferred::default();
+    for part in &parts {
+        let copies = configs.export(part).await?.into_iter().map(|original| target.copy(original)).collect();
         let Transferred { written, skipped, failed, left } = configs.transfer(copies, policy, &visit.source()).await?;
-        (all.written, all.skipped, all.failed) = (all.written + written, all.skipped + skipped, failed);
+        all.written += written;
+        all.skipped += skipped;
+        all.failed = failed;
         all.left.extend(left);
         if !all.failed.is_empty() {
             break;
         }
     }
-    form(visit, result(serde_json::to_value(all).unwrap_or_default()))
+    report(visit, serde_json::to_value(all).unwrap_or_default())
 }

@@ -52,6 +52,21 @@ impl Default for Override {
 }
 
 impl Override {
+    /// The weight that replaces the registered one.
+    pub fn weight(&self) -> Option<f64> {
+        self.weight
+    }
+
+    /// The flag that replaces the registered one.
+    pub fn enabled(&self) -> Option<bool> {
+        self.enabled
+    }
+
+    /// The entries that are added to the registered metadata.
+    pub fn metadata(&self) -> &Metadata {
+        &self.metadata
+    }
+
     /// The stored form.
     pub fn record(&self) -> &OverrideRecord {
         &self.record
@@ -166,6 +181,12 @@ impl ServiceState {
         record.registrations().map(show).enumerate().filter_map(move |(index, shown)| {
             (!record.registrations().take(index).any(|earlier| show(earlier).has_data_of(&shown))).then_some(shown)
         })
+    }
+
+    /// The operator's changes at an address, if any of them has an effect.
+    pub fn override_at(&self, key: &InstanceKey) -> Option<&Override> {
+        let changes = self.overrides.as_ref()?.get(key)?;
+        (changes.weight.is_some() || changes.enabled.is_some() || !changes.metadata.is_empty()).then_some(changes)
     }
 
     /// All instances that readers see.

@@ -255,6 +255,12 @@ impl ServiceState {
         (self.declared_ephemeral.is_some() || self.protect_threshold > 0.0).then(|| self.protect_threshold.max(0.0))
     }
 
+    /// Whether clients get unhealthy instances as healthy ones, because too few are healthy.
+    pub fn is_protected(&self) -> bool {
+        let health: Vec<_> = self.all_shown().filter(|it| it.enabled).map(|it| it.healthy).collect();
+        health.contains(&false) && crate::read::service_info::is_protected(self.protection(), health.into_iter())
+    }
+
     /// Names of the clusters that have instances.
     pub fn used_clusters(&self) -> HashSet<&str> {
         self.all().map(|instance| instance.cluster_name.as_str()).collect()

@@ -17,6 +17,7 @@ use tandem_config::store::search::{Exported, Search};
 use tandem_config::store::write::Formal;
 use tandem_config::transfer::Policy;
 use tandem_config::validate;
+use tandem_console::host::Check;
 use tempfile::SpooledData;
 
 use super::config::{plain_tenant, source};
@@ -190,16 +191,26 @@ pub(in crate::http) async fn import_into(
     request: &Request,
     namespace: &str,
 ) -> Result<Transferred, ApiError> {
+    import_checked(node, request, namespace, &|_, _| Ok(())).await
+}
+
+/// The same, if every configuration passes a further check.
+pub(in crate::http) async fn import_checked(
+    node: &Node,
+    request: &Request,
+    namespace: &str,
+    check: Check<'_>,
+) -> Result<Transferred, ApiError> {
     let mut params = request.params.clone();
     match request.upload.as_ref().and_then(|upload| upload.take()) {
         Some(pieces) => {
             let _turn = node.large_transfer()?;
             let file = config_upload::receive(node, request, pieces, (&mut params, namespace)).await?;
-            import_file(node, request, (&params, namespace), file.map(BufReader::new)).await
+            import_file(node, request, (&params, namespace), file.map(BufReader::new), check).await
         }
         None => {
             let file = form::file(request.header("content-type"), &request.body, "file");
-            import_file(node, request, (&params, namespace), file.map(Cursor::new)).await
+            import_file(node, request, (&params, namespace), file.map(Cursor::new), check).await
         }
     }
 }
@@ -209,6 +220,7 @@ async fn import_file(
     request: &Request,
     (params, namespace): (&Params, &str),
     file: Option<impl Read + Seek + Send>,
+    check: Check<'_>,
 ) -> Result<Transferred, ApiError> {
     let policy = policy(params.spring_optional("policy", ""))?;
     let Some(file) = file else { return transferred(Some(Rejection::NoData), json!({})) };
@@ -227,6 +239,7 @@ async fn import_file(
         if denied.get().is_none() {
             permitted.check(&key, Action::Write).unwrap_or_else(|error| _ = denied.set(error));
         }
+        check(&key, &formal).map_err(ConfigError::Refused)?;
         configs.store.check_fit(&key, &formal)
     };
     let checked = tasks::wait(|| Unpacker::open(file, &fit));

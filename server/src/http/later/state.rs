@@ -16,7 +16,7 @@ use crate::http::operators::{core_cluster, host_load, operator};
 use crate::http::routes::{Caller, Route};
 use crate::node::Node;
 
-const SWITCHES: Resource = Resource::Named("naming/switches");
+const SWITCHES: Resource = Resource::Named(tandem_auth::resource::SWITCHES);
 
 pub(super) fn routes() -> Vec<Route> {
     let open = [

@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Vec<Route> {
         "GET" "/cluster/state" cluster_state,
     ];
     for route in routes.iter_mut().filter(|route| route.method == "PUT" && route.path.ends_with("/switches")) {
-        *route = route.meant_for(Caller::Operator).writes(Resource::Named("naming/switches"));
+        *route = route.meant_for(Caller::Operator).writes(Resource::Named(tandem_auth::resource::SWITCHES));
     }
     routes
 }

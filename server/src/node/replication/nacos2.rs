@@ -7,6 +7,7 @@ use futures::future::{BoxFuture, join_all};
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::Access;
+use tandem_common::telemetry::alarm::Alarm;
 use tandem_config::notices::Messenger;
 use tandem_database::Database;
 use tandem_nacos2::watch::Watch;
@@ -19,7 +20,6 @@ use tandem_persistent::member::RaftHost;
 use super::{LockOutcome, Replication, still_starting};
 use crate::connections::Balancing;
 use crate::node::Node;
-use crate::node::health::Alarm;
 
 #[derive(Debug)]
 pub(super) struct Nacos2Replication {

@@ -11,7 +11,7 @@ const APP: &str = "ns=dev&group=DEFAULT_GROUP&dataId=app.yaml";
 #[test]
 #[ignore = "takes long; .ci/nightly runs it"]
 fn an_administrator_does_every_task_and_a_reader_changes_nothing() {
-    let node = closed_node(&[]);
+    let node = closed_node(&["-Dtandem.auth.allow=default-password", "-Dtandem.peer.trust-loopback=true"]);
     let Some(mut tab) = Tab::open(&node) else { return };
     tab.lacks("nav")
         .fill(&[("login_password", "first"), ("login_password_again", "other")])
@@ -66,7 +66,7 @@ fn configurations(tab: &mut Tab, api: &Api<'_>) {
     tab.fill(&[("content", "port: 3\n")]).act("publish").shows(".ins", "port: 3");
     assert_eq!(api.read("dev", "app.yaml").unwrap(), "port: 1\n");
     tab.act("publish").shows("dl", "the shop").follow("", "History").follow("changed", "Diff").shows(".del", "port: 1");
-    tab.follow("", "Roll back").shows(".ins", "port: 1").act("publish").shows("dl", "the shop");
+    tab.follow("", "Roll back").shows(".ins", "port: 1").shows(".changed del", "the shop").act("publish");
     assert_eq!(api.read("dev", "app.yaml").unwrap(), "port: 1\n");
 
     tab.go("configs?ns=dev").fill(&[("q", "APP")]).enter(0);
@@ -115,8 +115,8 @@ fn transfers(tab: &mut Tab, api: &Api<'_>) {
     tab.choose("policy", "SKIP").upload(&archive).shows("#result", "Written: 4. Skipped: 1.");
     assert_eq!(api.read("prod", "a.xml").unwrap(), "<a/>");
     tab.go("configs?ns=prod&q=a.").browser.click("[data-all]");
-    tab.act("delete").confirm();
-    assert_eq!(tab.text("tbody th"), "app.yaml");
+    tab.act("delete").confirm().shows("#total", "0");
+    assert_eq!(tab.go("configs?ns=prod").text("tbody th"), "app.yaml");
 }
 
 fn services(tab: &mut Tab, api: &Api<'_>, sdk: &Sdk) {
@@ -125,10 +125,7 @@ fn services(tab: &mut Tab, api: &Api<'_>, sdk: &Sdk) {
     tab.comes_to_show("tbody", "1 / 1").follow("", "shop").shows("tbody", "zone=east").shows("tbody", "healthy");
     // An instance of 1.x is changed itself, one of a gRPC client by a layer over its registration.
     sdk.register("dev", "shop", "10.0.0.2", json!({}));
-    tab.comes_to_show("tbody", "10.0.0.2:8080")
-        .fill(&[("weight", "heavy")])
-        .act("weight")
-        .shows("#error", "0 to 10000");
+    tab.comes_to_show("tbody", "10.0.0.2:8080").fill(&[("weight", "heavy")]).act("weight").shows("#error", "to 10000");
     tab.shows("[name=weight]", "heavy").fill(&[("weight", "2.5")]).enter(0);
     tab.follow("10.0.0.1", "Take offline").confirm().shows("tbody .warn", "offline");
     assert_eq!(api.hosts("dev", "shop"), ["10.0.0.2 1.0"]);
@@ -158,7 +155,11 @@ fn access(tab: &mut Tab) {
     for name in ["reader", "gone"] {
         tab.fill(&[("name", name), ("password", "one"), ("password_again", "one")]).act("add-user");
     }
-    tab.follow("gone", "Delete").confirm().follow("nacos", "Delete").confirm().shows("#error", "cannot delete admin");
+    tab.follow("gone", "Delete")
+        .confirm()
+        .follow("nacos", "Delete")
+        .confirm()
+        .shows("#error", "administrator cannot be deleted");
     assert_eq!(tab.text("tbody th"), "nacos\nreader");
     tab.follow("reader", "Set password").fill(&[("password", "two"), ("password_again", "two")]).act("set-password");
     tab.follow("reader", "Roles")

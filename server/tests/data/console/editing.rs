@@ -34,7 +34,7 @@ fn the_second_of_two_editors_sees_the_conflict_and_contents_keep_their_bytes() {
         .go("edit")
         .fill(&[("dataId", "no good"), ("content", "kept")])
         .act("review")
-        .shows("#error", "dataId")
+        .shows("#error", "without blanks")
         .shows("textarea", "kept");
 
     // The session ends between the diff and the publication.
@@ -106,7 +106,10 @@ fn a_gray_release_shows_whom_it_reaches_and_ends_by_a_promotion_or_a_stop() {
 
     tab.go(&editor("app")).log_in("nacos", "secret").browser.click("summary");
     // Half a rule must not publish for all.
-    tab.fill(&[("content", "new"), ("gray", "first")]).act("review").shows("#error", "no term").lacks("#review");
+    tab.fill(&[("content", "new"), ("gray", "first")])
+        .act("review")
+        .shows("#error", "A rule has terms")
+        .lacks("#review");
     tab.fill(&[("rule", "zone=east")]).act("review").shows("#reach", "1 / 2").shows("#reach", "zone=east");
     tab.act("publish").shows(".gray", "zone=east");
     assert_eq!(read(), ["new", "all"]);

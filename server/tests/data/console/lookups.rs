@@ -36,7 +36,9 @@ fn a_user_finds_compares_and_restores_configurations() {
 
     tab.follow("pool", "pool").follow("", "Compare").choose("with", "prod").follow("", "Show the diff");
     tab.shows(".del", "size=dev").shows(".ins", "size=prod");
-    tab.fill(&[("withDataId", "none")]).enter(0).shows("#absent", "prod / DEFAULT_GROUP / none");
+    tab.fill(&[("withDataId", "none")]).enter(0).shows(".absent", "prod / DEFAULT_GROUP / none");
+    tab.go("compare?ns=dev&group=G&dataId=none&with=dev&withGroup=Z&withDataId=a").shows(".absent", "dev / G / none");
+    tab.go("compare?ns=dev&group=A&dataId=b&with=dev&withGroup=Z&withDataId=a").shows(".changed", "red → red,big");
     tab.go("compare?ns=dev&group=DEFAULT_GROUP&dataId=pool&with=secret").shows("#error", "no permission");
 
     let sdk = Sdk::connect(&admin, "shop");
@@ -75,5 +77,5 @@ fn servers_and_agents_show_versions_tools_and_endpoints() {
     tab.comes_to_show("#endpoints", "10.0.0.1:80").follow("", "2").shows("#tools", "Forecasts 2");
     tab.follow("", "AI").follow("", "Agents").follow("weather", "weather");
     assert_eq!(tab.shows("#skills", "Forecasts 1").text("#endpoints tbody th"), "http://10.0.0.1:80");
-    tab.follow("", "2").shows("#endpoints", "http://agent.test").had_no_errors();
+    tab.follow("", "2").shows("#endpoints .warn", "http://agent.test").lacks("#endpoints table").had_no_errors();
 }

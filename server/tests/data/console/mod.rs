@@ -3,9 +3,24 @@
 
 mod administrator;
 mod editing;
+mod forms;
+mod languages;
+mod live;
 mod lookups;
 mod pages;
+mod registries;
+mod releases;
 mod requests;
 mod services;
 mod sessions;
 mod tab;
+mod transfers;
+
+/// The flag for the alphabets and limits of Nacos 2.3.
+const AS_2_3: &str = "-Dtandem.compat=2.3";
+
+/// The parameter that ticks a configuration.
+pub(super) fn pick(namespace: &str, group: &str, data_id: &str) -> String {
+    let key = tandem_config::key::ConfigKey::new(data_id, group, namespace);
+    format!("pick.{:.16}", tandem_config::releases::md5(key.as_str().as_bytes()))
+}

@@ -87,6 +87,10 @@ fn pages() -> Vec<(&'static str, String, bool)> {
         ("filters", "configs?ns=dev&byType=yaml".to_owned(), false),
         ("mcp-server", format!("mcp-server?ns=dev&entry={SERVER_ID}&version=1"), true),
         ("agent", "agent?ns=dev&entry=weather".to_owned(), true),
+        ("new-mcp", "mcp-edit?ns=dev".to_owned(), false),
+        ("mcp-edit", format!("mcp-edit?ns=dev&entry={SERVER_ID}&version=1"), true),
+        ("new-agent", "agent-edit?ns=dev".to_owned(), false),
+        ("agent-edit", "agent-edit?ns=dev&entry=weather&version=1&create=1".to_owned(), true),
         ("gray", format!("edit?{config}&from=gray:canary"), true),
     ];
     let lists = [
@@ -126,7 +130,7 @@ fn markup_stays_text_on_every_page() {
     let planted = encoded(
         &[
             "ns", "q", "g", "text", "dataId", "group", "service", "instance", "edit", "from", "page", "entry", "with",
-            "byApp", "byTag", "byType", "order",
+            "of", "create", "pick", "done", "byApp", "byTag", "byType", "order",
         ]
         .map(|name| (name, MARKUP)),
     );
@@ -183,6 +187,9 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
     assert_eq!(tab.browser.eval("getComputedStyle(document.documentElement).colorScheme"), "dark");
     if let Some(folder) = std::env::var_os("TANDEM_SCREENSHOTS") {
         tab.root = format!("http://127.0.0.1:{}/nacos/", nodes[1].port);
+        let changed =
+            [("namespaceId", "dev"), ("serviceName", "shop"), ("ip", "10.0.0.2"), ("port", "8080"), ("weight", "5")];
+        api.done("PUT /v1/ns/instance", &changed);
         api.register("dev", "shop", "10.0.0.1", json!({"version": "2.4.0"}));
         pictures(&mut tab, Path::new(&folder));
         tab.root = format!("http://127.0.0.1:{}/nacos/", nodes[0].port);
@@ -191,6 +198,12 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
     drop(sdk);
     nodes[2].kill();
     tab.comes_to_show("#up", "2 / 3").comes_to_show("#replicas", "not all compared");
+    tab.comes_to_show("#alarms", "Changes need 2 of the 3 members");
+    nodes[1].kill();
+    tab.comes_to_show("#alarms .bad", "no quorum").go("edit?lang=zh").shows("#alarms .bad", "集群未达到法定人数");
+    nodes[1].start();
+    nodes[2].start();
+    tab.wait("!document.querySelector('#alarms .banner')");
     nodes[0].kill();
     tab.wait("!document.querySelector('#stale').hidden");
 }

@@ -11,7 +11,7 @@ use crate::node::{FORM, Node, standalone_with, text};
 
 /// Parameters by which every page and action finds the data in the namespace `own`.
 const OWN: &str = "ns=own&group=DEFAULT_GROUP&dataId=d&service=DEFAULT_GROUP@@s&version=1&from=1";
-const INPUT: &str = "confirmed=yes&pick1=d%2BDEFAULT_GROUP&ip=10.66.66.66&port=80&cluster=DEFAULT&weight=2&content=x&to=own\
+const INPUT: &str = "confirmed=yes&ip=10.66.66.66&port=80&cluster=DEFAULT&weight=2&content=x&to=own\
     &policy=OVERWRITE&id=own&name=reader&role=reader&resource=own:*:*&access=r&within=*&password=p";
 /// Every action but a user's own password and the logout.
 const ACTIONS: [(&str, &[&str]); 11] = [
@@ -20,7 +20,7 @@ const ACTIONS: [(&str, &[&str]); 11] = [
     ("edit", &["publish"]),
     ("import", &["import"]),
     ("clone", &["clone"]),
-    ("service", &["online", "offline", "weight"]),
+    ("service", &["online", "offline", "weight", "healthy", "unhealthy"]),
     ("namespaces", &["create", "rename", "delete"]),
     ("users", &["add-user", "set-password", "delete-user"]),
     ("roles", &["add-role", "delete-role"]),
@@ -54,7 +54,10 @@ fn no_action_passes_without_its_permission_or_from_another_site() {
     let passed = |token: &str, header: &str| {
         let actions = ACTIONS.iter().flat_map(|(page, actions)| actions.iter().map(move |action| (*page, *action)));
         let passes = |(page, action): &(&str, &str)| {
-            send(&node, token, &format!("POST /console/{page}?{OWN}"), header, &format!("do={action}&{INPUT}")).0 != 403
+            let form = format!("do={action}&{INPUT}&{}=on", super::pick("own", "DEFAULT_GROUP", "d"));
+            let (status, page) = send(&node, token, &format!("POST /console/{page}?{OWN}"), header, &form);
+            // A selection does not tell whether a configuration that the user may not read exists.
+            status != 403 && !(status == 404 && page.contains("or you may not see it"))
         };
         actions.filter(passes).map(|(_, action)| action).collect::<Vec<_>>()
     };
@@ -71,10 +74,13 @@ fn no_action_passes_without_its_permission_or_from_another_site() {
         let leaks = |(method, path): &(&str, &str)| {
             send(&node, token, &format!("{method} {path}?{OWN}"), header, "do=review&content=x").1.contains("hunter2")
         };
-        tandem_console::routes().filter(leaks).count()
+        tandem_console::routes().filter(leaks).collect::<Vec<_>>()
     };
-    assert!(leaks(&reader, "") >= 6, "the parameters find the data");
-    assert_eq!([leaks("", ""), leaks(&neighbour, ""), leaks(&narrow, ""), leaks(&admin.token, other_sites[0])], [0; 4]);
+    assert!(leaks(&reader, "").len() >= 6, "the parameters find the data: {:?}", leaks(&reader, ""));
+    assert_eq!(
+        [leaks("", ""), leaks(&neighbour, ""), leaks(&narrow, ""), leaks(&admin.token, other_sites[0])].concat(),
+        []
+    );
     let get = |token: &str, url: &str| send(&node, token, &format!("GET {url}"), "", "");
     assert!(!get(&neighbour, "/console/namespaces").1.contains("Hidden"));
     assert!(get(&narrow, "/console/configs?ns=own").1.contains(r#"id="total">1<"#));

@@ -24,9 +24,9 @@ fn a_service_is_created_checked_described_emptied_and_deleted() {
         [&json!(0.25), &json!({"team": "data"}), &json!(false)]
     );
 
-    let show_fields = "document.querySelector('select').dispatchEvent(new Event('change', {bubbles: true}))";
-    tab.choose("kind", "MYSQL").browser.eval(show_fields);
-    tab.fill(&[("cluster", "DEFAULT"), ("user", "probe"), ("password", "hunter2"), ("port", "0")]).act("check");
+    tab.choose("kind", "MYSQL")
+        .fill(&[("cluster", "DEFAULT"), ("user", "probe"), ("password", "hunter2"), ("port", "0")])
+        .act("check");
     tab.shows("#error", "A port is").shows("[name=user]", "probe");
     tab.fill(&[("password", "hunter2"), ("port", "9")]).act("check").fill(&[("query", "SELECT 2")]).act("check");
     assert!(!tab.browser.eval("document.body.innerHTML").to_string().contains("hunter2"));
@@ -37,6 +37,17 @@ fn a_service_is_created_checked_described_emptied_and_deleted() {
         json!({"type": "MYSQL", "user": "probe", "pwd": "hunter2", "cmd": "SELECT 2"})
     );
     assert_eq!([&cluster["healthyCheckPort"], &cluster["useInstancePortForCheck"]], [&json!(9), &json!(false)]);
+
+    tab.browser.write("[id='check '] [name=cluster]", "DEFAULT");
+    tab.press("[id='check '] button").shows("#error", "exists already");
+    // The login cannot keep a password, so nothing is saved without it.
+    tab.fill(&[("password", "another")]).end_login().act("check").shows("#login", "password or file again");
+    tab.log_in("nacos", "secret").shows("#error", "enter it again").shows("[name=user]", "probe");
+    assert_eq!(get("/v3/admin/ns/service")["data"]["clusterMap"]["DEFAULT"], cluster);
+    tab.choose("kind", "HTTP")
+        .fill(&[("headers", "Host:shop:8080|Accept")])
+        .act("check")
+        .shows("#error", "Accept: A header");
 
     tab.act("delete").confirm().shows("#error", "has instances").follow("", "Instances").follow("", "127.0.0.1:9");
     tab.shows("textarea", "\"old\": \"1\"").act("remove").confirm().shows("#done", "Deleted").shows("#total", "0");

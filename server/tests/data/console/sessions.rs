@@ -55,3 +55,55 @@ fn a_logout_ends_that_login_at_every_member_and_no_other(kind: &Kind) {
         assert!(!passes(node, copied));
     }
 }
+
+#[test]
+fn one_login_serves_both_ports_and_a_logout_at_either_ends_it() {
+    let [port] = tandem_test_support::process::ports();
+    let node = closed_node(&[PASSWORD, "-Dtandem.compat=3.1", &format!("-Dnacos.console.port={port}")]);
+    let Some(mut tab) = Tab::of_admin(&node) else { return };
+    let roots = [tab.root.clone(), format!("http://127.0.0.1:{port}/nacos/")];
+    for (first, second) in [(0, 1), (1, 0)] {
+        tab.browser.navigate(&roots[first]);
+        tab.shows("#user", "nacos").act("logout").shows("#login", "Log in").browser.navigate(&roots[second]);
+        tab.lacks("#user").log_in_again();
+    }
+    // A browser may have a second cookie, from a time when the node had one port.
+    let logins = [(); 2].map(|()| {
+        tab.end_login().go("users").log_in_again();
+        tab.browser.call("Network.getCookies", json!({}))["cookies"][0]["value"].take()
+    });
+    tab.browser.call(
+        "Network.setCookie",
+        json!({"name": "tandem_session", "value": logins[0], "url": roots[0], "path": "/nacos/"}),
+    );
+    tab.act("logout").go("users").lacks("#user").log_in_again().shows("#user", "nacos").had_no_errors();
+}
+
+#[test]
+fn every_kind_of_permission_can_be_granted_and_a_useless_one_is_refused() {
+    let node = closed_node(&[PASSWORD]);
+    let Some(mut tab) = Tab::of_admin(&node) else { return };
+    let admin = Api::admin(&node);
+    let bob = admin.add_user("bob", &[]);
+    admin.add_user("bobby", &["dev:*:*"]);
+    assert_eq!(tab.go("users").press("[href$='of=bob']").text("tbody th"), "bob");
+    tab.follow("bob", "Permissions")
+        .fill(&[("within", "config/*")])
+        .act("add-permission")
+        .shows("#error", "match nothing");
+    tab.fill(&[("within", "nacos/admin")])
+        .act("add-permission")
+        .choose("kind", "naming/switches")
+        .act("add-permission");
+    assert_eq!(bob.browse("GET /console/cluster", "").0, 200);
+    let mut of_bob = Tab::open(&node).unwrap();
+    of_bob.log_in("bob", "hunter2").shows("h1", "Cluster");
+    tab.choose("kind", "pattern").fill(&[("pattern", "dev*:*:*")]).act("add-permission");
+    let mut granted: Vec<_> = tab.text("tbody code").lines().map(str::to_owned).collect();
+    granted.sort();
+    assert_eq!(granted, ["dev*:*:*", "nacos/admin", "naming/switches"]);
+    for page in ["settings", "edit", "mcp-edit", "agent-edit"] {
+        of_bob.go(&format!("{page}?ns=dev1")).shows("#error", "no permission to change");
+    }
+    tab.go("users").follow("bobby", "Delete").shows("li", "its permissions are deleted too (1)").had_no_errors();
+}

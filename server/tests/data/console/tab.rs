@@ -30,9 +30,70 @@ impl Tab {
 
     /// Opens a URL of the console, without the question about unsaved input.
     pub(super) fn go(&mut self, url: &str) -> &mut Self {
-        self.browser.eval("document.querySelector('#editor')?.dispatchEvent(new Event('submit'))");
+        self.let_go();
         self.browser.navigate(&format!("{}console/{url}", self.root));
         self
+    }
+
+    fn let_go(&mut self) {
+        self.browser.eval("document.querySelector('#editor')?.dispatchEvent(new Event('submit'))");
+    }
+
+    /// Opens a node, and logs in as its administrator.
+    pub(super) fn of_admin(node: &Node) -> Option<Tab> {
+        let mut tab = Tab::open(node)?;
+        tab.log_in_again();
+        Some(tab)
+    }
+
+    pub(super) fn log_in_again(&mut self) -> &mut Self {
+        self.log_in("nacos", crate::clients::PASSWORD.split_once('=').unwrap().1)
+    }
+
+    pub(super) fn end_login(&mut self) -> &mut Self {
+        self.browser.call("Network.clearBrowserCookies", json!({}));
+        self
+    }
+
+    /// Presses Back. The result must be a page of the console, and not an error page of the browser.
+    pub(super) fn back(&mut self) -> &mut Self {
+        self.move_by("history.back()")
+    }
+
+    pub(super) fn reload(&mut self) -> &mut Self {
+        self.move_by("location.reload()")
+    }
+
+    fn move_by(&mut self, script: &str) -> &mut Self {
+        self.browser.eval("document.activeElement.blur()");
+        self.let_go();
+        self.leave_by(|browser| drop(browser.poll(script))).shows("header", "Tandem")
+    }
+
+    /// Presses a button twice over a slow link, so that the node gets both requests.
+    pub(super) fn press_twice(&mut self, selector: &str) -> &mut Self {
+        self.delay(300);
+        let twice = format!(
+            "{{ const it = document.querySelector({}); it.click(); setTimeout(() => it.click(), 100); }}",
+            json!(selector)
+        );
+        self.leave_by(|browser| drop(browser.poll(&twice)));
+        self.delay(0);
+        self
+    }
+
+    fn delay(&mut self, latency_ms: u32) {
+        let link = json!({"offline": false, "latency": latency_ms, "downloadThroughput": -1, "uploadThroughput": -1});
+        self.browser.call("Network.emulateNetworkConditions", link);
+    }
+
+    /// A folder that ends with the tab.
+    pub(super) fn folder(&self) -> &std::path::Path {
+        self.downloads.path()
+    }
+
+    pub(super) fn has(&mut self, selector: &str) -> bool {
+        self.browser.eval(&format!("!!document.querySelector({})", json!(selector))) == true
     }
 
     /// Does something that leads to another page, and waits for that page.
@@ -82,7 +143,7 @@ impl Tab {
 
     pub(super) fn choose(&mut self, name: &str, value: &str) -> &mut Self {
         let chosen = format!(
-            "{{ const it = document.querySelector('select[name={name}]'); it.value = {}; it.value }}",
+            "{{ const it = document.querySelector('select[name={name}]'); it.value = {}; it.dispatchEvent(new Event('change', {{bubbles: true}})); it.value }}",
             json!(value)
         );
         assert_eq!(self.browser.eval(&chosen), value);
@@ -104,7 +165,9 @@ impl Tab {
     /// The texts of all matching elements, one a line; for fields, their values.
     pub(super) fn text(&mut self, selector: &str) -> String {
         let all = format!("[...document.querySelectorAll({})]", json!(selector));
-        let text = self.browser.eval(&format!("{all}.map(it => it.value ?? it.textContent).join('\\n')"));
+        let text = self
+            .browser
+            .eval(&format!("{all}.map(it => typeof it.value === 'string' ? it.value : it.textContent).join('\\n')"));
         text.as_str().unwrap().to_owned()
     }
 
@@ -150,10 +213,14 @@ impl Tab {
     }
 
     pub(super) fn upload(&mut self, file: &std::path::Path) -> &mut Self {
+        self.attach(file).press("main button.primary")
+    }
+
+    pub(super) fn attach(&mut self, file: &std::path::Path) -> &mut Self {
         let input =
             self.browser.call("Runtime.evaluate", json!({"expression": "document.querySelector('[type=file]')"}));
         self.browser.call("DOM.setFileInputFiles", json!({"files": [file], "objectId": input["result"]["objectId"]}));
-        self.press("main button.primary")
+        self
     }
 
     /// Checks that no script failed and no policy was violated. Rejected requests are a part of the tests.
