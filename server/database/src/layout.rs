@@ -45,6 +45,8 @@ pub struct Layout {
     pub has_gray_table: bool,
     /// Whether the history has the column `publish_type`, and with it entries of gray releases.
     pub has_gray_history: bool,
+    /// Whether there is `ai_resource`, which this program leaves alone.
+    pub has_ai_tables: bool,
     /// The spelling of the default namespace.
     pub default_tenant: DefaultTenant,
     /// The highest character that a content may have. MySQL's `utf8` ends before the emoji.
@@ -74,6 +76,7 @@ impl Layout {
         has_beta_tables: true,
         has_gray_table: false,
         has_gray_history: false,
+        has_ai_tables: false,
         default_tenant: DefaultTenant::Empty,
         char_max: char::MAX,
         is_postgres: false,
@@ -88,6 +91,7 @@ impl Layout {
     /// The version of Nacos that the tables of a database server point to.
     pub fn version(&self) -> Version {
         match self.default_tenant {
+            _ if self.has_ai_tables => Version::V3_2,
             DefaultTenant::Both | DefaultTenant::Public => Version::V3,
             DefaultTenant::Empty if self.has_gray_table => Version::V2_5,
             DefaultTenant::Empty if self.has_key("config_info") => Version::V2,

@@ -32,6 +32,18 @@ pub(super) fn database_of(version: &str, server: &MariaDb) -> Vec<String> {
     flags
 }
 
+#[test]
+fn the_tables_of_3_2_tell_that_version() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut flags = database_of("3.1", &server);
+    server.sql("USE v31; DROP TABLE tandem_schema; CREATE TABLE ai_resource (id bigint PRIMARY KEY)");
+    flags.push("-Dtandem.auth.password=Correct-horse-1".to_owned());
+    flags.push("-Dnacos.deployment.type=server".to_owned());
+    let mut node = Node { flags, chooses_version: true, ..Node::new() };
+    node.start().until_ready();
+    assert!(node.get("/v1/console/server/state").1.contains(r#""version":"3.2.0""#), "{}", node.log());
+}
+
 /// The keys that a reader and the history get.
 fn keys(node: &Node) -> [String; 2] {
     let field = |path: &str, pointer: &str| {

@@ -19,6 +19,8 @@
 //! | 3.2 | `.` and `..` are no data id, group or name of a gray release | they are |
 //! | 3.2 | details and histories of `/v3` have `schema` | they do not |
 //! | 3.2 | an export by ids stays within its namespace | ids of all namespaces count |
+//! | 3.2 | cards of agents also have the fields of A2A 1.0, and clients are told so | they have the fields that were sent |
+//! | 3.2 | the name of an MCP server has up to 128 characters, also `.` and `/` | 64, and neither |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //!
 //! The format of a node's own files does not depend on it. The rows in a database server are those that the version
@@ -42,6 +44,8 @@
 //! | 3.0 | members send the identity in every call |
 //! | 3.0 | members have a Raft group for locks |
 //! | 3.2 | members speak a protocol that Tandem does not know |
+//! | 3.2 | members keep prompts, skills and agent specifications in tables of their own |
+//! | 3.3 | so they do with agents |
 
 mod parameters;
 
@@ -73,7 +77,8 @@ impl Version {
     /// The reference for 3.x.
     pub const V3: Version = Version([3, 1, 0]);
     pub(crate) const FIRST: Version = Version([1, 4, 0]);
-    pub(crate) const V3_2: Version = Version([3, 2, 0]);
+    /// The first version with tables for the AI registries.
+    pub const V3_2: Version = Version([3, 2, 0]);
     pub(crate) const V3_3: Version = Version([3, 3, 0]);
 
     /// Parses `2.3` or `2.3.2`, from 1.4 on. Without its third number, a version that has a reference is that reference.
@@ -152,6 +157,10 @@ pub enum Behaviour {
     Schemas,
     ExportsOfOneNamespace,
     RenamedFields,
+    LaterCards,
+    LongMcpNames,
+    AgentsInTables,
+    Library,
 }
 
 impl Behaviour {
@@ -164,6 +173,8 @@ impl Behaviour {
             Behaviour::ConsolePort | Behaviour::SpringBoot3 => [3, 0, 0],
             Behaviour::AllClusters | Behaviour::EnvelopedParameterErrors | Behaviour::NoDotNames => [3, 2, 0],
             Behaviour::Schemas | Behaviour::ExportsOfOneNamespace => [3, 2, 0],
+            Behaviour::LaterCards | Behaviour::LongMcpNames | Behaviour::Library => [3, 2, 0],
+            Behaviour::AgentsInTables => [3, 3, 0],
             Behaviour::RenamedFields => [3, 1, 0],
             Behaviour::ClientsLogIn => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],
@@ -255,7 +266,7 @@ impl Compat {
         if matches!(parameter, Parameter::DataId | Parameter::Group) {
             self.check_dots(if parameter == Parameter::Group { "group" } else { "dataId" }, text)?;
         }
-        if self.checks_parameters() { parameter.check(text) } else { Ok(()) }
+        if self.checks_parameters() { parameter.check(text, self.version) } else { Ok(()) }
     }
 
     /// Rejects `.` and `..` as the value of a parameter, if the version does.

@@ -1,6 +1,7 @@
 //! The check of parameters that Nacos has from 2.3 on (compat/spec/v1-of-later-versions.md §1). Lengths count UTF-16
 //! units, as Java does.
 
+use super::{Behaviour, Version};
 use crate::java;
 
 /// The key of the limit on metadata, and its default.
@@ -36,7 +37,7 @@ fn is_plain(character: char) -> bool {
 }
 
 impl Parameter {
-    pub(super) fn check(self, text: &str) -> Result<(), String> {
+    pub(super) fn check(self, text: &str, version: Version) -> Result<(), String> {
         let (name, max, is_legal): (_, _, fn(char) -> bool) = match self {
             _ if java::is_blank(text) => return Ok(()),
             Parameter::Namespace => ("namespaceId/tenant", 64, is_word),
@@ -44,6 +45,9 @@ impl Parameter {
             Parameter::DataId => ("dataId", 256, is_name),
             Parameter::Service => ("serviceName", 512, is_plain),
             Parameter::Cluster => ("cluster", 64, is_word),
+            Parameter::McpName if version.has(Behaviour::LongMcpNames) => {
+                ("mcpName", 128, |character| is_word(character) || matches!(character, '.' | '/'))
+            }
             Parameter::McpName => ("mcpName", 64, is_word),
             Parameter::AgentName => ("agentName", 64, |character| matches!(character, ' '..='~')),
             Parameter::Ip => ("ip", 128, is_plain),

@@ -268,3 +268,22 @@ fn an_identity_key_in_base64_becomes_the_name_of_a_header() {
     };
     assert_eq!([identity("a/b c="), identity("a+b")], ["a%2Fb+c%3D", "a+b"]);
 }
+
+/// One key of each family in the files of the distributions and images 3.2 and 3.3, also of those that they only have as comments.
+#[test]
+fn the_keys_of_3_2_and_3_3_are_known() {
+    let all = "management.elastic.metrics.export.enabled management.influx.metrics.export.uri spring.servlet.multipart.max-file-size \
+        server.servlet.encoding.charset nacos.console.ui.default nacos.console.ai.mcp.import.enabled nacos.ai.registry.port \
+        nacos.ai.skill.zip.max-entries nacos.ai.resource.search.enabled nacos.core.api.compatibility.enabled \
+        nacos.core.auth.controller-method-cache.legacy-enabled nacos.core.config.plugin.webhook.enabled nacos.plugin.control.type \
+        nacos.plugin.config-change.webhook.url nacos.plugin.visibility.enabled nacos.plugin.ai-pipeline.skill-scanner.enabled \
+        nacos.plugin.ai-resource-import.skills-sh.enabled nacos.plugin.auth.oidc.client-id nacos.plugin.auth.nacos.anonymous.ai.enabled \
+        nacos.plugin.datasource.db.pool.config.driver-class-name nacos.plugin.datasource.db.query-timeout nacos.k8s.sync.kubeConfig \
+        nacos.remote.server.grpc.sdk.max-inbound-message-size nacos.remote.server.grpc.sdk.keep-alive-time \
+        nacos.remote.server.grpc.sdk.keep-alive-timeout nacos.remote.server.grpc.sdk.permit-keep-alive-time \
+        nacos.remote.server.grpc.cluster.keep-alive-time nacos.core.protocol.distro.data.sync.delayMs nacos.core.address-server.retry \
+        address.server.domain address.server.port address.server.url nacos.core.member.lookup.type nacos.naming.data.warmup \
+        nacos.naming.expireInstance nacos.prometheus.metrics.enabled nacos.inetutils.prefer-hostname-over-ip";
+    let unknown: Vec<_> = all.split_whitespace().filter(|key| keys::usage(key).is_none()).collect();
+    assert_eq!(unknown, [""; 0]);
+}

@@ -61,6 +61,7 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
         has_beta_tables,
         has_gray_table: has(GRAY),
         has_gray_history: charset("his_config_info", "publish_type").is_some(),
+        has_ai_tables: has("ai_resource"),
         default_tenant: if has(GRAY) { examine_gray(connection).await? } else { DefaultTenant::Empty },
         char_max: if matches!(charset("config_info", "content"), Some("utf8" | "utf8mb3")) {
             '\u{ffff}'
