@@ -21,6 +21,7 @@ pub struct Code {
 
 pub(crate) const MISSING: Code = Code { status: 400, number: 10_000, title: "parameter missing" };
 pub(crate) const INVALID: Code = Code { status: 400, number: 20_002, title: "parameter validate error" };
+pub(crate) const NOT_FOUND: Code = Code { status: 404, number: 20_004, title: "resource not found" };
 pub(crate) const CONFLICT: Code = Code { status: 409, number: 20_005, title: "resource conflict" };
 pub(crate) const UNREADABLE: Code = Code { status: 500, number: 30_000, title: "server error" };
 pub(crate) const NO_SERVER: Code = Code { status: 404, number: 50_000, title: "MCP server not found" };

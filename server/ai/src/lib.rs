@@ -1,20 +1,22 @@
 //! The registries of MCP servers and A2A agents (compat/spec/ai-registries.md). They own no data: an entry is a few
 //! configurations, and its endpoints are instances, all in the form of Nacos 3.1.0. Official members therefore share them.
+//! Prompts, skills and agent specifications are kept in the same way, in a form of their own.
 //!
 //! An entry has a *summary*, which lists its versions, and a document for each version. A permission names the entry, and covers
 //! those configurations and the entry's own services.
 //!
 //! # Layout
-//! - [`mcp`], [`agent`]: the two registries
+//! - [`mcp`], [`agent`], [`library`]: the registries
 //! - `documents`: reads their configurations; `change`: writes them; `names`: finds summaries; [`json`]: their form
 //! - [`error`]: the official codes
-//! - here: what both registries share
+//! - here: what they share
 
 pub mod agent;
 mod change;
 mod documents;
 pub mod error;
 pub mod json;
+pub mod library;
 pub mod mcp;
 mod names;
 
@@ -36,7 +38,7 @@ pub use self::names::{Listing, NameIndex};
 /// Maximum number of versions of an entry.
 const VERSIONS_MAX: usize = 1_000;
 
-/// Both registries in one namespace, limited to the permissions of a user.
+/// The registries in one namespace, limited to the permissions of a user.
 #[derive(Debug, Clone, Copy)]
 pub struct Registries<'a> {
     configs: &'a Arc<Configs>,
@@ -70,6 +72,14 @@ impl<'a> Registries<'a> {
 
     fn permit(self, name: &str, action: Action) -> Result<()> {
         Ok(self.user.map_or(Ok(()), |user| user.check(&resource::of_ai(self.tenant, name), action))?)
+    }
+
+    /// Checks that the user may write some entry of the namespace, before an archive that names the entry is unpacked.
+    ///
+    /// # Errors
+    /// Without any such permission.
+    pub fn permit_some_write(self) -> Result<()> {
+        Ok(self.user.map_or(Ok(()), |user| user.check_some(resource::Kind::Ai, Some(self.tenant), Action::Write))?)
     }
 
     /// The instances of a service that take requests.

@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 
 use crate::documents::{self, Document};
 use crate::error::{INVALID, Result};
-use crate::{Registries, agent, mcp};
+use crate::{Registries, agent, library, mcp};
 
 /// Maximum bytes of the summaries on a page.
 const PAGE_BYTES_MAX: usize = 32 << 20;
@@ -48,7 +48,8 @@ impl Names {
 }
 
 fn follow(summaries: &mut Summaries, cache: &Cache) {
-    let Followed { keys, is_all } = cache.changed_in(&[mcp::Summary::GROUP, agent::Summary::GROUP]);
+    let Followed { keys, is_all } =
+        cache.changed_in(&[mcp::Summary::GROUP, agent::Summary::GROUP, library::Entry::GROUP]);
     if is_all {
         summaries.clear();
     }
@@ -136,9 +137,16 @@ impl Registries<'_> {
         .await
     }
 
-    /// A page of the summaries that the user may read. Each becomes a row at once, because it can take many times its bytes.
+    /// A page of the summaries that the user may read.
     pub(crate) async fn list<T: Document, R>(self, listing: Listing<'_>, row: impl Fn(T) -> R) -> Result<Page<R>> {
-        let Listing { name, is_part, ignores_case, page, size } = listing;
+        self.page_of(self.listed::<T>(listing).await?, listing, row).await
+    }
+
+    /// The summaries on all pages of a list.
+    pub(crate) async fn listed<T: Document>(
+        self,
+        Listing { name, is_part, ignores_case, .. }: Listing<'_>,
+    ) -> Result<Vec<ConfigKey>> {
         self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), Action::Read))?;
         let folded = |text: &str| if ignores_case { text.to_lowercase() } else { text.to_owned() };
         let pattern = format!("*{}*", folded(name));
@@ -146,8 +154,17 @@ impl Registries<'_> {
             (known == name || is_part && resource::is_match(&pattern, &folded(known)))
                 && self.user.is_none_or(|user| user.may(&resource::of_ai(self.tenant, known), Action::Read))
         };
-        let Page { total_count, page_number, pages_available, page_items: keys } =
-            Page::of(self.all_named::<T>(is_wanted).await?, page, size);
+        self.all_named::<T>(is_wanted).await
+    }
+
+    /// A page of these summaries. Each becomes a row at once, because it can take many times its bytes.
+    pub(crate) async fn page_of<T: Document, R>(
+        self,
+        all: Vec<ConfigKey>,
+        Listing { page, size, .. }: Listing<'_>,
+        row: impl Fn(T) -> R,
+    ) -> Result<Page<R>> {
+        let Page { total_count, page_number, pages_available, page_items: keys } = Page::of(all, page, size);
         let (_turn, mut page_items, mut bytes) = (self.configs.lists.acquire().await, Vec::new(), 0);
         for key in &keys {
             let Some((content, _)) = self.content(key).await? else { continue };

@@ -96,7 +96,8 @@ pub struct Configs {
     notices: Option<Arc<Notices>>,
     members: Arc<Members>,
     reading: Reading,
-    compat: Compat,
+    /// The version of Nacos whose rules apply.
+    pub compat: Compat,
     /// Configurations that a task is about to read.
     to_read: Mutex<HashSet<ConfigKey>>,
     tasks: Tasks,

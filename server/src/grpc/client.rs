@@ -18,6 +18,7 @@ use serde::de::IgnoredAny;
 use smol_str::{SmolStr, format_smolstr};
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_common::java::jackson::{self, bean};
 use tandem_common::limits::truncated;
@@ -201,7 +202,13 @@ impl Client {
         self.state.lock().about.get_or_insert(Arc::new(about));
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
-            let of_ai = if self.node.ai_names().is_ok() { r#","mcp":true,"agent":true"# } else { "" };
+            let of_ai = match self.node.ai_names() {
+                Ok(_) if self.node.compat().has(Behaviour::LaterCards) => {
+                    r#","mcp":true,"agent":true,"agentCardV1":true"#
+                }
+                Ok(_) => r#","mcp":true,"agent":true"#,
+                Err(_) => "",
+            };
             let of_locks = if self.node.replication.has_locks() { r#","lock":true"# } else { "" };
             let table = format!(r#"{{"supportPersistentInstanceByGrpc":true,"fuzzyWatch":true{of_locks}{of_ai}}}"#);
             let acknowledgement = format!(r#"{{"headers":{{}},"abilityTable":{table},"module":"internal"}}"#);

@@ -353,12 +353,13 @@ fn redirect(node: &Node, router: &Router, parts: &Head) -> Response {
     response
 }
 
-/// Whether configurations are published and imported at this path.
+/// Whether configurations are published or imported, or archives are uploaded, at this path.
 pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
         || matches!(path, "/v3/console/cs/config" | later::CONSOLE_IMPORT)
         || path == later::GRAY
         || tandem_console::takes_contents(path)
+        || later::UPLOADS.contains(&path)
 }
 
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.

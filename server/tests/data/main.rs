@@ -33,6 +33,7 @@ mod joining;
 mod later;
 mod layouts;
 mod ldap;
+mod library;
 mod limits;
 mod loading;
 mod locks;

@@ -23,6 +23,10 @@ const QUERY: &str = "namespaceId=own&tenant=own&serviceName=s&dom=s&groupName=G&
     &protectThreshold=0&healthy=true&key=own%23%23G@@s&clientId=10.66.66.66:80%23true&withInstances=true&search=accurate\
     &username=nacos&newPassword=taken&targetNamespaceId=own&customNamespaceId=own&mcpName=e&agentName=e";
 
+/// The same for prompts, skills and agent specifications.
+const LIBRARY_ENTRY: &str = "name=e&promptKey=e&skillName=e&agentSpecName=e&version=0.0.1&template=changed&labels=%7B%7D\
+    &bizTags=changed&description=changed&scope=PUBLIC";
+
 /// The specification of an MCP server, and also the card of an agent.
 static ENTRY: LazyLock<String> = LazyLock::new(|| {
     let entry = json!({
@@ -119,7 +123,9 @@ impl Stranger<'_> {
         for Route { method, path, .. } in routes::all() {
             let filled =
                 path.replace("{namespaceId}", "own").replace("{service}", "s").replace("{key}", "own%23%23G@@s");
-            let (status, body) = self.ask(&format!("{method} {filled}?{QUERY}&{}", *ENTRY), token).await;
+            let is_of_library = ["/ai/prompt", "/ai/skills", "/ai/agentspecs"].iter().any(|part| path.contains(part));
+            let entry = if is_of_library { LIBRARY_ENTRY } else { &ENTRY };
+            let (status, body) = self.ask(&format!("{method} {filled}?{QUERY}&{entry}"), token).await;
             let name = format!("{method} {path}");
             leaks.extend((body.contains(SECRET_CONTENT) || body.contains(SECRET_IP)).then(|| name.clone()));
             passed.extend((status != 403 && !OPEN.is_match(&name)).then_some(name));
@@ -157,6 +163,10 @@ async fn no_route_is_open_that_should_be_closed() {
         stranger.done(&format!("POST /v3/admin/ai/{registry}?namespaceId=own&{}", *ENTRY), &admin).await;
     }
 
+    stranger
+        .done(&format!("POST /v3/admin/ai/prompt?namespaceId=own&promptKey=e&template={SECRET_CONTENT}"), &admin)
+        .await;
+
     assert_eq!(stranger.passes("").await, Default::default());
     let typed =
         r#"[{"params":[],"typed":{"namespace":"own","name":"G@@s","action":{"register":[{"ip":"10.0.0.2"}]}}}]"#;
@@ -166,6 +176,7 @@ async fn no_route_is_open_that_should_be_closed() {
     assert_eq!(passed.iter().filter(|name| !READS.is_match(name)).collect::<Vec<_>>(), [""; 0]);
     assert!(leaks.len() > 10, "the parameters find the data: {leaks:?}");
     assert!(["mcp", "a2a"].iter().all(|registry| leaks.contains(&format!("GET /v3/admin/ai/{registry}"))), "{leaks:?}");
+    assert!(leaks.iter().any(|name| name == "GET /v3/client/ai/prompt"), "{leaks:?}");
     assert!(!passed.contains("GET /v1/ns/api/clientBeat"));
 
     assert_eq!(stranger.passes(&stranger.token("neighbour").await).await.1, [""; 0]);
@@ -197,5 +208,5 @@ async fn the_switch_for_the_admin_api_leaves_only_clients_in() {
     let server = closed(|settings| (settings.auth.is_enabled, settings.auth.is_admin_enabled) = (false, true)).await;
     let (open, _) = Stranger(&server).passes("").await;
     let later: Vec<_> = open.iter().filter(|name| !name.contains(" /v1/")).collect();
-    assert!(later.len() == 4 && later.iter().all(|name| name.contains(" /v3/client/")), "{later:?}");
+    assert!(later.len() == 7 && later.iter().all(|name| name.contains(" /v3/client/")), "{later:?}");
 }

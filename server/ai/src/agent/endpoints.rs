@@ -13,21 +13,40 @@ const GROUP: &str = "agent-endpoints";
 const PATH_KEY: &str = "__nacos.agent.endpoint.path__";
 const TRANSPORT_KEY: &str = "__nacos.agent.endpoint.transport__";
 const TLS_KEY: &str = "__nacos.agent.endpoint.supportTls__";
+/// From Nacos 3.1.1 and 3.2 on. An endpoint without these values lacks their keys.
+const PROTOCOL_KEY: &str = "__nacos.agent.endpoint.protocol__";
+const QUERY_KEY: &str = "__nacos.agent.endpoint.query__";
+const VERSION_KEY: &str = "__nacos.agent.endpoint.protocolVersion__";
+const TENANT_KEY: &str = "__nacos.agent.endpoint.tenant__";
 
 fn interface(instance: &Instance) -> Interface {
-    let scheme =
-        if instance.meta(TLS_KEY).is_some_and(|it| it.eq_ignore_ascii_case("true")) { "https" } else { "http" };
-    let (Instance { ip, port, .. }, path) = (instance, instance.meta(PATH_KEY).unwrap_or_default().trim());
+    let meta = |key| instance.meta(key).unwrap_or_default().trim();
+    let scheme = match meta(PROTOCOL_KEY) {
+        other if !other.is_empty() && !other.eq_ignore_ascii_case("http") => other,
+        _ if meta(TLS_KEY).eq_ignore_ascii_case("true") => "https",
+        _ => "http",
+    };
+    let (Instance { ip, port, .. }, path, query) = (instance, meta(PATH_KEY), meta(QUERY_KEY));
     let host = if ip.contains(':') && !ip.starts_with('[') { format!("[{ip}]") } else { ip.to_string() };
     let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
-    let transport = instance.meta(TRANSPORT_KEY).unwrap_or_default().to_owned();
-    Interface { url: format!("{scheme}://{host}:{port}{slash}{path}"), transport }
+    let mark = if query.is_empty() { "" } else { "?" };
+    Interface {
+        url: format!("{scheme}://{host}:{port}{slash}{path}{mark}{query}"),
+        transport: meta(TRANSPORT_KEY).to_owned(),
+        protocol_version: meta(VERSION_KEY).to_owned(),
+        tenant: meta(TENANT_KEY).to_owned(),
+        ..Interface::default()
+    }
 }
 
-fn instance(Endpoint { transport, address, port, path, support_tls, .. }: Endpoint) -> Instance {
+fn instance(endpoint: Endpoint) -> Instance {
+    let Endpoint { transport, address, port, path, support_tls, protocol, query, protocol_version, tenant, .. } =
+        endpoint;
     let transport = transport.unwrap_or_else(|| "JSONRPC".to_owned());
-    let metadata = [(PATH_KEY, path), (TRANSPORT_KEY, transport), (TLS_KEY, support_tls.to_string())];
-    let metadata = Some(metadata.map(|(key, value)| (key.to_owned(), value)).into());
+    let usual = [(PATH_KEY, path), (TRANSPORT_KEY, transport), (TLS_KEY, support_tls.to_string())];
+    let later = [(PROTOCOL_KEY, protocol), (QUERY_KEY, query), (VERSION_KEY, protocol_version), (TENANT_KEY, tenant)];
+    let given = usual.into_iter().chain(later.into_iter().filter(|(_, value)| !value.is_empty()));
+    let metadata = Some(given.map(|(key, value)| (key.to_owned(), value)).collect());
     Instance { ip: address.into(), port, metadata, ..Instance::default() }
 }
 
@@ -60,6 +79,8 @@ impl Registries<'_> {
         if let Some(chosen) = preferred.choose(&mut random).copied().or_else(|| all.choose(&mut random)).cloned() {
             (card.url, card.preferred_transport, card.additional_interfaces) =
                 (chosen.url, chosen.transport, Some(all));
+            // They follow from the fields above.
+            card.supported_interfaces = None;
         }
     }
 

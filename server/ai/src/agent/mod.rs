@@ -2,14 +2,15 @@
 //!
 //! # Layout
 //! - `model`: the documents; here: reads; `write`: registers, changes and deletes agents
-//! - `endpoints`: their instances
+//! - `endpoints`: their instances; `interfaces`: the two forms of a card
 
 mod endpoints;
+mod interfaces;
 mod model;
 mod write;
 
 use tandem_auth::resource::Action;
-use tandem_common::compat::Parameter;
+use tandem_common::compat::{Behaviour, Parameter};
 use tandem_database::page::Page;
 
 pub use self::model::*;
@@ -86,8 +87,12 @@ impl Registries<'_> {
             detail.ok_or_else(|| NO_AGENT_VERSION.because(format!("Agent {name} version {version} not found.")))?;
         let registration_type =
             if registration_type.is_empty() { &detail.registration_type } else { registration_type };
+        let is_later = detail.card.supported_interfaces.is_some() || self.configs.compat.has(Behaviour::LaterCards);
         if registration_type.eq_ignore_ascii_case(BY_SERVICE) {
             self.fill_endpoints(&mut detail.card, version);
+        }
+        if is_later {
+            detail.card.add_later_fields();
         }
         detail.latest_version = (summary.latest_published_version.as_deref() == Some(version)).then_some(true);
         Ok(detail)

@@ -1,4 +1,6 @@
 //! The documents of an agent.
+//!
+//! `other` has the fields that the registry does not interpret, so that those of later versions are kept.
 #![allow(missing_docs, reason = "the official JSON keys")]
 
 use indexmap::IndexMap;
@@ -27,6 +29,8 @@ pub struct Capabilities {
     pub push_notifications: Option<bool>,
     pub state_transition_history: Option<bool>,
     pub extensions: Option<Vec<Extension>>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -35,6 +39,8 @@ pub struct Extension {
     pub description: Option<String>,
     pub required: Option<bool>,
     pub params: Option<Object>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -47,6 +53,8 @@ pub struct Skill {
     pub examples: Option<Vec<String>>,
     pub input_modes: Option<Vec<String>>,
     pub output_modes: Option<Vec<String>>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 /// `AgentCard`: one version of an agent, as its publisher sends it.
@@ -58,6 +66,9 @@ pub struct Card {
     pub url: String,
     pub preferred_transport: String,
     pub additional_interfaces: Option<Vec<Interface>>,
+    /// Of A2A 1.0, in the place of the three fields above and `protocolVersion`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub supported_interfaces: Option<Vec<Interface>>,
     pub provider: Option<Provider>,
     pub documentation_url: Option<String>,
     pub security_schemes: Option<IndexMap<String, Object>>,
@@ -65,19 +76,32 @@ pub struct Card {
     pub default_input_modes: Vec<String>,
     pub default_output_modes: Vec<String>,
     pub supports_authenticated_extended_card: Option<bool>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 pub struct Interface {
     pub url: String,
     pub transport: String,
+    /// The name of the transport in A2A 1.0, which also has the next two fields.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub protocol_binding: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub protocol_version: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub tenant: String,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Provider {
     pub organization: Option<String>,
     pub url: Option<String>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 /// `AgentCardDetailInfo`: a card as it is stored and served.
@@ -138,5 +162,10 @@ pub struct Endpoint {
     pub port: i32,
     pub path: String,
     pub support_tls: bool,
+    /// The scheme of its URL, and the query there.
+    pub protocol: String,
+    pub query: String,
+    pub protocol_version: String,
+    pub tenant: String,
     pub version: String,
 }

@@ -79,11 +79,14 @@ impl Registries<'_> {
     async fn store_card(
         self,
         intent: Intent,
-        card: Card,
+        mut card: Card,
         registration_type: &str,
         is_latest: bool,
         source: &Source,
     ) -> Result<()> {
+        // A publisher may send back what it has read.
+        card.other.retain(|field, _| !["registrationType", "latestVersion"].contains(&field.as_str()));
+        card.add_earlier_fields();
         self.admit(&card)?;
         if !registration_type.is_empty() {
             check_type(registration_type)?;

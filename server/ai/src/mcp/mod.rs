@@ -22,7 +22,8 @@ use crate::{Listing, Registries};
 
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
-fn summary_id(id: &str) -> String {
+/// The data id of the summary of the server with this id.
+pub fn summary_id(id: &str) -> String {
     format!("{id}{SUMMARY_SUFFIX}")
 }
 
@@ -37,6 +38,10 @@ fn server_id(id: &str, version: &str) -> String {
 
 fn tools_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-tools.json")
+}
+
+fn resources_id(id: &str, version: &str) -> String {
+    format!("{id}-{version}-mcp-resources.json")
 }
 
 impl Summary {
@@ -108,20 +113,33 @@ impl Registries<'_> {
         self.naming.check_parameter(Parameter::McpName, name)?;
         let mut summary =
             self.find_server(id, name, Action::Read).await?.ok_or_else(|| self.unknown_server(id, name))?;
-        let (version, StoredServer { mut server, tools_description_ref, pending, .. }) =
+        let (version, StoredServer { mut server, tools_description_ref, resource_description_ref, pending, .. }) =
             self.stored_server(&summary, version).await?;
         summary.mark_latest();
         server.version_detail.get_or_insert_default().is_latest =
             Some(summary.latest_published_version.as_ref() == Some(&version));
         server.version = Some(version);
+        server.drop_added_fields();
         let tool_spec = match tools_description_ref {
+            Some(data_id) => self.read_listed(&data_id, true).await?,
+            None => None,
+        };
+        let resource_spec = match resource_description_ref {
             Some(data_id) => self.read_listed(&data_id, true).await?,
             None => None,
         };
         let (backend_endpoints, frontend_endpoints) =
             (!server.is_local()).then(|| self.endpoints_of(&server, &pending)).transpose()?.unzip();
         let (all_versions, namespace_id) = (summary.version_details, self.namespace().to_owned());
-        Ok(Detail { server, backend_endpoints, frontend_endpoints, tool_spec, all_versions, namespace_id })
+        Ok(Detail {
+            server,
+            backend_endpoints,
+            frontend_endpoints,
+            tool_spec,
+            resource_spec,
+            all_versions,
+            namespace_id,
+        })
     }
 }
 

@@ -1,9 +1,12 @@
 //! The documents of an MCP server.
+//!
+//! `other` has the fields that the registry does not interpret, so that those of later versions are kept.
 #![allow(missing_docs, reason = "the official JSON keys")]
 
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use tandem_config::releases::md5;
 
 use crate::documents::Document;
 use crate::json::Object;
@@ -28,6 +31,8 @@ pub struct Server {
     pub enabled: bool,
     pub status: String,
     pub capabilities: Option<Vec<Capability>>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 impl Default for Server {
@@ -47,11 +52,31 @@ impl Default for Server {
             enabled: true,
             status: "active".to_owned(),
             capabilities: None,
+            other: Object::new(),
         }
     }
 }
 
 impl Server {
+    /// Removes the fields that stored documents and responses add to a specification. A publisher may send back what it has read.
+    pub(super) fn drop_added_fields(&mut self) {
+        const ADDED: [&str; 12] = [
+            "toolsDescriptionRef",
+            "resourceDescriptionRef",
+            "tandemOwnsService",
+            "tandemPending",
+            "backendEndpoints",
+            "frontendEndpoints",
+            "toolSpec",
+            "resourceSpec",
+            "allVersions",
+            "namespaceId",
+            "latestPublishedVersion",
+            "versionDetails",
+        ];
+        self.other.retain(|field, _| !ADDED.contains(&field.as_str()));
+    }
+
     /// Whether clients start it as a process. Such a server has no endpoints.
     pub fn is_local(&self) -> bool {
         self.protocol.as_deref().is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
@@ -72,6 +97,8 @@ pub struct Repository {
     pub source: Option<String>,
     pub id: Option<String>,
     pub subfolder: Option<String>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -86,6 +113,8 @@ pub struct Package {
     pub runtime_arguments: Option<Vec<Object>>,
     pub package_arguments: Option<Vec<Object>>,
     pub environment_variables: Option<Vec<Object>>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 /// `ServerVersionDetail`.
@@ -104,6 +133,8 @@ pub struct RemoteServer {
     pub service_ref: Option<ServiceRef>,
     pub export_path: Option<String>,
     pub front_endpoint_config_list: Option<Vec<FrontEndpoint>>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 /// The service whose instances are endpoints.
@@ -126,6 +157,8 @@ pub struct FrontEndpoint {
     pub endpoint_data: Option<Value>,
     pub path: Option<String>,
     pub headers: Option<Vec<Object>>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 /// `McpEndpointSpec`: one address (`DIRECT`), or a service (`REF`).
@@ -155,6 +188,8 @@ pub struct Tools {
     pub tools: Vec<Tool>,
     pub tools_meta: IndexMap<String, ToolMeta>,
     pub security_schemes: Vec<SecurityScheme>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 impl Document for Tools {
@@ -171,6 +206,8 @@ pub struct Tool {
     pub name: Option<String>,
     pub description: Option<String>,
     pub input_schema: Option<Object>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -179,11 +216,13 @@ pub struct ToolMeta {
     pub invoke_context: Option<Object>,
     pub enabled: bool,
     pub templates: Option<Object>,
+    #[serde(flatten)]
+    pub other: Object,
 }
 
 impl Default for ToolMeta {
     fn default() -> Self {
-        ToolMeta { invoke_context: None, enabled: true, templates: None }
+        ToolMeta { invoke_context: None, enabled: true, templates: None, other: Object::new() }
     }
 }
 
@@ -196,6 +235,20 @@ pub struct SecurityScheme {
     pub r#in: Option<String>,
     pub name: Option<String>,
     pub default_credential: Option<String>,
+    #[serde(flatten)]
+    pub other: Object,
+}
+
+/// `McpResourceSpecification`, from Nacos 3.2 on.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Resources(pub Object);
+
+impl Document for Resources {
+    const GROUP: &'static str = "mcp-resources";
+
+    fn tags(_: &str) -> String {
+        TAG.to_owned()
+    }
 }
 
 /// `McpServerVersionInfo`.
@@ -216,9 +269,15 @@ impl Document for Summary {
     }
 }
 
-/// The tag of the summary with this name.
+/// The longest name that fits into a tag.
+pub(super) const TAGGED_CHARS_MAX: usize = 50;
+
+/// The tag of the summary with this name. A longer name has its hash there, after a sign that no checked name has.
 pub(super) fn name_tag(name: &str) -> String {
-    format!("mcpServerName={name}")
+    match name.chars().count() <= TAGGED_CHARS_MAX {
+        true => format!("mcpServerName={name}"),
+        false => format!("mcpServerName=:{}", md5(name.as_bytes())),
+    }
 }
 
 /// A fixed address of a server.
@@ -235,6 +294,7 @@ pub(super) struct StoredServer {
     #[serde(flatten)]
     pub(super) server: Server,
     pub(super) tools_description_ref: Option<String>,
+    pub(super) resource_description_ref: Option<String>,
     /// Whether its service is its own, although that lacks the usual name. Official nodes ignore this field and the next.
     #[serde(default, rename = "tandemOwnsService", skip_serializing_if = "std::ops::Not::not")]
     pub(super) owns_unusual_service: bool,
@@ -260,6 +320,8 @@ pub struct Detail {
     pub backend_endpoints: Option<Vec<Endpoint>>,
     pub frontend_endpoints: Option<Vec<Endpoint>>,
     pub tool_spec: Option<Tools>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource_spec: Option<Resources>,
     pub all_versions: Vec<Version>,
     pub namespace_id: String,
 }

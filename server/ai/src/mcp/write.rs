@@ -2,13 +2,15 @@
 
 use serde::Deserialize;
 use tandem_auth::resource::Action;
-use tandem_common::compat::Parameter;
+use tandem_common::compat::{Behaviour, Parameter};
 use tandem_config::releases::md5;
 use tandem_config::store::search::Search;
 use tandem_config::store::write::Source;
 
-use super::model::{Capability, EndpointSpec, Server, StoredServer, Summary, Tools, Version, name_tag};
-use super::{server_id, summary_id, tools_id, unknown_version};
+use super::model::{
+    Capability, EndpointSpec, Resources, Server, StoredServer, Summary, TAGGED_CHARS_MAX, Tools, Version, name_tag,
+};
+use super::{resources_id, server_id, summary_id, tools_id, unknown_version};
 use crate::change::Change;
 use crate::documents::Document as _;
 use crate::error::{AiError, CONFLICT, INVALID, MISSING, Result, VERSION_EXISTS};
@@ -26,6 +28,9 @@ pub struct Release {
     /// Whether a version loses its tools if this release has none. Otherwise it keeps them.
     #[serde(skip)]
     pub clears_tools: bool,
+    /// Its resources. Without them, a version keeps those that it has.
+    #[serde(rename = "resourceSpecification")]
+    pub resources: Option<Resources>,
     /// Where it runs. A remote server without this gets a service at which its clients register.
     #[serde(rename = "endpointSpecification")]
     pub endpoint: Option<EndpointSpec>,
@@ -162,7 +167,13 @@ impl Registries<'_> {
 
     /// Adds the documents of a version to a change, and returns its specification.
     async fn plan_version(self, change: &mut Change<'_>, release: Release, version: &str) -> Result<Server> {
-        let Release { server, tools, clears_tools, endpoint } = release;
+        let Release { mut server, tools, clears_tools, resources, endpoint } = release;
+        server.drop_added_fields();
+        if server.name.chars().count() > TAGGED_CHARS_MAX && !self.configs.compat.has(Behaviour::LongMcpNames) {
+            let why =
+                format!("the name of a server has at most {TAGGED_CHARS_MAX} characters before tandem.compat=3.2");
+            return Err(INVALID.because(why));
+        }
         endpoint_service(&server.name, version)?;
         let (name, data_id, tools_id) =
             (server.name.clone(), server_id(&server.id, version), tools_id(&server.id, version));
@@ -170,10 +181,19 @@ impl Registries<'_> {
         let former = change.read::<StoredServer>(&data_id).await.ok().flatten();
         let kept_tools = former.as_ref().and_then(|it| it.tools_description_ref.clone()).filter(|_| !clears_tools);
         let tools_description_ref = tools.as_ref().map(|_| tools_id.clone()).or(kept_tools);
-        let capabilities = Some(tools_description_ref.iter().map(|_| Capability::Tool).collect());
+        let resources_id = resources_id(&server.id, version);
+        let kept_resources = former.as_ref().and_then(|it| it.resource_description_ref.clone());
+        let resource_description_ref = resources.as_ref().map(|_| resources_id.clone()).or(kept_resources);
+        let parts = [(&tools_description_ref, Capability::Tool), (&resource_description_ref, Capability::Resource)];
+        let capabilities = Some(parts.iter().filter(|(data_id, _)| data_id.is_some()).map(|(_, it)| *it).collect());
         let server = Server { capabilities, ..server };
-        let mut stored =
-            StoredServer { server, tools_description_ref, owns_unusual_service: false, pending: Vec::new() };
+        let mut stored = StoredServer {
+            server,
+            tools_description_ref,
+            resource_description_ref,
+            owns_unusual_service: false,
+            pending: Vec::new(),
+        };
         if !stored.server.is_local() {
             self.plan_endpoints(&mut stored, version, endpoint.as_ref(), former.as_ref()).await?;
         }
@@ -181,6 +201,9 @@ impl Registries<'_> {
             Some(tools) => change.put(&tools_id, &name, &tools).await?,
             None if clears_tools => change.remove::<Tools>(&tools_id).await?,
             None => {}
+        }
+        if let Some(resources) = resources {
+            change.put(&resources_id, &name, &resources).await?;
         }
         change.put(&data_id, &name, &stored).await?;
         Ok(stored.server)
@@ -312,6 +335,7 @@ impl Registries<'_> {
                 let stored = change.read::<StoredServer>(&server_id(&id, version)).await.ok().flatten();
                 backends.extend(stored.and_then(|stored| self.backends_of(&stored, version)));
                 change.remove::<Tools>(&tools_id(&id, version)).await?;
+                change.remove::<Resources>(&resources_id(&id, version)).await?;
                 change.remove::<StoredServer>(&server_id(&id, version)).await?;
             }
             summary.latest_published_version.take_if(|latest| latest == version);

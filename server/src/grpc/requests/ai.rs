@@ -1,15 +1,16 @@
-//! MCP servers and agents (compat/spec/ai-registries.md). Clients poll them; nothing is pushed.
+//! MCP servers, agents and prompts (compat/spec/ai-registries.md). Clients poll them; nothing is pushed.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tandem_ai::error::{AiError, NO_SERVER_VERSION};
+use tandem_ai::library::{Choice, Kind};
 use tandem_ai::{Registries, agent, json, mcp};
 use tandem_auth::User;
 use tandem_naming::model::{Instance, ServiceId};
 
 use super::config::{configs, source};
-use super::{Answer, INVALID_PARAM, LIST_MAX, NOT_IMPLEMENTED, Refusal, Request, success, success_with};
+use super::{Answer, INVALID_PARAM, LIST_MAX, NOT_IMPLEMENTED, NOT_MODIFIED, Refusal, Request, success, success_with};
 
 pub(super) const RELEASE_SERVER: &str = "ReleaseMcpServerRequest";
 pub(super) const QUERY_SERVER: &str = "QueryMcpServerRequest";
@@ -18,6 +19,7 @@ pub(super) const RELEASE_CARD: &str = "ReleaseAgentCardRequest";
 pub(super) const QUERY_CARD: &str = "QueryAgentCardRequest";
 pub(super) const AGENT_ENDPOINT: &str = "AgentEndpointRequest";
 pub(super) const AGENT_ENDPOINTS: &str = "BatchAgentEndpointRequest";
+pub(super) const QUERY_PROMPT: &str = "QueryPromptRequest";
 
 const REGISTER: &str = "registerEndpoint";
 const DEREGISTER: &str = "deregisterEndpoint";
@@ -33,6 +35,7 @@ struct AboutServer {
     address: String,
     port: i32,
     r#type: String,
+    create_draft: bool,
     #[serde(flatten)]
     release: mcp::Release,
 }
@@ -52,6 +55,16 @@ struct AboutAgent {
     r#type: String,
 }
 
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct AboutPrompt {
+    namespace_id: String,
+    prompt_key: String,
+    version: String,
+    label: String,
+    md5: String,
+}
+
 /// The field that a response has beside the usual ones.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -59,6 +72,7 @@ enum Field<'a> {
     McpId(String),
     McpServerDetailInfo(Value),
     AgentCardDetailInfo(Value),
+    PromptInfo(Value),
     Type(&'a str),
 }
 
@@ -103,6 +117,9 @@ fn required<'a>(parameter: &str, value: &'a str) -> Result<&'a str, Refusal> {
 pub(super) async fn release_server(request: Request<'_>) -> Answer {
     let (fields, user): (AboutServer, _) = request.about_entry().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    if fields.create_draft {
+        return Err(Refusal::answer(NOT_IMPLEMENTED, "an MCP server has no drafts here"));
+    }
     let id = registries.release_mcp_server(fields.release, &source(&request, user.as_ref())).await?;
     Ok(success_with(&Field::McpId(id)))
 }
@@ -160,8 +177,20 @@ pub(super) async fn agent_endpoints(request: Request<'_>, is_batch: bool) -> Ans
     Ok(if is_batch { success_with(&Field::Type(REGISTER_ALL)) } else { success() })
 }
 
-/// Reads these bytes as both kinds of request.
+pub(super) async fn query_prompt(request: Request<'_>) -> Answer {
+    let (AboutPrompt { namespace_id, prompt_key, version, label, md5 }, user) = request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &namespace_id)?;
+    let entry = registries.entry(Kind::Prompt, required("promptKey", &prompt_key)?).await?;
+    let version = entry.served(Choice { version: &version, label: &label })?;
+    if version.md5 == md5 {
+        return Err(Refusal::answer(NOT_MODIFIED, "prompt data is up to date"));
+    }
+    let content = registries.entry_content(&entry, &version.version).await?;
+    Ok(success_with(&Field::PromptInfo(json::without_nulls(&entry.shown_prompt(version, &content)))))
+}
+
+/// Reads these bytes as every kind of request.
 #[cfg(any(test, fuzzing))]
 pub(super) fn parse(bytes: &[u8]) {
-    let _ = (json::parse::<AboutServer>(bytes), json::parse::<AboutAgent>(bytes));
+    let _ = (json::parse::<AboutServer>(bytes), json::parse::<AboutAgent>(bytes), json::parse::<AboutPrompt>(bytes));
 }

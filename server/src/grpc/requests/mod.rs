@@ -39,6 +39,7 @@ const LIST_MAX: usize = 10_000;
 const TOKEN_BYTES_MAX: usize = 2048;
 
 /// Codes in answers, as in the official `NacosException`.
+const NOT_MODIFIED: u16 = 304;
 const INVALID_PARAM: u16 = 400;
 const NO_RIGHT: u16 = 403;
 const SERVER_ERROR: u16 = 500;
@@ -51,7 +52,7 @@ const NOT_IMPLEMENTED: u16 = 501;
 const HEALTH_CHECK: &str = "HealthCheckRequest";
 
 /// Every request with the type of its answer.
-const ANSWERS: [(&str, &str); 22] = [
+const ANSWERS: [(&str, &str); 23] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
     (HEALTH_CHECK, "HealthCheckResponse"),
     ("InstanceRequest", "InstanceResponse"),
@@ -73,6 +74,7 @@ const ANSWERS: [(&str, &str); 22] = [
     (ai::QUERY_CARD, "QueryAgentCardResponse"),
     (ai::AGENT_ENDPOINT, "AgentEndpointResponse"),
     (ai::AGENT_ENDPOINTS, "AgentEndpointResponse"),
+    (ai::QUERY_PROMPT, "QueryPromptResponse"),
     (lock::OPERATION, "LockOperationResponse"),
 ];
 
@@ -319,9 +321,10 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         ai::RELEASE_CARD => Box::pin(ai::release_card(request)),
         ai::QUERY_CARD => Box::pin(ai::query_card(request)),
         ai::AGENT_ENDPOINT | ai::AGENT_ENDPOINTS => Box::pin(ai::agent_endpoints(request, kind == ai::AGENT_ENDPOINTS)),
+        ai::QUERY_PROMPT => Box::pin(ai::query_prompt(request)),
         lock::OPERATION => Box::pin(lock::operation(request)),
         _ => {
-            let why = "Of the AI registries, this server offers only those of Nacos 3.1.";
+            let why = "Of the AI registries, this server offers only the requests of Nacos 3.2.";
             return Err(Refusal::answer(NOT_IMPLEMENTED, why));
         }
     };

@@ -12,7 +12,7 @@ use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
 /// The registries check the permission for each entry.
-const ENTRIES: Resource = Resource::FoundConfigs;
+pub(super) const ENTRIES: Resource = Resource::FoundConfigs;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -37,14 +37,14 @@ impl From<AiError> for Failure {
 }
 
 impl<'a> Call<'a> {
-    fn registries(self) -> Result<Registries<'a>, Failure> {
+    pub(super) fn registries(self) -> Result<Registries<'a>, Failure> {
         let Call { node, request, .. } = self;
         let names = node.ai_names().map_err(|why| SERVER_ERROR.with_status(501, why))?;
         Ok(Registries::new(node.configs()?, &node.naming, names, request.user.as_ref(), self.text("namespaceId"))?)
     }
 
     /// The JSON in a parameter. `refusal` is the official text for one that cannot be read.
-    fn document<T: DeserializeOwned>(self, name: &str, refusal: &str) -> Result<Option<T>, Failure> {
+    pub(super) fn document<T: DeserializeOwned>(self, name: &str, refusal: &str) -> Result<Option<T>, Failure> {
         let parse = |text: &str| json::parse(text.as_bytes());
         self.given(name)
             .map(parse)
@@ -52,7 +52,7 @@ impl<'a> Call<'a> {
             .map_err(|error| PARAMETER_INVALID.because(format!("{refusal} {name}: {error}")))
     }
 
-    fn listing(self, name: &str, default_search: &str) -> Result<Listing<'a>, Failure> {
+    pub(super) fn listing(self, name: &str, default_search: &str) -> Result<Listing<'a>, Failure> {
         let search = self.given("search").unwrap_or(default_search).to_ascii_lowercase();
         if search != "accurate" && search != "blur" {
             return Err(PARAMETER_INVALID.because("Request parameter `search` should be `accurate` or `blur`."));
@@ -78,6 +78,7 @@ impl<'a> Call<'a> {
             server: self.document("serverSpecification", REFUSAL)?.unwrap_or_default(),
             tools: self.document("toolSpecification", REFUSAL)?,
             clears_tools: self.request.params.get("toolSpecification").is_some(),
+            resources: self.document("resourceSpecification", REFUSAL)?,
             endpoint: None,
         };
         if release.server.name.is_empty() {

@@ -8,7 +8,7 @@
 //! - `clients`: who registers and subscribes; `loader`: moves gRPC clients between nodes
 //! - `config`, `config_gray`, `config_list`, `history`: configurations
 //! - `capacity`: their quotas; `client_metrics`: what clients have of them
-//! - `ai`: MCP servers and agents
+//! - `ai`: MCP servers and agents; `library`: prompts, skills and agent specifications
 //! - `namespace`, `state`, `log_level`, `auth`: namespaces, the node and its members, its log, users
 //! - `console`: the same for the official console of 3.x
 //! - `prometheus`: service discovery
@@ -45,6 +45,7 @@ mod host;
 mod instance;
 mod instance_list;
 mod instance_update;
+mod library;
 mod loader;
 mod log_level;
 mod namespace;
@@ -58,6 +59,7 @@ pub(super) use self::call::service_names;
 pub(super) use self::config_gray::PATH as GRAY;
 pub(super) use self::config_list::IMPORT;
 pub(super) use self::console::IMPORT as CONSOLE_IMPORT;
+pub(super) use self::library::UPLOADS;
 use super::guard::Resource;
 use super::routes::{Family, Route};
 
@@ -84,6 +86,7 @@ pub(super) fn routes() -> Vec<Route> {
             capacity::routes(),
             client_metrics::routes(),
             ai::routes(),
+            library::routes(),
         ]),
         Family::Plain.of([namespace::routes(), state::routes(), loader::routes(), log_level::routes(), auth::routes()]),
         Family::Prometheus.of([prometheus::routes()]),

@@ -214,7 +214,7 @@ async fn a_push_at_which_the_client_fails_is_repeated_until_it_succeeds() {
 async fn a_request_that_is_not_offered_gets_no_error_response() {
     let server = server(|_| {}).await;
     let client = Client::start(port(&server)).await;
-    for request in ["QueryAgentSpecRequest", "QueryPromptRequest"] {
+    for request in ["QueryAgentSpecRequest", "AgentDiscoveryRequest"] {
         let (kind, answer) = client.ask(request, json!({})).await;
         assert!(
             kind != "ErrorResponse" && answer["resultCode"] == 500 && answer["errorCode"] == 501,
