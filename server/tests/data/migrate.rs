@@ -1,5 +1,10 @@
 //! `tandem-server migrate` between two Tandem nodes. The harness' tests run it with real Nacos.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
+
 use super::node::{KEY, Node, standalone, text, tool};
 
 fn url(node: &Node) -> String {
@@ -139,4 +144,50 @@ fn settings_and_offline_instances_wait_for_their_clients() {
     let served =
         ["web", "plain"].map(|name| target.get(&format!("/v2/ns/instance/list?serviceName={name}")).1).concat();
     assert_eq!([1, 2, 3].map(|port| served.contains(&format!(r#""port":{port}"#))), [false, true, false], "{served}");
+}
+
+/// The responses of a Nacos from 3.2 on that has only entries of the AI registries. They follow its source: no such server can be run.
+fn respond_as_nacos(version: &str, request: &str) -> Value {
+    let page = |items: Value| json!({"totalCount": items.as_array().unwrap().len(), "pageItems": items});
+    let path = request.split([' ', '?']).nth(1).unwrap_or_default();
+    match path.trim_start_matches("/nacos/v3/admin/") {
+        "core/namespace/list" => json!([{"namespace": "public"}]),
+        "ai/prompt/list" => page(json!([{"promptKey": "greeting"}])),
+        "ai/skills/list" => page(json!([{"name": "pdf"}])),
+        "ai/a2a/list" => page(json!([{"name": "planner"}])),
+        "ai/agentspecs/list" => Value::Null,
+        _ if path.ends_with("/state") => json!({"version": version}),
+        _ if path.ends_with("/list") => page(json!([])),
+        _ => Value::Null,
+    }
+}
+
+#[test]
+fn what_a_later_nacos_keeps_outside_its_configurations_is_named() {
+    let target = standalone();
+    for (version, named) in [("3.1.0", [false; 4]), ("3.2.4", [true, true, true, false]), ("3.3.0", [true; 4])] {
+        let source = TcpListener::bind("127.0.0.1:0").unwrap();
+        let from = format!("http://{}", source.local_addr().unwrap());
+        std::thread::spawn(move || {
+            for mut stream in source.incoming().flatten() {
+                let head: Vec<_> =
+                    BufReader::new(&stream).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
+                let body = json!({"code": 0, "data": respond_as_nacos(version, &head.concat())}).to_string();
+                let _ = write!(
+                    stream,
+                    "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+                    body.len()
+                );
+            }
+        });
+        let (code, said) = tool(&["migrate", "--from", &from, "--to", &url(&target)], &[]);
+        let lines = [
+            r#"prompt "public/greeting""#,
+            r#"skill "public/pdf""#,
+            "any agent specification",
+            r#"agent "public/planner""#,
+        ];
+        assert_eq!(lines.map(|line| said.contains(&format!("not copied: {line}"))), named, "{said}");
+        assert_eq!(code, i32::from(named[0]), "{said}");
+    }
 }

@@ -22,6 +22,8 @@ pub(super) enum Kind {
     Instance,
     /// An ephemeral instance that gets no traffic. The target keeps that for the address, until its client arrives.
     Offline,
+    /// An entry of the AI registries that is no configuration at the source. It is only named.
+    AiEntry,
 }
 
 impl Kind {
@@ -35,6 +37,7 @@ impl Kind {
             Kind::Cluster => "cluster",
             Kind::Instance => "persistent instance",
             Kind::Offline => "offline instance",
+            Kind::AiEntry => "entry of an AI registry",
         }
     }
 
@@ -62,6 +65,7 @@ impl Kind {
             Kind::Cluster => &["/v1/ns/cluster"],
             Kind::Instance => &["/v1/ns/instance", "/v2/ns/instance"],
             Kind::Offline => &["/v2/ns/instance"],
+            Kind::AiEntry => &[],
         }
     }
 }

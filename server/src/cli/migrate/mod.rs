@@ -2,11 +2,12 @@
 //! in an older state, and deletes nothing, so an interrupted run can simply be repeated.
 //!
 //! # Layout
-//! - `item`: what is copied
+//! - `item`: what is copied; `left`: what is only named
 //! - `server`, `read`: the requests to either side
 //! - here: the passes, and the report
 
 mod item;
+mod left;
 mod read;
 mod server;
 
@@ -148,6 +149,8 @@ impl Migration {
         let (units, mut findings) = units_of(&self.source, &namespaces).await?;
         let visited = self.pass(if is_dry { Pass::Reading } else { Pass::Copying }, &units).await?;
         findings.extend(visited.into_iter().flat_map(|(_, findings)| findings).filter(|it| it.1 != State::Further));
+        let left = self.source.entries_left(&namespaces, &units).await;
+        findings.extend(left.into_iter().map(|what| (Kind::AiEntry, State::Failed, what)));
         report(&findings, is_dry);
         let mut is_whole = findings.iter().all(|(_, state, _)| *state != State::Failed);
         if !is_dry {

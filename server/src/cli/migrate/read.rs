@@ -29,7 +29,7 @@ pub(super) enum Unit {
 }
 
 /// The id of a namespace where the default one has a name.
-fn named(namespace: &str) -> &str {
+pub(super) fn named(namespace: &str) -> &str {
     if namespace.is_empty() { "public" } else { namespace }
 }
 
