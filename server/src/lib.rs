@@ -7,6 +7,7 @@
 //! - [`grpc`]: the protocol of clients from 2.0 on
 //! - [`istio`]: the port for Istio
 //! - [`connections`]: what operators see of those clients
+//! - `lacks`: the log of requests that this node does not offer
 //! - [`large_requests`]: which requests wait for each other
 //! - [`console`]: namespaces, and the static files of an official console
 //! - [`start`]: with which settings a node starts, or why it does not
@@ -26,6 +27,7 @@ pub mod grpc;
 pub mod home;
 pub mod http;
 pub mod istio;
+mod lacks;
 pub mod large_requests;
 pub mod node;
 pub mod reload;

@@ -66,6 +66,7 @@ use self::logouts::SharedLogouts;
 use self::replication::Replication;
 use crate::connections::Connections;
 use crate::console::files::ConsoleFiles;
+use crate::lacks::Lacks;
 use crate::large_requests::LargeRequests;
 
 /// Longest time that background work may take to end when the node stops.
@@ -140,6 +141,8 @@ pub struct Node {
     /// The configuration service, once it loaded everything.
     pub configs: Arc<OnceLock<Arc<Configs>>>,
     ai_names: NameIndex,
+    pub(crate) lacking_routes: Lacks,
+    pub(crate) lacking_requests: Lacks,
     /// Connections and memory, which clients share.
     pub budgets: Budgets,
     /// Held while an answer with all data of the node is written, so that only one is written at a time.
@@ -215,6 +218,8 @@ impl Node {
             trends: Default::default(),
             configs: Arc::default(),
             ai_names: NameIndex::default(),
+            lacking_routes: Lacks::default(),
+            lacking_requests: Lacks::default(),
             members,
             http,
             budgets: Budgets::new(&settings.limits),

@@ -204,6 +204,12 @@ impl Member {
         self.extend_text(TANDEM) == Some(OUTDATED_VERSION)
     }
 
+    /// Whether it has reported as a node that knows no owners of locks: an official one, or Tandem before 0.3.0.
+    pub fn lacks_lock_owners(&self) -> bool {
+        let is_earlier = |version: &str| ["0.1.", "0.2."].iter().any(|earlier| version.starts_with(earlier));
+        self.extend_text(TANDEM).map_or(self.has_reported(), is_earlier)
+    }
+
     /// Whether the member has reported that it runs Tandem 0.2.0 or later.
     pub fn is_supported_tandem(&self) -> bool {
         self.is_tandem() && !self.is_outdated()

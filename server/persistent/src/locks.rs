@@ -14,12 +14,14 @@ use tandem_common::clock::now_ms;
 use tandem_naming::error::NamingError;
 use tokio::time::Instant;
 
-/// The only type of lock that official nodes have.
+/// The only type of lock that official nodes have before 3.3.
 pub const LOCK_TYPE: &str = "NACOS_LOCK";
 /// Maximum number of locks. A user gets another one only while more are free than it has, so it has at most half of them.
 pub const LOCKS_MAX: usize = 100_000;
 /// Maximum length of a key.
 pub const KEY_BYTES_MAX: usize = 512;
+/// How often an owner can hold a lock at a time.
+const DEPTH_MAX: u32 = 1_000_000;
 /// The longest time that is counted, ms: ten years.
 const LEFT_MAX_MS: i64 = 10 * 365 * 24 * 3_600_000;
 
@@ -32,6 +34,9 @@ pub struct Holder {
     pub address: String,
     /// The id of its connection.
     pub connection: String,
+    /// The thread that asks, for the locks of clients from 3.3 on. With the user, it takes the place of the connection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<String>,
 }
 
 /// Who has a lock, and for how long.
@@ -48,9 +53,11 @@ pub struct Lease {
 pub enum LockOperation {
     /// Takes a lock that is free.
     Acquire(Lease),
-    /// Begins the time of a lock anew, unless another client has it by now.
+    /// Takes a lock that is free, or once more one that its owner holds.
+    Enter(Lease),
+    /// Begins the time of a lock anew, unless another client has it by now. An owner must still hold it.
     Renew(Lease),
-    /// Frees a lock, if this client holds it. It has been connected for this long.
+    /// Undoes one acquisition, if this client holds the lock. It has been connected for this long.
     Release(Holder, Duration),
     /// Frees a lock, whoever holds it.
     ReleaseAny,
@@ -59,10 +66,12 @@ pub enum LockOperation {
 }
 
 impl LockOperation {
-    /// What is stored after a success. `None` if the lock is free then.
+    /// What is stored after a success at a lock that is held at most once. `None` if the lock is free then.
     pub fn grant(&self) -> Option<Grant> {
-        let (LockOperation::Acquire(lease) | LockOperation::Renew(lease)) = self else { return None };
-        Some(Grant { expiry_ms: now_ms().saturating_add(lease.ms), lease: Some(lease.clone()) })
+        let (LockOperation::Acquire(lease) | LockOperation::Enter(lease) | LockOperation::Renew(lease)) = self else {
+            return None;
+        };
+        Some(Grant::of(lease, 0))
     }
 }
 
@@ -73,9 +82,30 @@ pub struct Grant {
     pub expiry_ms: i64,
     /// `None` in the formats of official nodes. Anybody may release such a lock.
     pub lease: Option<Lease>,
+    /// How often its owner has acquired it again, and not released it yet.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub reentries: u32,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 impl Grant {
+    /// A lock in the formats of official nodes.
+    pub fn until(expiry_ms: i64) -> Self {
+        Grant { expiry_ms, lease: None, reentries: 0 }
+    }
+
+    fn of(lease: &Lease, reentries: u32) -> Self {
+        Grant { expiry_ms: now_ms().saturating_add(lease.ms), lease: Some(lease.clone()), reentries }
+    }
+
+    fn owner(&self) -> Option<&str> {
+        self.lease.as_ref()?.holder.owner.as_deref()
+    }
+
     fn user(&self) -> &str {
         self.lease.as_ref().map_or("", |lease| &lease.holder.user)
     }
@@ -91,7 +121,10 @@ struct Lock {
 impl Lock {
     /// Whether a client may release it. A holder that has lost its connection returns from the same address.
     fn is_of(&self, client: &Holder, connected: Duration) -> bool {
-        let Some(Lease { holder, .. }) = &self.grant.lease else { return true };
+        let Some(Lease { holder, .. }) = &self.grant.lease else { return client.owner.is_none() };
+        if holder.owner.is_some() || client.owner.is_some() {
+            return holder.user == client.user && holder.owner == client.owner;
+        }
         let has_returned = holder.address == client.address && connected < self.applied.elapsed();
         holder.user == client.user && (holder.connection == client.connection || has_returned)
     }
@@ -112,18 +145,40 @@ impl LockTable {
     /// # Errors
     /// If there is no room for another lock of that user.
     pub fn admits(&self, key: &str, operation: &LockOperation) -> Result<bool, NamingError> {
-        let known = self.locks.get(key);
-        let held = known.filter(|lock| lock.end > Instant::now());
-        match (operation, held) {
-            (LockOperation::Acquire(lease) | LockOperation::Renew(lease), None) => {
+        match (operation, self.held(key)) {
+            (LockOperation::Renew(lease), None) if lease.holder.owner.is_some() => Ok(false),
+            (LockOperation::Acquire(lease) | LockOperation::Enter(lease) | LockOperation::Renew(lease), None) => {
                 self.check_room(&lease.holder.user).map(|()| true)
+            }
+            (LockOperation::Enter(lease), Some(lock)) => {
+                Ok(lock.is_of(&lease.holder, Duration::MAX) && lock.grant.reentries + 1 < DEPTH_MAX)
             }
             (LockOperation::Renew(lease), Some(lock)) => Ok(lock.is_of(&lease.holder, Duration::MAX)),
             (LockOperation::Release(client, connected), Some(lock)) => Ok(lock.is_of(client, *connected)),
-            (LockOperation::ReleaseAny, Some(_)) => Ok(true),
-            (LockOperation::Remove, None) => Ok(known.is_some()),
+            (LockOperation::ReleaseAny, Some(lock)) => Ok(lock.grant.owner().is_none()),
+            (LockOperation::Remove, None) => Ok(self.locks.contains_key(key)),
             _ => Ok(false),
         }
+    }
+
+    /// What is stored after an operation that [succeeds](Self::admits). `None` if the lock is free then. Each grant begins the time anew.
+    pub fn grant_after(&self, key: &str, operation: &LockOperation) -> Option<Grant> {
+        let Some(Lock { grant, .. }) = self.locks.get(key) else { return operation.grant() };
+        match operation {
+            LockOperation::Enter(lease) if !self.is_free(key) => Some(Grant::of(lease, grant.reentries + 1)),
+            LockOperation::Renew(lease) if lease.holder.owner.is_some() => Some(Grant::of(lease, grant.reentries)),
+            LockOperation::Release(..) => Some(Grant::of(grant.lease.as_ref()?, grant.reentries.checked_sub(1)?)),
+            _ => operation.grant(),
+        }
+    }
+
+    fn held(&self, key: &str) -> Option<&Lock> {
+        self.locks.get(key).filter(|lock| lock.end > Instant::now())
+    }
+
+    /// Whether nobody holds a lock.
+    pub fn is_free(&self, key: &str) -> bool {
+        self.held(key).is_none()
     }
 
     fn check_room(&self, user: &str) -> Result<(), NamingError> {
@@ -186,7 +241,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn holder(user: &str, address: &str, connection: &str) -> Holder {
-        Holder { user: user.to_owned(), address: address.to_owned(), connection: connection.to_owned() }
+        Holder { user: user.to_owned(), address: address.to_owned(), connection: connection.to_owned(), owner: None }
     }
 
     fn lease(user: &str) -> Lease {
@@ -197,7 +252,7 @@ mod tests {
     async fn the_clock_of_the_granting_node_does_not_count() {
         for expiry_ms in [0, i64::MAX] {
             let mut table = LockTable::default();
-            table.set("a", Some(Grant { expiry_ms, lease: Some(lease("ann")) }));
+            table.set("a", Some(Grant { expiry_ms, ..Grant::of(&lease("ann"), 0) }));
             advance(2 * SECOND).await;
             assert_eq!(table.admits("a", &LockOperation::Acquire(lease("ann"))), Ok(false));
             assert_eq!((table.admits("a", &LockOperation::Remove), table.expired(9)), (Ok(false), vec![]));
@@ -229,6 +284,24 @@ mod tests {
         }
         advance(SECOND).await;
         assert_eq!(table.admits("a", &LockOperation::Release(lease("ann").holder, SECOND)), Ok(false));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_owner_that_has_lost_its_lock_cannot_renew_or_release_it() {
+        let (mut table, mut owned) = (LockTable::default(), lease("ann"));
+        owned.holder.owner = Some("thread".to_owned());
+        let (enter, renew) = (LockOperation::Enter(owned.clone()), LockOperation::Renew(owned.clone()));
+        for (expiry_ms, operation) in (0..).zip([&enter, &enter, &renew]) {
+            advance(2 * SECOND).await;
+            assert_eq!(table.admits("a", operation), Ok(true));
+            table.set("a", table.grant_after("a", operation).map(|grant| Grant { expiry_ms, ..grant }));
+        }
+        assert_eq!(table.get("a").unwrap().reentries, 1);
+        assert_eq!(table.admits("a", &LockOperation::ReleaseAny), Ok(false));
+        advance(3 * SECOND).await;
+        assert_eq!(table.admits("a", &renew), Ok(false));
+        assert_eq!(table.admits("a", &LockOperation::Release(owned.holder, SECOND)), Ok(false));
+        assert_eq!(table.grant_after("a", &enter).unwrap().reentries, 0);
     }
 
     #[tokio::test(start_paused = true)]

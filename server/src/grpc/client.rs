@@ -37,6 +37,7 @@ use tracing::{debug, info, warn};
 use super::outbox::{Outbox, Subject};
 use super::patterns::{Pattern, Patterns};
 use super::turns::Turns;
+use super::waiters::Waiters;
 use crate::connections::Connection;
 use crate::http::request::client_address;
 use crate::node::Node;
@@ -52,6 +53,8 @@ pub(super) struct Client {
     pub(super) session: Arc<Session>,
     /// The patterns that the clients of this node watch.
     pub(super) patterns: Arc<Patterns>,
+    /// The clients of this node that wait for locks.
+    pub(super) waiters: Arc<Waiters>,
     /// The official `connectionId`: time, address and port.
     pub(super) id: SmolStr,
     peer: SocketAddr,
@@ -127,7 +130,13 @@ bean!(Acknowledgement = Acknowledgement::default(); "requestId" => request_id, "
 const FAILED: i32 = 500;
 
 impl Client {
-    pub(super) fn new(node: Arc<Node>, patterns: Arc<Patterns>, turns: Arc<Turns>, peer: SocketAddr) -> Arc<Self> {
+    pub(super) fn new(
+        node: Arc<Node>,
+        patterns: Arc<Patterns>,
+        waiters: Arc<Waiters>,
+        turns: Arc<Turns>,
+        peer: SocketAddr,
+    ) -> Arc<Self> {
         let asker = node.asker(peer.ip());
         let outbox = Outbox::new(asker, &node);
         let state = State {
@@ -149,6 +158,7 @@ impl Client {
             id,
             node,
             patterns,
+            waiters,
             peer,
             connected: Instant::now(),
             asker,

@@ -9,7 +9,7 @@
 //! - `client`: the state of a connected client, and what ends with it
 //! - `requests`: what clients ask, one file per subject
 //! - `conversation`, `outbox`: what the node tells clients, and their acknowledgements
-//! - `patterns`: the names that fuzzy watches match
+//! - `patterns`: the names that fuzzy watches match; `waiters`: the clients that wait for locks
 //! - `silence`: finds clients that are gone
 
 mod calls;
@@ -23,6 +23,7 @@ pub mod server;
 mod silence;
 pub mod tls;
 mod turns;
+mod waiters;
 
 /// Reads these bytes as an envelope, and as the JSON of every request.
 #[cfg(any(test, fuzzing))]

@@ -51,6 +51,8 @@ pub(super) enum Subject {
     Config(ConfigKey),
     /// A message of a fuzzy watch, by its number. None replaces another.
     Watch(u64),
+    /// A lock that has become free, with the owner that waits for it.
+    Lock(Arc<[String; 2]>),
     /// The connection itself; the type of the message.
     Connection(&'static str),
 }

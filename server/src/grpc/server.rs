@@ -29,6 +29,7 @@ use super::patterns::Patterns;
 use super::silence::Clients;
 use super::tls::{self, Tls};
 use super::turns::TurnsByAddress;
+use super::waiters::Waiters;
 use super::{conversation, requests};
 use crate::node::Node;
 
@@ -53,6 +54,7 @@ struct Server {
     node: Arc<Node>,
     tls: Option<Tls>,
     patterns: Arc<Patterns>,
+    waiters: Arc<Waiters>,
     clients: Arc<Clients>,
     turns: TurnsByAddress,
 }
@@ -88,8 +90,14 @@ fn serve_until(
         });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
-        let server =
-            Arc::new(Server { node, tls, patterns: Arc::default(), clients, turns: TurnsByAddress::default() });
+        let server = Arc::new(Server {
+            node,
+            tls,
+            patterns: Arc::default(),
+            waiters: Arc::default(),
+            clients,
+            turns: TurnsByAddress::default(),
+        });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
             warn!("connections of clients still open after {} s are dropped", DRAIN_MAX.as_secs());
@@ -106,7 +114,8 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     let intake = Intake::default();
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
     let Some(connection) = Box::pin(begin(stream, peer, &intake, &server, &stop)).await else { return };
-    let client = Client::new(Arc::clone(&server.node), Arc::clone(&server.patterns), server.turns.of(peer.ip()), peer);
+    let (patterns, waiters) = (Arc::clone(&server.patterns), Arc::clone(&server.waiters));
+    let client = Client::new(Arc::clone(&server.node), patterns, waiters, server.turns.of(peer.ip()), peer);
     server.clients.insert(&client);
     let moved = async {
         stop.cancelled().await;

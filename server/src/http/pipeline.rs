@@ -95,7 +95,11 @@ async fn stages(
     let is_later = later::v1::applies(node, &request.headers);
     let ignores_slash = !naming || is_later && !node.compat().has(Behaviour::SpringBoot3);
     let found = find(router, &request, naming, ignores_slash);
-    let route = match found.or_else(|none| by_template(router, &mut request).ok_or(none)) {
+    let found = found.or_else(|none| by_template(router, &mut request).ok_or(none));
+    if let Err(none) = &found {
+        note_lack(node, &request, none);
+    }
+    let route = match found {
         Ok(route) => route,
         Err(NoRoute::Naming) => {
             let message = format!("no such api:{}:{}", request.method, request.raw_path);
@@ -402,6 +406,24 @@ enum NoRoute {
     OtherMethod,
     Error,
     Nothing,
+}
+
+/// Counts a request to an API for which there is no route, and logs it unless it is the probe of a member.
+fn note_lack(node: &Node, request: &Request, none: &NoRoute) {
+    if !["/v1/", "/v2/", "/v3/"].iter().any(|api| request.path.starts_with(api)) {
+        return;
+    }
+    let status = match none {
+        NoRoute::Naming => 501,
+        NoRoute::OtherMethod | NoRoute::Error => 500,
+        NoRoute::Nothing => 404,
+    };
+    let method = ["GET", "POST", "PUT", "DELETE"].into_iter().find(|known| request.method == *known);
+    metrics::request(method.unwrap_or("OTHER"), "NOT_FOUND", status, metrics::Stopwatch::start());
+    let agent = request.agent();
+    if !agent.starts_with("Nacos-Server") {
+        node.lacking_routes.note(&format!("{} {}", request.method, request.path), &agent);
+    }
 }
 
 fn find(router: &Router, request: &Request, naming: bool, ignores_slash: bool) -> Result<Route, NoRoute> {

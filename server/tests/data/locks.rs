@@ -81,11 +81,14 @@ fn so_does_a_cluster_that_came_from_nacos_3_also_when_it_finishes() {
     let Some(server) = MariaDb::start() else { return };
     let mut nodes = cluster_of("3.1.0", &server);
     one_client_holds_a_lock_across_kills(&mut nodes);
+    let refusal = owned(&served_sdk(&nodes[0]), "ACQUIRE", "REENTRANT", "a");
+    assert!(refusal["errorCode"] == 501 && refusal["message"].as_str().unwrap().contains("finish"), "{refusal}");
     nodes.iter().for_each(|node| drop(node.run(&["finish"])));
     until_finished(&nodes);
     let sdk = served_sdk(&nodes[1]);
     let seen = [acquire(&sdk, "kept", 1), release(&sdk, "kept"), acquire(&sdk, "kept", 1)];
     assert_eq!(seen, [Some(false), Some(true), Some(true)]);
+    assert_eq!(depth(&sdk, "ACQUIRE", "REENTRANT", "a"), Some(1));
 }
 
 #[test]
@@ -177,4 +180,68 @@ fn the_time_of_a_lock_counts_from_its_grant() {
     grants.sort();
     assert!(grants.windows(2).all(|pair| pair[1] - pair[0] > Duration::from_millis(200)), "{grants:?}");
     leader[0].until("the next client gets it", |_| acquire(&clients[0], "a", 1) == Some(true));
+}
+
+fn owned(sdk: &Sdk, operation: &str, lock_type: &str, owner: &str) -> Value {
+    let lock =
+        json!({"key": "report", "lockType": lock_type, "owner": owner, "expiredTime": LONG_MS, "waitTime": LONG_MS});
+    ask(sdk, operation, lock)
+}
+
+/// How often the lock is held after an operation. `None` if that is refused.
+fn depth(sdk: &Sdk, operation: &str, lock_type: &str, owner: &str) -> Option<u64> {
+    let response = owned(sdk, operation, lock_type, owner);
+    let has_succeeded = response["lockResult"]["success"].as_bool().unwrap_or_else(|| panic!("{response}"));
+    response["lockResult"]["reentrantCount"].as_u64().filter(|_| has_succeeded)
+}
+
+#[test]
+fn an_owner_keeps_its_entries_across_restarts_and_a_waiter_is_told() {
+    let mut nodes = cluster_with(&[GRPC]);
+    let clients = nodes.each_ref().map(served_sdk);
+    assert_eq!(clients.each_ref().map(|sdk| depth(sdk, "ACQUIRE", "REENTRANT", "a")), [1, 2, 3].map(Some));
+    nodes.iter().for_each(Node::snapshot);
+    assert_eq!(depth(&clients[0], "RELEASE", "REENTRANT", "a"), Some(2));
+    drop(clients);
+    start_cluster(&mut nodes);
+    let [holder, mut other, plain] = nodes.each_ref().map(served_sdk);
+    assert_eq!(depth(&holder, "RENEW", "REENTRANT", "a"), Some(2));
+    assert_eq!((acquire(&plain, "report", 1), release(&plain, "report")), (Some(false), Some(false)));
+    for operation in ["RENEW", "RELEASE"] {
+        assert_eq!(depth(&holder, operation, "REENTRANT", "b"), None);
+    }
+    for (place, owner) in ["gives up", "b"].into_iter().enumerate() {
+        assert_eq!(owned(&other, "ACQUIRE", "NON_REENTRANT", owner)["lockResult"]["waitPosition"], place);
+    }
+    assert_eq!(depth(&other, "CANCEL_WAIT", "NON_REENTRANT", "gives up"), Some(0));
+    assert_eq!([(); 3].map(|()| depth(&holder, "RELEASE", "REENTRANT", "a")), [Some(1), Some(0), None]);
+    // The notice is repeated until its client asks again.
+    for _ in 0..2 {
+        let notice = other.told("LockNotificationRequest");
+        assert_eq!([&notice["lockKey"], &notice["owner"], &notice["notificationType"]], ["report", "b", "AVAILABLE"]);
+    }
+    assert_eq!([(); 2].map(|()| depth(&other, "ACQUIRE", "NON_REENTRANT", "b")), [Some(1), None]);
+}
+
+#[test]
+fn a_refusal_is_counted_as_a_failure_and_logged_once() {
+    let node =
+        standalone_with(vec![GRPC.to_owned(), "-Dmanagement.endpoints.web.exposure.include=prometheus".to_owned()]);
+    let sdk = served_sdk(&node);
+    for _ in 0..2 {
+        assert_eq!(owned(&sdk, "ACQUIRE", "FAIR", "a")["success"], false);
+        assert_eq!(sdk.ask("AgentDiscoveryRequest", json!({}))["errorCode"], 501);
+        assert_eq!(node.call("GET /v3/client/ai/mcp", "User-Agent: Nacos-Java-Client:v3.3.0", b"").0, 404);
+    }
+    let (log, (_, metrics)) = (node.log(), node.get("/actuator/prometheus"));
+    for (logged, labels) in [
+        ("FAIR", ["LockOperationRequest", r#"success="false",errorCode="0""#]),
+        ("AgentDiscoveryRequest", ["Other", r#"success="false""#]),
+        ("GET /v3/client/ai/mcp", [r#"uri="NOT_FOUND""#, r#"status="404""#]),
+    ] {
+        let warnings: Vec<_> = log.lines().filter(|line| line.contains(logged)).collect();
+        assert!(matches!(warnings[..], [line] if line.contains("WARN") && line.contains("-Client:v")), "{log}");
+        let counts = |line: &&str| line.contains("_count{") && labels.iter().all(|label| line.contains(label));
+        assert!(metrics.lines().find(counts).is_some_and(|line| line.ends_with(" 2")), "{labels:?}: {metrics}");
+    }
 }

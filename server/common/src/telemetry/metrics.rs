@@ -214,11 +214,10 @@ impl GrpcRequest {
         GrpcRequest(Stopwatch::start())
     }
 
-    /// Counts the request. `kind` must come from a fixed list, and `error_code` is 0 for a success.
-    pub fn end(self, kind: &'static str, error_code: u16) {
+    /// Counts the request. `kind` must come from a fixed list, and `error_code` is `None` for a success.
+    pub fn end(self, kind: &'static str, error_code: Option<u16>) {
         let Stopwatch(Some(began)) = self.0 else { return };
-        let (success, code) =
-            if error_code == 0 { ("true", Cow::from("0")) } else { ("false", error_code.to_string().into()) };
+        let (success, code) = error_code.map_or(("true", Cow::from("0")), |code| ("false", code.to_string().into()));
         histogram!(GRPC_REQUESTS, "requestClass" => kind, "success" => success, "errorCode" => code)
             .record(began.elapsed());
     }

@@ -113,7 +113,7 @@ impl Records for Locks {
             _ => bail!("an unknown operation"),
         };
         let lease = request.extend_info.get(LEASE).and_then(|json| serde_json::from_str(json).ok());
-        let grant = expiry_ms.map(|expiry_ms| Grant { expiry_ms, lease });
+        let grant = expiry_ms.map(|expiry_ms| Grant { lease, ..Grant::until(expiry_ms) });
         Ok(key_in(info.get("key")).map(|key| LockWrite { key, grant }))
     }
 
@@ -156,7 +156,7 @@ impl Records for Locks {
         };
         let mut table = LockTable::default();
         for (key, expiry_ms) in map_in(files)?.pairs().iter().filter_map(held) {
-            table.set(&key, Some(Grant { expiry_ms, lease: None }));
+            table.set(&key, Some(Grant::until(expiry_ms)));
         }
         *shown.locks.lock() = table;
         Ok(())

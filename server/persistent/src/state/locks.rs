@@ -27,7 +27,7 @@ fn stored(held: &KeyValues, key: &str) -> Option<Grant> {
     // A grant alone is left over, and has expired.
     let expiry_ms = expiry.and_then(|text| serde_json::from_slice(text).ok()).unwrap_or(0);
     let grant = grant.and_then(|json| serde_json::from_slice::<Grant>(json).ok());
-    Some(grant.filter(|it| it.expiry_ms == expiry_ms).unwrap_or(Grant { expiry_ms, lease: None }))
+    Some(grant.filter(|it| it.expiry_ms == expiry_ms).unwrap_or(Grant::until(expiry_ms)))
 }
 
 /// Call it after a record was written or removed.

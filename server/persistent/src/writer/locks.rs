@@ -13,13 +13,18 @@ use crate::state::locks::records;
 const REMOVED_MAX: usize = 500;
 
 impl Writer {
-    /// Carries out an operation on a lock. Returns false if its state does not admit that.
+    /// Carries out an operation on a lock. Returns how often the lock is held then, or `None` if its state does not admit that.
     ///
     /// # Errors
     /// Beside members that cannot store notes, without room, and if the group does not confirm the operation.
-    pub async fn lock(&self, key: &str, operation: &LockOperation) -> Result<bool, NamingError> {
+    pub async fn lock(&self, key: &str, operation: &LockOperation) -> Result<Option<u32>, NamingError> {
         let keys = [key.to_owned()];
         self.until_done(|| self.attempt_locks(&keys, operation)).await
+    }
+
+    /// Whether nobody holds a lock, as far as this node knows.
+    pub fn is_lock_free(&self, key: &str) -> bool {
+        self.data.locks(|table| table.is_free(key))
     }
 
     /// As the leader, removes the locks that have expired.
@@ -29,14 +34,14 @@ impl Writer {
             if keys.is_empty() || !self.is_leader(&self.consensus.status()) {
                 return;
             }
-            if self.until_done(|| self.attempt_locks(&keys, &LockOperation::Remove)).await != Ok(true) {
+            if self.until_done(|| self.attempt_locks(&keys, &LockOperation::Remove)).await != Ok(Some(0)) {
                 return;
             }
         }
     }
 
-    /// Carries out an operation on those of the locks that admit it. Returns whether there were any.
-    async fn attempt_locks(&self, keys: &[String], operation: &LockOperation) -> Result<bool, Failure> {
+    /// Carries out an operation on those of the locks that admit it. Returns how often the last of them is held then.
+    async fn attempt_locks(&self, keys: &[String], operation: &LockOperation) -> Result<Option<u32>, Failure> {
         // An official leader would acknowledge the entry without a comparison.
         self.check_format(&entries::records(&[]))?;
         self.read().await?;
@@ -45,20 +50,23 @@ impl Writer {
         let route = self.route().await?;
         // Read before the locks: if an entry comes in between, the leader refuses the write.
         let fingerprint = self.data.fingerprint(&names);
-        let (grant, mut changed) = (operation.grant(), Vec::new());
+        let (mut depth, mut changed) = (None, Vec::new());
         for key in keys {
-            if self.data.locks(|table| table.admits(key, operation))? {
+            let (is_admitted, grant) =
+                self.data.locks(|table| (table.admits(key, operation), table.grant_after(key, operation)));
+            if is_admitted? {
+                depth = Some(grant.as_ref().map_or(0, |grant| grant.reentries + 1));
                 changed.extend(records(key, grant.as_ref()));
             }
         }
         if changed.is_empty() {
-            return Ok(false);
+            return Ok(None);
         }
         match self.send(route, entries::records(&changed), fingerprint).await {
             Err(NotApplied::Unknown(why)) => {
                 Err(NamingError::Nacos(500, format!("it is not known whether the lock has changed: {why}")).into())
             }
-            sent => sent.map(|()| true).map_err(Failure::from),
+            sent => sent.map(|()| depth).map_err(Failure::from),
         }
     }
 }

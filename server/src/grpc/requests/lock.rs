@@ -8,13 +8,15 @@ use tandem_naming::error::NamingError;
 use tandem_persistent::locks::{Holder, KEY_BYTES_MAX, LOCK_TYPE, Lease, LockOperation};
 use tokio::time::Instant;
 
-use super::{Answer, INVALID_PARAM, NOT_IMPLEMENTED, Refusal, Request, SERVER_ERROR, success_with};
+use super::{Answer, INVALID_PARAM, NO_CODE, NOT_IMPLEMENTED, Refusal, Request, SERVER_ERROR, success_with};
+use crate::grpc::waiters::Wish;
 use crate::node::Node;
 
 pub(super) const OPERATION: &str = "LockOperationRequest";
 
-/// Official nodes give no code when they refuse an operation.
-const NO_CODE: u16 = 0;
+/// The types of clients from 3.3 on, whose locks have owners.
+const REENTRANT: &str = "REENTRANT";
+const NON_REENTRANT: &str = "NON_REENTRANT";
 /// A grant that has taken longer is renewed before the client hears of it.
 const PROMPT: Duration = Duration::from_millis(250);
 
@@ -30,61 +32,132 @@ bean!(LockOperationRequest = LockOperationRequest::default(); "lockOperationEnum
 struct LockInstance {
     key: Option<String>,
     lock_type: Option<String>,
-    /// A duration, ms.
+    owner: Option<String>,
+    /// Durations, ms: of the lock, and of the wait for it.
     expired_time: Option<i64>,
+    wait_time: Option<i64>,
 }
 
-bean!(LockInstance = LockInstance::default(); "key" => key, "lockType" => lock_type, "expiredTime" => expired_time);
+bean!(LockInstance = LockInstance::default();
+    "key" => key, "lockType" => lock_type, "owner" => owner, "expiredTime" => expired_time, "waitTime" => wait_time);
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct LockOperationResponse {
     result: bool,
+    /// Only for locks with owners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lock_result: Option<LockResult>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct LockResult {
+    success: bool,
+    reentrant_count: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wait_position: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error_message: Option<&'static str>,
+}
+
+impl LockInstance {
+    /// The owner, if the type has one.
+    fn checked_owner(&self, node: &Node) -> Result<Option<&str>, Refusal> {
+        let missing = || Refusal::answer(NO_CODE, "lockType or lockKey is null.");
+        let (key, lock_type) = self.key.as_deref().zip(self.lock_type.as_deref()).ok_or_else(missing)?;
+        let owner = self.owner.as_deref().unwrap_or_default();
+        if [key, lock_type, owner].iter().any(|text| text.len() > KEY_BYTES_MAX) {
+            let why = format!("the key, the type or the owner of the lock has more than {KEY_BYTES_MAX} bytes");
+            return Err(Refusal::answer(INVALID_PARAM, why));
+        }
+        match lock_type {
+            LOCK_TYPE => Ok(None),
+            REENTRANT | NON_REENTRANT if owner.is_empty() => {
+                Err(Refusal::answer(INVALID_PARAM, format!("a lock of the type {lock_type} needs an owner")))
+            }
+            REENTRANT | NON_REENTRANT => match node.replication.obstacle_to_lock_owners(node) {
+                Some(why) => Err(Refusal::answer(NOT_IMPLEMENTED, why)),
+                None => Ok(Some(owner)),
+            },
+            _ => Err(Refusal::answer(NO_CODE, format!("lockType: {lock_type} is not exist."))),
+        }
+    }
 }
 
 pub(super) async fn operation(request: Request<'_>) -> Answer {
-    let node = &request.client.node;
+    let (client, node) = (request.client, &request.client.node);
     if !node.replication.has_locks() {
         return Err(Refusal::answer(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
     }
     // Nacos has no permission for locks, so a login is enough.
     let user = request.user().await?.map(|user| user.name.clone()).unwrap_or_default();
-    let holder = Holder { user, address: request.about.address.clone(), connection: request.client.id.to_string() };
     let LockOperationRequest { action, lock } = request.fields()?;
-    let LockInstance { key, lock_type, expired_time } =
-        lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
+    let lock = lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
+    let unknown = || Refusal::answer(NO_CODE, "There is no Handler of such operations!");
+    if !["ACQUIRE", "RELEASE", "RENEW", "CANCEL_WAIT"].contains(&action.as_str()) {
+        return Err(unknown());
+    }
+    let owner = lock.checked_owner(node)?;
+    let (key, lock_type) = (lock.key.as_deref().unwrap_or_default(), lock.lock_type.as_deref().unwrap_or_default());
+    let (address, connection) = (request.about.address.clone(), client.id.to_string());
+    let holder = Holder { user, address, connection, owner: owner.map(str::to_owned) };
+    let lease = Lease { holder, ms: node.settings.locks.granted_ms(lock.expired_time.unwrap_or(-1)) };
     let operation = match action.as_str() {
-        "ACQUIRE" => {
-            LockOperation::Acquire(Lease { holder, ms: node.settings.locks.granted_ms(expired_time.unwrap_or(-1)) })
-        }
-        "RELEASE" if node.settings.locks.anybody_releases => LockOperation::ReleaseAny,
-        "RELEASE" => LockOperation::Release(holder, request.client.connected.elapsed()),
-        _ => return Err(Refusal::answer(NO_CODE, "There is no Handler of such operations!")),
+        "ACQUIRE" if lock_type == REENTRANT => Some(LockOperation::Enter(lease)),
+        "ACQUIRE" => Some(LockOperation::Acquire(lease)),
+        "RELEASE" if owner.is_none() && node.settings.locks.anybody_releases => Some(LockOperation::ReleaseAny),
+        "RELEASE" => Some(LockOperation::Release(lease.holder, client.connected.elapsed())),
+        "RENEW" if owner.is_some() => Some(LockOperation::Renew(lease)),
+        "CANCEL_WAIT" => None,
+        _ => return Err(unknown()),
     };
-    let (key, lock_type) =
-        key.zip(lock_type).ok_or_else(|| Refusal::answer(NO_CODE, "lockType or lockKey is null."))?;
-    if key.len().max(lock_type.len()) > KEY_BYTES_MAX {
-        let why = format!("the key or the type of the lock has more than {KEY_BYTES_MAX} bytes");
-        return Err(Refusal::answer(INVALID_PARAM, why));
+    let depth = match operation {
+        Some(operation) => carry_out(node, key, operation).await.map_err(refusal)?,
+        None => Some(0),
+    };
+    let of_owner = |owner| outcome_for_owner(Wish { client, key, lock_type, owner }, &action, lock.wait_time, depth);
+    let lock_result = owner.map(of_owner).transpose()?;
+    Ok(success_with(&LockOperationResponse { result: depth.is_some(), lock_result }))
+}
+
+/// Begins or ends the wait of an owner. `depth` is the result of its operation.
+fn outcome_for_owner(
+    wish: Wish<'_>,
+    action: &str,
+    wait_ms: Option<i64>,
+    depth: Option<u32>,
+) -> Result<LockResult, Refusal> {
+    let (waiters, mut wait_position) = (&wish.client.waiters, None);
+    match (action, depth, wait_ms) {
+        ("ACQUIRE", None, Some(wait_ms @ 1..)) => {
+            let place = waiters.join(wish, Duration::from_millis(wait_ms.unsigned_abs()));
+            wait_position = Some(place.map_err(|why| Refusal::answer(INVALID_PARAM, why))?);
+        }
+        ("ACQUIRE" | "CANCEL_WAIT", ..) => waiters.leave(wish),
+        _ => {}
     }
-    if lock_type != LOCK_TYPE {
-        return Err(Refusal::answer(NO_CODE, format!("lockType: {lock_type} is not exist.")));
-    }
-    match carry_out(node, &key, operation).await {
-        Ok(result) => Ok(success_with(&LockOperationResponse { result })),
+    let cause = if action == "ACQUIRE" { "the lock is held" } else { "this owner does not hold the lock" };
+    let error_message = depth.is_none().then_some(cause);
+    Ok(LockResult { success: depth.is_some(), reentrant_count: depth.unwrap_or(0), wait_position, error_message })
+}
+
+fn refusal(error: NamingError) -> Refusal {
+    match error {
         // After an `ErrorResponse` the Java client would repeat the operation, whose outcome may be unknown.
-        Err(NamingError::Nacos(_, why)) => Err(Refusal::answer(SERVER_ERROR, why)),
-        Err(error) => Err(error.into()),
+        NamingError::Nacos(_, why) => Refusal::answer(SERVER_ERROR, why),
+        error => error.into(),
     }
 }
 
 /// Other nodes count the time of a lock from their entry. If this one was slow, that time may be over.
-async fn carry_out(node: &Node, key: &str, operation: LockOperation) -> Result<bool, NamingError> {
+async fn carry_out(node: &Node, key: &str, operation: LockOperation) -> Result<Option<u32>, NamingError> {
     let began = Instant::now();
-    let is_done = node.replication.lock(node, key, &operation).await?;
+    let depth = node.replication.lock(node, key, &operation).await?;
     match operation {
-        LockOperation::Acquire(lease) if is_done && began.elapsed() > PROMPT => {
+        LockOperation::Acquire(lease) | LockOperation::Enter(lease) if depth.is_some() && began.elapsed() > PROMPT => {
             node.replication.lock(node, key, &LockOperation::Renew(lease)).await
         }
-        _ => Ok(is_done),
+        _ => Ok(depth),
     }
 }

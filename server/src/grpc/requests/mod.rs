@@ -47,6 +47,8 @@ const INVALID_SERVER_STATUS: u16 = 300;
 const UN_REGISTER: u16 = 301;
 const NO_HANDLER: u16 = 302;
 const NOT_IMPLEMENTED: u16 = 501;
+/// Official nodes give no code when they lack an operation on a lock, or its type.
+const NO_CODE: u16 = 0;
 
 /// The request by which an idle client tests its connection.
 const HEALTH_CHECK: &str = "HealthCheckRequest";
@@ -260,7 +262,12 @@ pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'stat
     let result = client.node.audit().scope("grpc", Some(client.asker.address), "", work).await;
     // Clients could invent any number of types.
     let class = ANSWERS.iter().find(|(known, _)| *known == received.kind).map_or("Other", |(known, _)| known);
-    measured.end(class, result.as_ref().err().map_or(0, |refusal| refusal.code));
+    // A client that has the present prompt is told so by an error.
+    measured.end(class, result.as_ref().err().map(|refusal| refusal.code).filter(|code| *code != NOT_MODIFIED));
+    if let Err(Refusal { code: NO_CODE | NO_HANDLER | NOT_IMPLEMENTED, message, .. }) = &result {
+        let version = client.about().map(|about| about.version.clone()).unwrap_or_default();
+        client.node.lacking_requests.note(&format!("{}: {message}", received.kind), &version);
+    }
     match result {
         Ok(mut json) => {
             json.raw("}");
@@ -343,7 +350,7 @@ pub(super) fn repeat(client: &Arc<Client>, subject: Subject) {
         Subject::Service(id) => naming::tell(client, id, true),
         Subject::Config(key) => config::tell(client, key, true),
         // A client that answers nothing is dropped for its silence.
-        Subject::Connection(_) | Subject::Watch(_) => {}
+        Subject::Connection(_) | Subject::Watch(_) | Subject::Lock(_) => {}
     }
 }
 

@@ -23,7 +23,7 @@ use tandem_persistent::member::RaftHost;
 
 use super::Node;
 
-type LockOutcome<'a> = BoxFuture<'a, Result<bool, NamingError>>;
+type LockOutcome<'a> = BoxFuture<'a, Result<Option<u32>, NamingError>>;
 
 fn still_starting() -> NamingError {
     NamingError::Nacos(500, "this node still starts".to_owned())
@@ -68,10 +68,17 @@ pub(crate) trait Replication: Debug + Send + Sync {
     /// Whether the cluster keeps locks for clients.
     fn has_locks(&self) -> bool;
 
+    /// Why the locks with owners of clients from 3.3 on cannot be granted now.
+    fn obstacle_to_lock_owners(&self, node: &Node) -> Option<String>;
+
+    /// Whether such a lock is free, as far as this node knows.
+    fn is_lock_free(&self, node: &Node, key: &str) -> bool;
+
     /// As the leader, removes the locks that have expired.
     fn remove_expired_locks<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, ()>;
 
-    /// Carries out an operation on the lock of a client. Returns false if its state does not admit that.
+    /// Carries out an operation on the lock of a client. Returns how often the lock is held then, or `None` if its state does
+    /// not admit that.
     fn lock<'a>(&'a self, node: &'a Node, key: &'a str, operation: &'a LockOperation) -> LockOutcome<'a>;
 
     /// Fields of the server's state, by which other nodes know the cluster before they join it.

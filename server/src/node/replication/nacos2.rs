@@ -143,6 +143,15 @@ impl Replication for Nacos2Replication {
         self.version.has(Behaviour::Locks)
     }
 
+    fn obstacle_to_lock_owners(&self, _: &Node) -> Option<String> {
+        let version = self.version;
+        Some(format!("a cluster of Nacos {version} has no locks with owners: they come with `tandem-server finish`"))
+    }
+
+    fn is_lock_free(&self, _: &Node, _: &str) -> bool {
+        false
+    }
+
     fn remove_expired_locks<'a>(&'a self, _: &'a Node) -> BoxFuture<'a, ()> {
         Box::pin(async {
             if let Some(membership) = self.membership.get() {
@@ -152,7 +161,10 @@ impl Replication for Nacos2Replication {
     }
 
     fn lock<'a>(&'a self, _: &'a Node, key: &'a str, operation: &'a LockOperation) -> LockOutcome<'a> {
-        Box::pin(async move { self.membership.get().ok_or_else(still_starting)?.groups().lock(key, operation).await })
+        Box::pin(async move {
+            let is_done = self.membership.get().ok_or_else(still_starting)?.groups().lock(key, operation).await?;
+            Ok(is_done.then(|| operation.grant().is_some().into()))
+        })
     }
 
     fn state_fields(&self) -> Vec<(&'static str, String)> {

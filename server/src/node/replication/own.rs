@@ -116,6 +116,16 @@ impl Replication for OwnReplication {
         true
     }
 
+    fn obstacle_to_lock_owners(&self, node: &Node) -> Option<String> {
+        let peers = node.members.peers();
+        let member = peers.iter().find(|peer| peer.lacks_lock_owners())?;
+        Some(format!("the member {} has no locks with owners: replace it by Tandem 0.3.0 or later", member.address))
+    }
+
+    fn is_lock_free(&self, node: &Node, key: &str) -> bool {
+        node.persistent.get().is_some_and(|group| group.writer.is_lock_free(key))
+    }
+
     fn remove_expired_locks<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, ()> {
         Box::pin(async {
             if let Some(group) = node.persistent.get() {

@@ -251,3 +251,19 @@ async fn a_deregistration_removes_what_an_abandoned_connection_holds() {
     abandoned.done("HealthCheckRequest", json!({})).await;
     assert!(ports(&nodes[0], "shop").is_empty() && !abandoned.was_told("ClientDetectionRequest"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn locks_with_owners_wait_for_the_upgrade_of_every_member() {
+    let (nodes, _homes) = cluster(Peer::Tandem).await;
+    let client = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
+    let lock = serde_json::json!({"lockOperationEnum": "ACQUIRE", "lockInstance": {"key": "a", "lockType": "REENTRANT", "owner": "a"}});
+    let acquire = async || client.ask("LockOperationRequest", lock.clone()).await.1;
+    nodes[1].members.say(TANDEM, "0.2.0".into());
+    let cause = format!("the member {} has no locks with owners", nodes[1].settings.address());
+    eventually("the member is named", async || {
+        acquire().await["message"].as_str().is_some_and(|it| it.contains(&cause))
+    })
+    .await;
+    report_as(&nodes[1], Peer::Tandem);
+    eventually("the lock is granted", async || acquire().await["result"] == true).await;
+}
