@@ -67,7 +67,7 @@ const ALWAYS: Range<u64> = 0..u64::MAX;
 const HIDE_HOSTS: Flaw = Flaw::Misreport(r#""hosts":["#, r#""hosts":[],"hidden":["#);
 
 /// All bugs. Times and names refer to the load in `scenario.toml`, and to the conformance cases of one instance.
-pub(super) static BUGS: [Bug; 22] = [
+pub(super) static BUGS: [Bug; 23] = [
     Bug {
         what: "one node shows living instances as unhealthy",
         by: By::History(Check::Agreement),
@@ -156,6 +156,14 @@ pub(super) static BUGS: [Bug; 22] = [
         by: By::History(Check::LinearizableWrites),
         nodes: &[1],
         operation: operations::ACQUISITIONS,
+        when: 8_000..u64::MAX,
+        flaw: Flaw::Misreport(r#""result":false"#, r#""result":true"#),
+    },
+    Bug {
+        what: "one node grants locks that another owner holds",
+        by: By::History(Check::LinearizableWrites),
+        nodes: &[1],
+        operation: operations::OWNED_ACQUISITIONS,
         when: 8_000..u64::MAX,
         flaw: Flaw::Misreport(r#""result":false"#, r#""result":true"#),
     },

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Complaint;
 use super::bugs::{Bug, By};
-use super::operations::ACQUISITIONS;
+use super::operations::{ACQUISITIONS, OWNED_ACQUISITIONS};
 use super::relay::behind_relays;
 
 /// Delay of every request. The check of sync latency compares two phases; with this delay, a busy machine does not make
@@ -62,7 +62,11 @@ impl Part {
 
     fn of(bug: &Bug) -> Option<Self> {
         let By::History(check) = bug.by else { return None };
-        Some(if bug.operation == ACQUISITIONS { Self::Locks } else { Self::judged_by(check) })
+        Some(if [ACQUISITIONS, OWNED_ACQUISITIONS].contains(&bug.operation) {
+            Self::Locks
+        } else {
+            Self::judged_by(check)
+        })
     }
 
     /// The scenario with this part of its load, and with the checks of that part.

@@ -66,6 +66,8 @@ pub(super) const PERSISTENT_READS: Operation =
     both(&["GET ", "/ns/instance?", "-kept-"], &["ServiceQueryRequest", "-kept-"]);
 /// Acquisitions of locks.
 pub(super) const ACQUISITIONS: Operation = Operation { v1: Err("it has no locks"), grpc: Ok(&[r#""ACQUIRE""#]) };
+/// Those of the locks with owners.
+pub(super) const OWNED_ACQUISITIONS: Operation = Operation { grpc: Ok(&[r#""ACQUIRE""#, "REENTRANT"]), ..ACQUISITIONS };
 /// Publishes of configurations.
 pub(super) const PUBLISHES: Operation = both(&["POST ", "/cs/configs?"], &["ConfigPublishRequest"]);
 /// Reads of configurations.
