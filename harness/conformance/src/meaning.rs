@@ -115,7 +115,7 @@ fn values(path: &str, expected: &Value, observed: &Value, call: Option<ClientCal
             for (key, value) in expected.iter().filter(|(key, _)| call.is_none_or(|it| it.reads(&below(key)))) {
                 match observed.get(key) {
                     Some(other) => values(&below(key), value, other, call, found),
-                    None if is_default(value) => {}
+                    None if is_default(value) || call.is_some_and(|it| it.derives(&below(key))) => {}
                     None => {
                         found.add(format!("no `{}`", below(key)), &below(key), value, ABSENT);
                     }

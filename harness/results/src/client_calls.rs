@@ -9,6 +9,16 @@ const INSTANCE: &str = "instanceId ip port weight healthy enabled ephemeral clus
 /// In place of a method: only clients send such messages.
 pub const GRPC: &str = "gRPC";
 
+/// The fields that gRPC clients compute where a response lacks them: from `resultCode`, from the list, and from metadata.
+const DERIVED: [&str; 6] = [
+    "success",
+    "valid",
+    "instanceHeartBeatInterval",
+    "instanceHeartBeatTimeOut",
+    "ipDeleteTimeout",
+    "instanceIdGenerator",
+];
+
 /// Clients hand on the whole answer.
 const EVERYTHING: &str = "*";
 
@@ -37,6 +47,7 @@ const CALLS: [(&str, &str, &str); 17] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClientCall {
     fields: &'static str,
+    is_grpc: bool,
 }
 
 impl ClientCall {
@@ -45,11 +56,17 @@ impl ClientCall {
     pub fn of(endpoint: &str) -> Option<Self> {
         let (method, path) = endpoint.split_once(' ')?;
         if method == GRPC {
-            return Some(Self { fields: EVERYTHING });
+            return Some(Self { fields: EVERYTHING, is_grpc: true });
         }
         let below_context = path.get(path.find("/v1/")?..)?;
         let call = CALLS.iter().find(|(a, b, _)| *a == method && *b == below_context)?;
-        Some(Self { fields: call.2 })
+        Some(Self { fields: call.2, is_grpc: false })
+    }
+
+    /// Whether clients do without a field. Where a response has it, its value counts.
+    pub fn derives(self, path: &str) -> bool {
+        let name = path.strip_prefix("serviceInfo.").map_or(path, |below| below.trim_start_matches("hosts."));
+        self.is_grpc && DERIVED.contains(&name)
     }
 
     /// Whether clients read a field of the answer, given by its path, e.g. `hosts.ip`. They read all of `metadata`.
@@ -85,6 +102,14 @@ mod tests {
         assert_eq!(ClientCall::of("GET /nacos/v1/ns/operator/switches"), None);
         assert_eq!(ClientCall::of("PATCH /nacos/v1/ns/instance"), None);
         assert_eq!(ClientCall::of("GET /"), None);
-        assert!(ClientCall::of("gRPC InstanceRequest").is_some());
+        let grpc = ClientCall::of("gRPC ServiceQueryRequest").unwrap();
+        let paths = [
+            "success",
+            "serviceInfo.hosts.ipDeleteTimeout",
+            "serviceInfo.hosts.port",
+            "serviceInfo.hosts.metadata.valid",
+        ];
+        assert_eq!(paths.map(|path| grpc.derives(path)), [true, true, false, false]);
+        assert!(!list.derives("success"));
     }
 }
