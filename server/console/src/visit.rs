@@ -24,7 +24,7 @@ const SEARCH_CHARS_MAX: usize = 256;
 /// Maximum bytes of a request that a form repeats. Anybody can make the login form do that.
 const REPEATED_BYTES_MAX: usize = 1024 * 1024;
 /// The parameters that select a view. Forms are sent to URLs with these alone, so a link cannot plant an action in them.
-const OF_VIEWS: [&str; 24] = [
+const OF_VIEWS: [&str; 25] = [
     "ns",
     "q",
     "g",
@@ -48,6 +48,7 @@ const OF_VIEWS: [&str; 24] = [
     "withGroup",
     "withDataId",
     "of",
+    "shelf",
     "create",
 ];
 /// The beginning of the parameter that ticks a row.

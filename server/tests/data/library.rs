@@ -43,7 +43,7 @@ fn draft(api: &Api<'_>, kind: &str, name: &str, words: &str) -> (u16, String) {
     upload(api, kind, "", &[(path, main.as_bytes()), ("assets/logo.png", LOGO)])
 }
 
-fn release(api: &Api<'_>, kind: &str, name: &str, words: &str) {
+pub(super) fn release(api: &Api<'_>, kind: &str, name: &str, words: &str) {
     let (status, said) = draft(api, kind, name, words);
     assert_eq!(status, 200, "{said}");
     api.done(&format!("POST /v3/admin/ai/{kind}/submit"), &named(name, &[]));

@@ -50,6 +50,13 @@ pub(super) async fn store(visit: &Visit<'_>) -> Outcome {
     let mut whole = typed.object("rest", ["Further fields", "其他字段"])?;
     whole.extend(TEXTS.map(|(name, key)| (key.to_owned(), typed.get(name).into())));
     let (mut card, registration): (Card, _) = (ai::document(&whole.into())?, typed.get("registration"));
+    // A card of A2A 1.0 has its URL once more, as its first interface.
+    if let Some(preferred) = card.supported_interfaces.iter_mut().flatten().find(|it| it.url == before.get("url")) {
+        preferred.url.clone_from(&card.url);
+        preferred.transport.clone_from(&card.preferred_transport);
+        preferred.protocol_binding.clone_from(&card.preferred_transport);
+        preferred.protocol_version.clone_from(&card.profile.protocol_version);
+    }
     typed.check(visit, &before, &stored.as_ref().map(Stored::versions).unwrap_or_default())?;
     let Some(stored) = stored else {
         visit.host.naming_service().check_parameter(Parameter::AgentName, typed.get("name")).map_err(|_| {

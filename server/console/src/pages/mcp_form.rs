@@ -146,6 +146,7 @@ pub(super) async fn store(visit: &Visit<'_>) -> Outcome {
         let id = registries.create_mcp_server(release, &visit.source()).await?;
         return ai::saved(visit, "mcp-server", &id, typed.get("number"));
     };
+    release.resources.clone_from(&stored.resource_spec);
     let server = &mut release.server;
     server.id.clone_from(&stored.server.id);
     server.name.clone_from(&stored.server.name);

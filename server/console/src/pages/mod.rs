@@ -8,6 +8,7 @@
 //! - `gray`: the part of these pages for releases by tags and labels
 //! - `services`: services, instances and subscribers; `settings`: those of a service; `instance`: metadata and removal
 //! - `mcp`, `agents`: the two registries; `mcp_form`, `agent_form`: their editors; `ai`: what they share
+//! - `library`: prompts, skills and agent specifications
 //! - `namespaces`; `access`: users, roles and permissions; `session`: login and passwords
 //! - `cluster`: members, replication, clients and backups
 //! - `question`: the page before a destructive action
@@ -23,6 +24,7 @@ mod draft;
 mod editor;
 mod gray;
 mod instance;
+mod library;
 mod lookups;
 mod mcp;
 mod mcp_form;
@@ -49,7 +51,7 @@ const AGENT_EDITOR: &str = "/console/agent-edit";
 const IMPORT: &str = "/console/import";
 pub(crate) const LOGIN: &str = "/console/login";
 
-const PAGES: [&str; 31] = [
+const PAGES: [&str; 33] = [
     HOME,
     LOGIN,
     "/console/password",
@@ -74,6 +76,8 @@ const PAGES: [&str; 31] = [
     "/console/agents",
     "/console/agent",
     AGENT_EDITOR,
+    "/console/library",
+    "/console/library-entry",
     "/console/namespaces",
     "/console/users",
     "/console/roles",
@@ -134,6 +138,8 @@ pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
         "agents" => agents::list(visit).await,
         "agent" => agents::show(visit).await,
         "agent-edit" => agent_form::show(visit).await,
+        "library" => library::list(visit).await,
+        "library-entry" => library::show(visit).await,
         "namespaces" => namespaces::list(visit).await,
         "users" => access::users(visit).await,
         "roles" => access::roles(visit).await,

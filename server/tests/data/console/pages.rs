@@ -63,6 +63,15 @@ fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
         release(&sdk, "dev", &entry);
     }
     serve(&sdk, "dev", "weather", "10.0.0.5");
+    let variables = json!([{"name": "city", "description": text}]).to_string();
+    let prompt = [
+        ("namespaceId", "dev"),
+        ("promptKey", "greeting"),
+        ("template", text),
+        ("description", text),
+        ("variables", &variables),
+    ];
+    api.done("POST /v3/admin/ai/prompt", &prompt);
     api.publish("", "shop.yaml", content);
     api.publish("dev", "legacy.xml", "<a/>");
     api.done("DELETE /v1/cs/configs", &[named[0], named[1], ("dataId", "legacy.xml")]);
@@ -87,6 +96,7 @@ fn pages() -> Vec<(&'static str, String, bool)> {
         ("filters", "configs?ns=dev&byType=yaml".to_owned(), false),
         ("mcp-server", format!("mcp-server?ns=dev&entry={SERVER_ID}&version=1"), true),
         ("agent", "agent?ns=dev&entry=weather".to_owned(), true),
+        ("prompt", "library-entry?ns=dev&entry=greeting".to_owned(), true),
         ("new-mcp", "mcp-edit?ns=dev".to_owned(), false),
         ("mcp-edit", format!("mcp-edit?ns=dev&entry={SERVER_ID}&version=1"), true),
         ("new-agent", "agent-edit?ns=dev".to_owned(), false),
@@ -104,6 +114,7 @@ fn pages() -> Vec<(&'static str, String, bool)> {
         "clients",
         "mcp-servers",
         "agents",
+        "library",
     ];
     let others = ["import", "cluster", "password"].map(|name| (name, format!("{name}?ns=dev"), false));
     let lists = lists.map(|name| (name, format!("{name}?ns=dev"), true));

@@ -87,3 +87,26 @@ fn an_agent_is_created_edited_published_and_deleted() {
     tab.shows("#total", "0").had_no_errors();
     assert_eq!(read(&api, "a2a", "1.1")["name"], Value::Null);
 }
+
+#[test]
+fn prompts_skills_and_agent_specifications_are_read_and_a_later_card_gets_its_new_url() {
+    let node = closed_node(&[PASSWORD, "-Dtandem.compat=3.2"]);
+    let Some(mut tab) = Tab::of_admin(&node) else { return };
+    let api = Api::admin(&node);
+    for (kind, title) in [("prompt", "Prompts"), ("skills", "Skills"), ("agentspecs", "Agent specifications")] {
+        for words in ["former", "<u>present</u>"] {
+            crate::library::release(&api, kind, &format!("my-{kind}"), words);
+        }
+        assert_eq!(
+            tab.go("agents").follow("", title).fill(&[("q", "MY")]).enter(0).text("tbody th"),
+            format!("my-{kind}")
+        );
+        tab.press("tbody a").shows("#content", "<u>present</u>").lacks("u").shows("dl", "online");
+        tab.press(".tabs a").shows("#content", "former");
+    }
+    tab.shows("#files", "assets/logo.png");
+
+    tab.go("agent-edit").fill(&[("name", "Weather"), ("number", "1"), ("url", "http://former.test")]).act("store");
+    tab.press("#edit").fill(&[("url", "http://new.test")]).act("store").had_no_errors();
+    assert_eq!(read(&api, "a2a", "1")["supportedInterfaces"][0]["url"], "http://new.test");
+}
